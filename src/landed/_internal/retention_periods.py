@@ -1,8 +1,8 @@
-"""How long something must be remembered: as long as it may still arrive (rule H35).
+"""Calculation of how long records must be retained to detect duplicates (rule H35).
 
-Delays add up (a producer retries, then a person replays, then a backfill looks back), so the retention
-period is that of the longest path and never the largest single delay. An unknown delay makes its path
-endless.
+Delays accumulate: a source retries, then an operator replays, then a backfill looks back. The
+retention period is therefore the longest sum of delays, not the largest single one. If a delay is
+unknown, the period is unlimited.
 """
 
 from __future__ import annotations
@@ -16,22 +16,22 @@ DAY_S = 24 * 3600.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SourceDelays:
-    """Seconds; None: not known."""
+    """The delays of an event source, in seconds. ``None`` means unknown."""
 
     retry_s: float | None
-    """How long the producer retries one delivery."""
+    """How long the source retries one delivery."""
     transit_s: float | None = 3600.0
-    """How long a delivery may be under way after it was sent."""
+    """How long a delivery may be in transit."""
     replay_s: float | None = 0.0
-    """How far back the producer's own console lets a person replay."""
+    """How far back the source's own dashboard can replay events."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecipientDelays:
-    """Seconds; None: not known."""
+    """The delays of an effect's recipient, in seconds. ``None`` means unknown."""
 
     series_s: float | None
-    """Attempts and questions about one effect."""
+    """How long the attempts and lookups for one effect may take."""
     key_retention_s: float | None
     control_retention_s: float | None = 0.0
     evidence_lag_s: float | None = 0.0
@@ -39,11 +39,11 @@ class RecipientDelays:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstallationDelays:
-    """The installation's own, seconds; None: not known."""
+    """The delays of the application itself, in seconds. ``None`` means unknown."""
 
     backlog_s: float | None = DAY_S
     operator_s: float | None = 14 * DAY_S
-    """How long afterwards a person may still release, replay or requeue."""
+    """How long afterwards an operator may still release, replay or requeue an item."""
     look_back_s: float | None = 30 * DAY_S
     audit_s: float | None = 0.0
     legal_s: float | None = 0.0
@@ -52,12 +52,13 @@ class InstallationDelays:
 
     @property
     def margin_s(self) -> float:
+        """The safety margin that is added to every retention period."""
         return self.clock_tolerance_s + self.erase_every_s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetentionLimits:
-    """Ages at which things shall be forgotten, seconds; None: the computed ones."""
+    """Configured retention periods, in seconds. ``None`` selects the calculated period."""
 
     receipts_s: float | None = None
     effects_s: float | None = None
@@ -65,7 +66,10 @@ class RetentionLimits:
 
 
 class ArrivalPath(NamedTuple):
-    """One way by which something may still arrive. ``total_s`` None: endless."""
+    """A sequence of delays after which a duplicate may arrive.
+
+    ``total_s`` is ``None`` if unlimited.
+    """
 
     name: str
     parts: tuple[tuple[str, float | None], ...]
@@ -73,7 +77,10 @@ class ArrivalPath(NamedTuple):
 
 
 class RetentionPeriod(NamedTuple):
-    """The binding path and its length with margin. ``length_s`` None: nothing ever ages."""
+    """The longest path, and its length including the margin.
+
+    ``length_s`` is ``None`` if unlimited.
+    """
 
     length_s: float | None
     binding: ArrivalPath
@@ -81,14 +88,14 @@ class RetentionPeriod(NamedTuple):
 
     @property
     def unknown_inputs(self) -> tuple[str, ...]:
-        """What to find out before anything may age."""
+        """The names of the unknown delays that make the period unlimited."""
         return tuple(
             sorted({name for path in self.paths for name, span in path.parts if span is None})
         )
 
 
 def receipt_retention(producer: SourceDelays, installation: InstallationDelays) -> RetentionPeriod:
-    """How long a settled receipt of a producer must recognise its repeats."""
+    """Return how long a source's completed receipts must be retained to detect duplicates."""
     return _longest(_receipt_paths(producer, installation), installation)
 
 
@@ -97,13 +104,13 @@ def effect_retention(
     sources: Iterable[SourceDelays],
     installation: InstallationDelays,
 ) -> RetentionPeriod:
-    """How long a settled effect must be recognised: its recipient's memory, or any cause's."""
+    """Return how long a completed effect must be retained, given its recipient and possible causes."""
     control = _max(recipient.key_retention_s, recipient.control_retention_s)
     paths = [
         _path(
             "recipient memory",
             ("handling backlog", installation.backlog_s),
-            ("attempts and questions", recipient.series_s),
+            ("attempts and lookups", recipient.series_s),
             ("recipient's key or control retention", control),
             ("evidence lag", recipient.evidence_lag_s),
         )
@@ -116,13 +123,13 @@ def effect_retention(
 def _receipt_paths(
     producer: SourceDelays, installation: InstallationDelays
 ) -> tuple[ArrivalPath, ...]:
-    sent = (("producer retry", producer.retry_s), ("transit", producer.transit_s))
+    sent = (("source retry", producer.retry_s), ("transit", producer.transit_s))
     return (
         _path("redelivery", *sent),
         _path(
-            "replayed by people",
+            "manual replay",
             *sent,
-            ("producer's own replay", producer.replay_s),
+            ("source replay", producer.replay_s),
             ("operator recovery", installation.operator_s),
         ),
         _path(

@@ -1,4 +1,4 @@
-"""What the handling of events and effects raises, beside the errors that all packages share."""
+"""Exceptions raised by event handling, effects, jobs and operator actions."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from landed._internal.errors import LandedError, Outcome, RetryAction
 
 
 class HandlingError(LandedError):
-    """The root of what the handling of events and effects raises."""
+    """The base class for errors in event handling, effects, jobs and operator actions."""
 
     outcome = Outcome.REJECTED
 
 
 class PayloadMismatchError(HandlingError):
-    """A known key with other arguments: a new decision, which needs a key of its own."""
+    """An effect or job was enqueued with a key that is already in use with different arguments."""
 
     def __init__(self, name: str, key: str, *, recorded: bytes, requested: bytes) -> None:
         super().__init__(
-            f"{name} {key!r} was asked for before, with other arguments, and is done once for its key; "
-            "what is to be done anew needs a key of its own"
+            f"{name} {key!r} was already enqueued with other arguments. Each key is executed "
+            "once, so use a new key for a new operation."
         )
         self.key = key
         self.recorded = recorded
@@ -29,11 +29,11 @@ class ScheduleMismatchError(HandlingError):
 
 
 class OrderConflictError(HandlingError):
-    """Two effects claim one version of one order key."""
+    """Two effects have the same order key and version."""
 
 
 class EffectInProgressError(HandlingError):
-    """The effect to be revised may still act."""
+    """The effect named by ``replaces=`` is being sent, or its outcome is unknown."""
 
 
 class NotReplaceableError(HandlingError):
@@ -41,26 +41,29 @@ class NotReplaceableError(HandlingError):
 
 
 class NotInTransactionError(HandlingError):
-    """Join a transaction that has begun: what is written must commit or vanish with your own."""
+    """The connection has no open transaction, so Landed cannot commit with your changes."""
 
 
 class RetryTransactionError(HandlingError):
-    """The database refused the whole transaction; run it again from its beginning."""
+    """The transaction conflicted with another one. Retry it from the start."""
 
     retry_action = RetryAction.SEND_AGAIN
 
 
 class TooOldError(HandlingError):
-    """Too late to tell apart from a repeat."""
+    """The event is older than the retention period, so it cannot be distinguished from a duplicate."""
 
 
 class CeilingReachedError(HandlingError):
-    """One more would exceed what a run was approved for: roll the item back and pause the run."""
+    """A replay would exceed its approved limit.
+
+    The item is rolled back, and the replay is paused.
+    """
 
 
 class ApprovalMissingError(HandlingError):
-    """It needs a person's approval first, or the approved plan has changed."""
+    """The action requires an operator's approval, or the plan has changed since it was approved."""
 
 
 class ActionRejectedError(HandlingError):
-    """The state found does not allow it; the message says which would."""
+    """The current state does not allow the action. The message names the states that do."""

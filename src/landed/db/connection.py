@@ -1,4 +1,4 @@
-"""Landed's connection: dialect differences, database time and transaction retries."""
+"""Engines, transactions with retries, the database clock, and differences between dialects."""
 
 from __future__ import annotations
 
@@ -46,20 +46,21 @@ from landed._internal.process import OwnedByProcess, keep_open
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.drivers import CancellableConnection
 
-# --- An engine in a forked child: its connections stay the parent's.
+# --- Engines in forked processes
 
 
 def forbid_use_after_fork(engine: Engine) -> None:
-    """Have an engine that has connected refuse to work in a forked child.
+    """Make an engine raise an error in a forked child if it has connected in the parent.
 
-    One that has not connected yet may be used there: servers load the program first, and then fork.
+    An engine that has not connected stays usable, because servers often load the application and
+    then fork.
     """
     owned = _Connected(engine, is_usable_in_child=False)
     event.listen(engine, "connect", lambda *_: owned.own())
 
 
 def reconnect_after_fork(engine: Engine) -> None:
-    """Have an engine open new connections in a forked child. SQLite does not allow that."""
+    """Make an engine open new connections in a forked child. This is not safe with SQLite."""
     owned = _Connected(engine, is_usable_in_child=True)
     event.listen(engine, "connect", lambda *_: owned.own())
 
@@ -72,7 +73,7 @@ class _Connected(OwnedByProcess):
         self._is_usable_in_child = is_usable_in_child
 
     def leave_to_parent(self) -> None:
-        """Forget the connections without closing them."""
+        """Drop the inherited connections without closing them."""
         keep_open(self._engine.pool)
         self._engine.dispose(close=False)
         if not self._is_usable_in_child:
@@ -82,34 +83,36 @@ class _Connected(OwnedByProcess):
         self.raise_if_inherited("this Landed application")
 
 
-# --- Where the databases differ, what time it is there, and how a transaction is run.
+# --- Connections and transactions
 
 T = TypeVar("T")
 
 BUSY_TIMEOUT_MS: Final = 5_000
-"""How long a SQLite writer waits for another; longer than any transaction of ours."""
+"""How long a SQLite writer waits for the lock. Landed's own transactions are much shorter."""
 RETRIES_MAX: Final = 5
-"""Serialization failures and deadlocks of our own transactions are tried again this often."""
+"""The most attempts at a transaction that fails with a serialization error or a deadlock."""
 _MICROS: Final = 1_000
 DATABASE_CLOCK: Final[ColumnElement[int]] = literal_column(
     "(extract(epoch from pg_catalog.clock_timestamp()) * 1000000)::bigint", BigInteger
 )
-"""Microseconds since 1970, by PostgreSQL's own clock."""
+"""PostgreSQL's clock, in microseconds since the Unix epoch."""
 
 _UUID_PARTS: Final = ((1, 8), (9, 4), (13, 4), (17, 4), (21, 12))
 
 _RAISE: Final = (
     "SELECT pg_catalog.set_config('synchronous_commit', CASE WHEN pg_catalog.current_setting('synchronous_commit')"
     " IN ('off', 'local') THEN 'on' ELSE pg_catalog.current_setting('synchronous_commit') END, true),"
-    # Compiling a statement costs far more than any of ours.
+    # JIT compilation takes far longer than any of Landed's statements.
     " pg_catalog.set_config('jit', 'off', true)"
 )
 
 _READS: Final = "landed_reads"
-"""The option of a connection whose transaction never writes."""
+"""The execution option that marks a read-only transaction."""
 IDLE_S: Final = 60
-"""PostgreSQL ends a transaction of ours that pauses for longer between two statements: the session of
-a machine that vanished must not hold its locks until the connection is found dead."""
+"""Seconds after which PostgreSQL ends an idle transaction of Landed's.
+
+Without it, a machine that disappears would hold its locks until TCP detects the failure.
+"""
 _OWN: Final = (
     f"{_RAISE}, pg_catalog.set_config('idle_in_transaction_session_timeout', '{IDLE_S}s', true)"
 )
@@ -119,16 +122,16 @@ KEEPALIVES: Final = {
     "keepalives_interval": 10,
     "keepalives_count": 3,
 }
-"""A server that vanished is noticed within a minute; by default a thread waits for two hours."""
+"""TCP keepalives that detect an unreachable server within a minute, instead of two hours."""
 
-# SQLSTATE: serialization failure, deadlock. Nothing of the transaction was kept.
+# Serialization failure and deadlock. Both roll back the whole transaction.
 _RETRYABLE_STATES: Final = frozenset({"40001", "40P01"})
 _LOCK_NOT_AVAILABLE: Final = "55P03"
 _READ_ONLY: Final = "25006"
 _NO_RIGHT: Final = "42501"
 _RIGHTS: Final = (
-    "The service's role needs USAGE on the schema landed, and SELECT, INSERT, UPDATE and DELETE on its "
-    "tables: GRANT them"
+    "Grant the database role USAGE on the schema landed, and SELECT, INSERT, UPDATE and "
+    "DELETE on its tables (GRANT)"
 )
 
 
@@ -144,7 +147,7 @@ class AppContext:
     digest_key: bytes = field(repr=False)
     clock: Clock = field(default_factory=SystemClock)
     remembered: list[str] = field(default_factory=list, init=False, repr=False, compare=False)
-    """What was read of the database once: see ``metadata.installation``."""
+    """The cached installation id (see ``migrations.installation``)."""
     _time: NonDecreasingClock = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -155,33 +158,37 @@ class AppContext:
         return AppConnection(conn, self)
 
     def now_us(self) -> int:
-        """This process's clock, microseconds since 1970; never below what it said before.
+        """Return this process's time in microseconds since the Unix epoch. It never decreases.
 
-        On SQLite nor below what another process stored before this one started.
+        On SQLite, it is also never below a time that was stored before this process started.
         """
         return self._time.now_us()
 
     def wall_us(self) -> int:
-        """The host's clock as it is, microseconds since 1970: to be compared with others' clocks."""
+        """Return the host's unadjusted time in microseconds, to compare with other hosts."""
         return int(self.clock.wall_ms()) * _MICROS
 
     def not_below(self, stored_us: int) -> int:
-        """Go on from a stored time; returns how far the host's clock is behind it."""
+        """Keep ``now_us`` at or above a stored time. Return how far the host's clock lags."""
         return self._time.not_below(stored_us)
 
     def identity_digest(self, *parts: str) -> bytes:
-        """The keyed digest of an identity, over its parts as received."""
+        """Return the keyed digest of an identity's parts."""
         return keyed_digest(self.digest_key, *(part.encode() for part in parts))
 
     def content_digest(self, content: bytes) -> bytes:
-        """What a payload, or its fingerprint, is compared by.
+        """Return the keyed digest that is used to compare payloads and fingerprints.
 
-        Of a plain hash the content could be found by trying, where it has few forms: an amount, a birthday.
+        An unkeyed hash would reveal content with few possible values, such as an amount, by brute
+        force.
         """
         return keyed_digest(self.digest_key, b"content", content)
 
     def new_id(self) -> UUID:
-        """A UUID of version 7: rising with time, so that rows of one time lie together."""
+        """Return a version 7 UUID.
+
+        These are ordered by time, so that new rows are adjacent in an index.
+        """
         stamp = (self.now_us() // _MICROS) & ((1 << 48) - 1)
         bits = int.from_bytes(os.urandom(10), "big")
         number = stamp << 80 | bits
@@ -199,36 +206,37 @@ class AppConnection:
 
     @property
     def now(self) -> ColumnElement[int]:
-        """Now, by the clock that orders leases and due times, as an SQL expression.
+        """An SQL expression for the current time, on the clock that leases and due times use.
 
-        PostgreSQL: the server's own clock at this statement (``now()`` stands still inside a
-        transaction). SQLite: this process's clock, as a bound parameter.
+        On PostgreSQL, this is ``clock_timestamp()``, because ``now()`` is constant within a
+        transaction. On SQLite, it is this process's clock, as a bound parameter.
         """
         if is_postgres(self.conn.dialect):
             return DATABASE_CLOCK
         return literal(self.context.now_us(), BigInteger)
 
     def now_us(self) -> int:
-        """The same as a number, microseconds since 1970: what due times and deadlines are compared with."""
+        """Return the value of ``now``, in microseconds since the Unix epoch."""
         return int(self.conn.execute(select(self.now)).scalar_one())
 
     def new_id(self) -> UUID:
-        """See ``AppContext.new_id``."""
+        """Return a version 7 UUID."""
         return self.context.new_id()
 
 
 def is_postgres(dialect: Dialect) -> bool:
+    """Return whether the dialect is PostgreSQL."""
     return dialect.name == "postgresql"
 
 
 def insert_into(conn: Connection, table: Table) -> postgresql.Insert | sqlite.Insert:
-    """An insert that can say what follows if the row is there already."""
+    """Return the dialect's INSERT, which supports ``ON CONFLICT``."""
     insert = postgresql.insert if is_postgres(conn.dialect) else sqlite.insert
     return insert(table)
 
 
 def uuid_text(conn: Connection, column: ColumnElement[UUID]) -> ColumnElement[str]:
-    """A UUID column as the text that ``str(UUID)`` gives, for comparing with text columns."""
+    """Return a UUID column in the format of ``str(UUID)``, for comparison with text columns."""
     if is_postgres(conn.dialect):
         return cast(column, Text)
     return _dashed(column)
@@ -236,7 +244,7 @@ def uuid_text(conn: Connection, column: ColumnElement[UUID]) -> ColumnElement[st
 
 @lru_cache
 def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
-    """Built once for a column: that takes longer than most statements with it."""
+    """Insert the dashes. Cached, because building this takes longer than most queries."""
     raw = type_coerce(column, Text)
     parts = [func.substr(raw, start, size) for start, size in _UUID_PARTS]
     return reduce(lambda text, part: text.concat("-").concat(part), parts[1:], parts[0])
@@ -245,10 +253,10 @@ def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
 def is_among(
     conn: Connection, column: ColumnElement[Any], chosen: Select[Any]
 ) -> ColumnElement[bool]:
-    """A column is one of the values that a SELECT with a limit chooses; the SELECT runs once.
+    """Return a condition that a column is in the result of a subquery, which is evaluated once.
 
-    Under IN, PostgreSQL may run it again for each row of the table: it does so where it expects few
-    rows, as it does of every table before its first statistics.
+    With ``IN``, PostgreSQL may evaluate the subquery and its LIMIT again for each row. It does that
+    when it expects few rows, as for any table without statistics.
     """
     if is_postgres(conn.dialect):
         return column == any_(func.array(chosen.scalar_subquery()))
@@ -256,14 +264,19 @@ def is_among(
 
 
 def open_engine(url: str, *, pool_size: int = 5) -> Engine:
-    """Make an engine whose connections are durable: WAL and full sync, or PostgreSQL's own."""
+    """Create an engine for a SQLite or PostgreSQL URL, configured for durable commits.
+
+    Raises:
+        ConfigurationError: The URL is invalid or unsupported, or the driver is not installed.
+    """
     if not url.startswith(("sqlite:", "postgresql:", "postgresql+psycopg:")):
         raise ConfigurationError(
-            f"records live in sqlite:///PATH or postgresql://…, not {redacted(url)!r}"
+            f"Unsupported database URL {redacted(url)!r}. Use sqlite:///PATH or "
+            "postgresql://user@host:port/database."
         )
     if url.startswith("postgresql://"):
         url = "postgresql+psycopg://" + url.removeprefix("postgresql://")
-    # A handler that takes too long has its connection taken away.
+    # A cancellable connection lets the worker interrupt a handler that times out.
     options: dict[str, Any] = (
         {"factory": CancellableConnection} if url.startswith("sqlite:") else dict(KEEPALIVES)
     )
@@ -273,18 +286,19 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
             pool_size=pool_size,
             max_overflow=pool_size,
             connect_args=options,
-            # SQLite forgets the pages that a connection has cached whenever another one commits.
+            # SQLite clears a connection's page cache whenever another connection commits.
             pool_use_lifo=url.startswith("sqlite:"),
         )
     except (ArgumentError, ValueError):
-        # Neither the text nor the reason is shown: a password may stand in it.
+        # The URL and the original error are omitted, because they may contain a password.
         raise ConfigurationError(
-            "this is no URL of a database; write sqlite:///PATH or "
-            "postgresql://user@host:port/database"
+            "The database URL is invalid. Use sqlite:///PATH or "
+            "postgresql://user@host:port/database."
         ) from None
     except ImportError as e:
         raise ConfigurationError(
-            f"{url.partition(':')[0]} needs an extra: pip install 'landed[postgres]' ({e})"
+            f"The driver for {url.partition(':')[0]} is not installed ({e}). Run: pip "
+            "install 'landed[postgres]'"
         ) from None
     if engine.dialect.name == "sqlite":
         configure_sqlite(engine)
@@ -294,9 +308,10 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
 
 
 def discard_read_only_connections(engine: Engine) -> None:
-    """Have the engine replace its pooled connections when PostgreSQL rejects a write as read-only.
+    """Make the engine replace its pooled connections when PostgreSQL rejects a write as read-only.
 
-    After a failover they may lead to the demoted server, and no ping notices that.
+    After a failover they may still be connected to the demoted server, which a ping does not
+    detect.
     """
     if is_postgres(engine.dialect) and not event.contains(engine.dialect, "handle_error", _recycle):
         event.listen(engine.dialect, "handle_error", _recycle)
@@ -312,14 +327,14 @@ def _recycle(context: ExceptionContext) -> None:
 
 
 def close_engine(engine: Engine) -> None:
-    """Close its connections: those at rest now, and each that a thread still uses as it comes back.
+    """Close an engine's idle connections now, and those in use when they are returned.
 
-    Such a thread is not waited for, and without this its session would stay open at the server.
+    ``Engine.dispose`` alone would leave the connections that other threads are using open.
     """
     pool = engine.pool
-    engine.dispose()  # and has a new pool, should it be used again: that one keeps what it opens
+    engine.dispose()  # replaces the pool, so the engine stays usable
     event.listen(pool, "checkin", _close_what_comes_late)
-    pool.dispose()  # what came back in between
+    pool.dispose()  # connections that were returned in between
 
 
 def _close_what_comes_late(_connection: object, entry: ConnectionPoolEntry) -> None:
@@ -327,24 +342,25 @@ def _close_what_comes_late(_connection: object, entry: ConnectionPoolEntry) -> N
 
 
 def configure_sqlite(engine: Engine) -> None:
-    """Set up a SQLite engine, ours or a user's: WAL, full sync, writers that wait.
+    """Configure a SQLite engine with WAL mode, full synchronization and a busy timeout.
 
-    A transaction begins as a writer, because one that read first cannot become a writer after
-    another commit: it fails at once, and no waiting helps.
+    Transactions start with ``BEGIN IMMEDIATE``. One that started as a reader would fail at its
+    first write, without waiting, if another transaction had committed in between.
     """
 
     @event.listens_for(engine, "connect")
     def _prepare(connection: object, _entry: ConnectionPoolEntry) -> None:
         if sys.version_info >= (3, 12) and isinstance(connection, CancellableConnection):
-            # A listener of the program may have set it: then BEGIN fails, or commit() does nothing.
+            # The application's listener may have set autocommit. BEGIN would then fail, or commit()
+            # do nothing.
             connection.autocommit = True  # ends the transaction that False has begun
             connection.autocommit = sqlite3.LEGACY_TRANSACTION_CONTROL
-        connection.isolation_level = None  # type: ignore[attr-defined]  # the driver must not begin
+        connection.isolation_level = None  # type: ignore[attr-defined]  # no implicit BEGIN
         cursor = connection.cursor()  # type: ignore[attr-defined]
         cursor.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
         cursor.execute("PRAGMA journal_mode = WAL")
         cursor.execute("PRAGMA synchronous = FULL")
-        cursor.execute("PRAGMA secure_delete = ON")  # else what is erased stays in the file
+        cursor.execute("PRAGMA secure_delete = ON")  # or erased data stays in the file
         cursor.close()
         if isinstance(connection, CancellableConnection):
             connection.watch_files()
@@ -357,10 +373,9 @@ def configure_sqlite(engine: Engine) -> None:
 
 
 def overwrite_erased(engine: Engine) -> bool:
-    """Take what was erased or encrypted out of SQLite's write-ahead log, which holds earlier pages.
+    """Truncate SQLite's write-ahead log, whose old pages may contain erased or unencrypted data.
 
-    Returns:
-        whether it is out; False: a program reads the database, try again later.
+    Return ``False`` if a reader blocked the truncation. The caller should then retry later.
     """
     if engine.dialect.name != "sqlite":
         return True
@@ -376,10 +391,10 @@ def overwrite_erased(engine: Engine) -> bool:
 
 
 def check_durability(conn: Connection) -> None:
-    """Refuse a database that would lose an acknowledged commit.
+    """Check that the database cannot lose an acknowledged commit.
 
     Raises:
-        ConfigurationError: naming the setting.
+        ConfigurationError: A setting weakens durability.
     """
     weak: list[str] = []
     if is_postgres(conn.dialect):
@@ -399,7 +414,7 @@ def check_durability(conn: Connection) -> None:
 
 
 def require_durable_commit(conn: Connection) -> None:
-    """Make this transaction's commit durable, whatever the server's default is."""
+    """Make the current transaction's commit synchronous, whatever the server's default is."""
     if is_postgres(conn.dialect):
         conn.exec_driver_sql(_RAISE)
 
@@ -412,22 +427,21 @@ def transact(
     tries_max: int = RETRIES_MAX,
     wait_ms: int | None = None,
 ) -> T:
-    """Run one transaction and commit it.
+    """Run ``work`` in a transaction, commit it, and return the result.
 
-    Serialization failures and deadlocks are tried again, since nothing of them was kept. Anything
-    else is translated and raised; after a commit whose answer was lost ``is_outcome_known`` is
-    False, and the caller must look before it does anything again.
+    Serialization failures and deadlocks are retried.
 
     Args:
-        engine: where.
-        work: everything between begin and commit; it may run several times.
-        is_durable: the commit is on disk before this returns, whatever the server's default is.
-        tries_max: of the whole transaction.
-        wait_ms: the longest wait for one lock on PostgreSQL; see ``is_held``. None: as the server is
-            set up.
+        engine: The database.
+        work: The body of the transaction. It may be called more than once.
+        is_durable: Whether to force a synchronous commit, whatever the server's default is.
+        tries_max: The most attempts at the whole transaction.
+        wait_ms: The lock timeout on PostgreSQL (see ``is_held``). ``None`` uses the server's
+            setting.
 
     Raises:
-        StorageError: the database failed.
+        StorageError: The database failed. If ``is_outcome_known`` is false, the commit may have
+            succeeded, and the caller must check before it retries.
     """
     for attempt in range(1, tries_max + 1):
         is_committing = False
@@ -451,10 +465,10 @@ def transact(
 
 
 def read(engine: Engine, work: Callable[[Connection], T]) -> T:
-    """Run a transaction that only reads: it waits for no writer, and holds up none.
+    """Run ``work`` in a read-only transaction, which neither waits for writers nor blocks them.
 
     Raises:
-        StorageError: the database failed.
+        StorageError: The database failed.
     """
     try:
         with engine.connect().execution_options(**{_READS: True}) as conn, conn.begin():
@@ -464,7 +478,10 @@ def read(engine: Engine, work: Callable[[Connection], T]) -> T:
 
 
 def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
-    """Say a database's failure in our words; of a commit without an answer nobody knows."""
+    """Convert a driver error to a ``StorageError``.
+
+    An interrupted commit has an unknown outcome.
+    """
     return StorageError(
         f"the database failed: {_first_line(error)}",
         is_outcome_known=not (is_committing and _is_commit_answer_lost(error)),
@@ -472,7 +489,7 @@ def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
 
 
 def configure_transaction(conn: Connection, wait_ms: int | None = None) -> None:
-    """Make a transaction of ours durable, and bound what it holds and waits for, in one statement."""
+    """Set a synchronous commit, an idle timeout and a lock timeout for a PostgreSQL transaction."""
     if is_postgres(conn.dialect):
         waits = (
             ""
@@ -483,14 +500,14 @@ def configure_transaction(conn: Connection, wait_ms: int | None = None) -> None:
 
 
 def is_held(error: BaseException | None) -> bool:
-    """Say whether a wait for a lock reached its bound: another transaction is still open."""
+    """Return whether an error is a PostgreSQL lock timeout."""
     if isinstance(error, StorageError):
         error = error.__cause__
     return getattr(getattr(error, "orig", None), "sqlstate", None) == _LOCK_NOT_AVAILABLE
 
 
 def is_retryable(error: DBAPIError) -> bool:
-    """Say whether the database refused a whole transaction that may simply be run again."""
+    """Return whether an error is a serialization failure, a deadlock or a locked SQLite database."""
     state = getattr(error.orig, "sqlstate", None)
     if state is not None:
         return state in _RETRYABLE_STATES
@@ -498,19 +515,22 @@ def is_retryable(error: DBAPIError) -> bool:
 
 
 def as_retry(error: DBAPIError) -> RetryTransactionError | None:
-    """A user's own transaction must be run again by the user; None if it need not."""
+    """Convert a retryable error to a ``RetryTransactionError``.
+
+    Return ``None`` for other errors.
+    """
     if not is_retryable(error):
         return None
     retry = RetryTransactionError(
-        "the database refused the whole transaction; run it again. On SQLite begin it with "
-        "BEGIN IMMEDIATE (landed.db.connection.configure_sqlite does)"
+        "The transaction conflicted with another one. Retry it from the start. On SQLite, "
+        "start it with BEGIN IMMEDIATE, as landed.db.connection.configure_sqlite does."
     )
     retry.__cause__ = error
     return retry
 
 
 def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
-    """A capped exponential delay with full jitter, microseconds."""
+    """Return a capped exponential delay with full jitter, in microseconds."""
     return rng.randint(0, min(cap_us, base_us * 2 ** min(tries, 32)))
 
 
@@ -519,7 +539,7 @@ def _is_commit_answer_lost(error: DBAPIError) -> bool:
         return True
     state = getattr(error.orig, "sqlstate", None)
     if state is not None:
-        return bool(state.startswith(("08", "57P")))  # the connection or the server went away
+        return bool(state.startswith(("08", "57P")))  # connection failure or server shutdown
     return not is_retryable(error)
 
 
@@ -531,10 +551,10 @@ def _first_line(error: DBAPIError) -> str:
 
 
 def ping(engine: Engine) -> None:
-    """Ask the database anything.
+    """Check that the database responds to a query.
 
     Raises:
-        StorageError: it cannot be reached.
+        StorageError: The database cannot be reached.
     """
     try:
         with engine.connect() as conn:

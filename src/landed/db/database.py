@@ -1,4 +1,4 @@
-"""Runs one process's transactions off the event loop."""
+"""A worker's access to the database, and the ingest clock."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from sqlalchemy import ColumnElement, Connection, Engine, and_, case, func, sele
 from landed.db.connection import AppConnection, AppContext, insert_into, read, transact
 from landed.db.tables import ingest_clock
 
-# --- A worker's transactions, which run off the event loop and are serialized on SQLite.
+# --- Transactions of a worker
 
 T = TypeVar("T")
 
 
 class WorkerDatabase:
-    """What the agents of one event loop share: the database, and who of them writes next.
+    """A runner of transactions on threads, shared by the worker loops of one event loop.
 
-    SQLite has one writer. Those that meet at its lock sleep for longer than the one before them takes,
-    so ours wait for each other here. On PostgreSQL none waits.
+    SQLite allows one writer, and its busy handler sleeps longer than most transactions take.
+    Writers therefore queue on an asyncio lock. PostgreSQL needs no such lock.
     """
 
     runs_inline = False
@@ -39,18 +39,18 @@ class WorkerDatabase:
 
     @property
     def write_lock(self) -> AbstractAsyncContextManager[object]:
-        """The right to write, for a transaction that is run elsewhere."""
+        """The lock to hold around a write transaction that does not use ``transact``."""
         return nullcontext() if self._lock is None else self._lock
 
     def monotonic_ms(self) -> float:
-        """For durations."""
+        """Return the monotonic time in milliseconds, for measuring durations."""
         return float(self.context.clock.monotonic_ms())
 
     async def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
-        """Run one transaction on a thread, and commit it.
+        """Run ``work`` in a transaction on a thread, commit it, and return the result.
 
         Raises:
-            StorageError: the database failed.
+            StorageError: The database failed.
         """
 
         def on_connection(conn: Connection) -> T:
@@ -67,29 +67,29 @@ class WorkerDatabase:
         return await asyncio.to_thread(read, self.engine, work)
 
     def transact_blocking(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
-        """Run one transaction on this thread, and commit it. The caller holds ``turn``."""
+        """Run one transaction on this thread, and commit it. The caller holds ``write_lock``."""
         return transact(self.engine, work, is_durable=is_durable)
 
 
-# --- The ingest clock: how long events could be received, all told (rule H38).
+# --- The ingest clock
 #
-# It stands still while nothing can be received, so that a week of downtime does not use up the week in
-# which late deliveries may still come.
+# It measures the total time during which events could be received (rule H38). It stops during
+# downtime, so that a week of downtime does not use up the week in which late deliveries may arrive.
 
 HEARTBEAT_GAP_MAX_US: Final = 60_000_000
-"""Between two beats that are further apart than this, nothing could be received."""
+"""A longer gap between two heartbeats counts as downtime."""
 
 
 def ingest_us() -> ColumnElement[int]:
-    """The ingest clock, microseconds, as an SQL expression."""
+    """Return an SQL expression for the ingest clock, in microseconds."""
     ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)
 
 
 def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
-    """Let the ingest clock go on: called regularly by each process that can receive.
+    """Record a heartbeat, which advances the ingest clock unless the gap exceeds ``gap_max_us``.
 
-    A longer silence than ``gap_max_us`` counts as downtime, and downtime ages nothing.
+    Every process that can receive events calls this regularly.
     """
     at = db.now
     statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)

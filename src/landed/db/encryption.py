@@ -1,4 +1,4 @@
-"""Payloads that are stored already: counted by the key that they need, and written anew under the newest."""
+"""Key rotation: counting stored payloads by encryption key, and encrypting them with the newest."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ from landed.db.connection import transact
 from landed.db.types import Payload, PayloadText
 
 PLAIN: Final = "no key"
-"""What is counted of payloads that anybody can read."""
+"""The label for unencrypted payloads."""
 BATCH: Final = 200
-"""Rows in one transaction: few enough for others not to wait."""
+"""Rows per transaction, few enough not to block other writers."""
 
 
 def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
-    """How many payloads, and texts that quote one, need which key. Looks at every row."""
+    """Count the stored payloads and payload texts by encryption key. This scans every row."""
     found: Counter[str] = Counter()
     for table, columns in _columns(metadata):
         for column in columns:
@@ -63,17 +63,17 @@ def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
 
 
 def reencrypt_stored(engine: Engine, metadata: MetaData, tell: Callable[[int], None]) -> None:
-    """Write everything anew that is not under the newest key; what cannot be read is left as it is.
+    """Encrypt all stored values with the newest key. Values that cannot be decrypted are unchanged.
 
-    May be stopped at any time, and run again: what is done is passed over.
+    It is safe to interrupt this function and run it again. Rows that are done are skipped.
 
     Args:
-        engine: of the records.
-        metadata: the tables.
-        tell: is given how many rows were written, after each transaction.
+        engine: The database.
+        metadata: The tables to process.
+        tell: Called after each transaction with the number of rows that it wrote.
 
     Raises:
-        StorageError: the database failed; run it again.
+        StorageError: The database failed.
     """
     for table, columns in _columns(metadata):
         last: Sequence[Any] | None = ()
@@ -86,9 +86,12 @@ def reencrypt_stored(engine: Engine, metadata: MetaData, tell: Callable[[int], N
 def _rewrite(
     conn: Connection, table: Table, columns: Sequence[Column[Any]], last: Sequence[Any]
 ) -> tuple[int, Sequence[Any] | None]:
-    """One batch behind a row; returns how many there were, and the last one, or None at the end."""
+    """Rewrite the batch after ``last``.
+
+    Return its size and last key, which is ``None`` at the end.
+    """
     ids = list(table.primary_key.columns)
-    # Locked, so that nothing comes back that is erased meanwhile.
+    # Lock the rows, so that a concurrently erased payload is not written back.
     query = select(*ids, *columns).order_by(*ids).limit(BATCH).with_for_update()
     if last:
         after = [literal(value, id.type) for value, id in zip(last, ids, strict=True)]
@@ -116,7 +119,7 @@ def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]
 
 
 def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
-    """The part of a stored value that says which key it needs, and what stands there for the newest."""
+    """Return the prefix of a stored value that names its key, and that prefix for the newest key."""
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
         part = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)
@@ -128,7 +131,7 @@ def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
 
 
 def _is_there(column: Column[Any]) -> ColumnElement[bool]:
-    """An empty text is stored as it is."""
+    """Return a condition that a value is present. Empty strings are never encrypted."""
     if isinstance(column.type, PayloadText):
         return type_coerce(column, Text) != ""
     return column.is_not(None)

@@ -1,7 +1,7 @@
 """Schema creation and upgrades, and the metadata that is checked at startup.
 
-A database without them gets them as they are declared now. One that has them goes through the numbered
-steps that it lacks: after a release, each change of a declared table needs such a step.
+A new database gets the tables as they are currently defined. An existing one runs the numbered
+steps that it lacks. After a release, every change to a table needs such a step.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ from landed.db.tables import (
 )
 from landed.db.types import PREFIX, SCHEMA, begin_migration, schema_on
 
-# --- How tables come to be, and are brought up to date.
+# --- Migrations
 
 applied: Final = Table(
     PREFIX + "migrations",
@@ -58,16 +58,16 @@ applied: Final = Table(
     Column("version", Integer, primary_key=True, autoincrement=False),
     Column("applied_at", DateTime(timezone=True), server_default=func.current_timestamp()),
 )
-"""Which versions a database had, by set of tables."""
+"""The versions that were applied to this database, for each set of tables."""
 
 
 class TableSet(NamedTuple):
-    """Tables that are made and brought up to date together."""
+    """A set of tables that are created and upgraded together."""
 
     name: str
     metadata: MetaData
     steps: tuple[Callable[[Connection], None], ...] = ()
-    """What was changed after a release: the first step leads from version 1 to version 2."""
+    """The upgrade steps. The first one upgrades version 1 to version 2."""
 
     @property
     def newest(self) -> int:
@@ -79,24 +79,24 @@ CORE: Final = TableSet("core", metadata)
 
 
 def migrate(engine: Engine, tables: TableSet = CORE) -> int:
-    """Make the tables or bring them up to date, in one transaction; safe from many replicas at once.
+    """Create or upgrade the tables in one transaction. Safe to call from several processes at once.
 
-    Returns the version that was found: 0 if there were none.
+    Return the previous version, or 0 if the tables did not exist.
 
     Raises:
-        StorageForeignError: a newer version wrote this database.
-        StorageError: the database failed; nothing was applied.
+        IncompatibleStorageError: A newer release created the tables.
+        StorageError: The database failed.
     """
     return transact(engine, lambda conn: migrate_within(conn, tables))
 
 
 def migrate_within(conn: Connection, tables: TableSet) -> int:
-    """As ``migrate``, within a transaction that you commit."""
+    """Create or upgrade the tables in the caller's transaction, and return the previous version."""
     if is_postgres(conn.dialect) and version(conn, tables) == tables.newest:
-        return tables.newest  # this needs no right to create anything
+        return tables.newest  # this path needs no CREATE privilege
     begin_migration(conn)
     conn.execute(CreateTable(applied, if_not_exists=True))
-    # Removes nothing. On SQLite this transaction is the only one that writes from here on.
+    # Deletes nothing, but acquires SQLite's write lock.
     conn.execute(delete(applied).where(applied.c.version < 0))
     found = version(conn, tables)
     if found == tables.newest:
@@ -113,7 +113,7 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
 
 
 def version(conn: Connection, tables: TableSet = CORE) -> int:
-    """Which version of these tables the database has; 0 if it has none."""
+    """Return the version of the tables in the database, or 0 if they do not exist."""
     if not inspect(conn).has_table(applied.name, schema_on(conn)):
         return 0
     newest = select(func.max(applied.c.version)).where(applied.c.tables == tables.name)
@@ -121,25 +121,25 @@ def version(conn: Connection, tables: TableSet = CORE) -> int:
 
 
 def check_version(conn: Connection, tables: TableSet = CORE) -> None:
-    """Refuse to work on tables of another version.
+    """Check that the tables have the version that this release needs.
 
     Raises:
-        StorageForeignError: saying what to do.
+        IncompatibleStorageError: The tables are older or newer.
     """
     found, newest = version(conn, tables), tables.newest
     if found > newest:
         raise IncompatibleStorageError(
-            f"the {tables.name} tables of this database have version {found}, made by a newer "
-            f"release; this one knows {newest}. Upgrade it"
+            f"The {tables.name} tables have version {found}, from a newer release. This "
+            f"release supports version {newest}. Upgrade Landed."
         )
     if found < newest:
         raise IncompatibleStorageError(
-            f"the {tables.name} tables of this database have version {found}, this release needs "
-            f"{newest}: run 'landed migrate --database URL'"
+            f"The {tables.name} tables have version {found}, but this release needs "
+            f"{newest}. Run 'landed migrate --database URL'."
         )
 
 
-# --- What a database remembers about itself, and what is checked before it is used.
+# --- Metadata
 
 APP_NAME: Final = "app_name"
 DIGEST_KEY_CHECK: Final = "digest_key_check"
@@ -161,7 +161,7 @@ def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = Tru
 
 
 def read(conn: Connection, name: str) -> str | None:
-    """A value the database remembers under a name."""
+    """Return a metadata value, or ``None`` if it is not set."""
     return conn.execute(select(meta.c.value).where(meta.c.name == name)).scalar()
 
 
@@ -173,22 +173,26 @@ def installation(db: AppConnection) -> str:
 
 
 def digest_key(engine: Engine) -> bytes:
-    """The secret that was drawn with the tables.
+    """Return the digest key that was generated with the tables.
 
     Raises:
-        ConfigurationError: it was taken out.
-        StorageError: the tables are not there, or the database failed.
+        ConfigurationError: The key was exported and is no longer in the database.
+        StorageError: The tables do not exist, or the database failed.
     """
     found = transact(engine, lambda conn: read(conn, DIGEST_KEY), is_durable=False)
     if found is None:
         raise ConfigurationError(
-            "the digest key of this database was taken out of it: set LANDED_DIGEST_KEY, as the program has it"
+            "The digest key was exported from this database. Set LANDED_DIGEST_KEY to the "
+            "value that the application uses."
         )
     return found.encode()
 
 
 def export_digest_key(conn: Connection) -> str | None:
-    """Keep the secret here no longer, and return it: from now on the program must bring it. None: it is gone."""
+    """Delete the digest key and return it, or return ``None`` if it was already exported.
+
+    The application must supply the key from then on.
+    """
     found = read(conn, DIGEST_KEY)
     conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY))
     return found
@@ -196,12 +200,12 @@ def export_digest_key(conn: Connection) -> str | None:
 
 def _drawn(conn: Connection, name: str) -> str:
     found = read(conn, name)
-    assert found is not None, "drawn with the table"
+    assert found is not None, "generated when the table was created"
     return found
 
 
 def has_digest_key(db: AppConnection) -> bool:
-    """Whether this process digests contents and identities as the program does."""
+    """Return whether this process has the same digest key as the application."""
     return read(db.conn, DIGEST_KEY_CHECK) in (None, _digest_key_check(db))
 
 
@@ -210,7 +214,7 @@ def _digest_key_check(db: AppConnection) -> str:
 
 
 def write(conn: Connection, name: str, value: str) -> None:
-    """Remember a value under a name, in place of the one before."""
+    """Set a metadata value, replacing any previous one."""
     conn.execute(
         insert_into(conn, meta)
         .values(name=name, value=value)
@@ -219,10 +223,10 @@ def write(conn: Connection, name: str, value: str) -> None:
 
 
 def write_if_absent(conn: Connection, name: str, value: str) -> str:
-    """Remember a value unless one is remembered already; returns what stands."""
+    """Set a metadata value unless it is already set, and return the stored value."""
     conn.execute(insert_into(conn, meta).values(name=name, value=value).on_conflict_do_nothing())
     stands = read(conn, name)
-    assert stands is not None, "a row that hindered an insert can be read"
+    assert stands is not None, "the row was inserted or already existed"
     return stands
 
 
@@ -238,35 +242,36 @@ def _check(db: AppConnection) -> None:
     check = _digest_key_check(db)
     if not hmac.compare_digest(write_if_absent(db.conn, DIGEST_KEY_CHECK, check), check):
         raise ConfigurationError(
-            "the digest key is not the one this database was begun with: no repeat would be "
-            "recognised. Bring back the key (LANDED_DIGEST_KEY, or its file)"
+            "The digest key differs from the one that this database was created with, so "
+            "duplicates would not be detected. Restore the original key (LANDED_DIGEST_KEY, "
+            "or its file)."
         )
 
 
-# --- The time of the newest record, from which a new process continues.
+# --- The latest stored time
 #
-# A host whose clock was put back would else date new records before old ones: a key that its recipient
-# has long forgotten would seem fresh enough to send again, a worker that was killed would seem to hold
-# its claims for hours. On PostgreSQL the server's clock decides, and is its operator's to keep.
+# On SQLite, a new process continues from the latest stored time. If the host's clock were set back,
+# an expired idempotency key would otherwise look recent enough to retry, and a killed worker's
+# leases would last for hours. PostgreSQL uses the server's clock instead.
 
 NEWEST: Final = "newest_us"
 
 
 def keep(db: AppConnection) -> None:
-    """Write down what time it is; called every few seconds by each worker, which so gives a sign of life.
+    """Store the current time. Each worker calls this every few seconds, as a heartbeat.
 
-    Attempts carry no id that tells their time, and reading all of them at a start would take too long:
-    after a kill, as much may be missing as passes between two calls.
+    Attempts have no time-ordered id, and scanning them at startup would be too slow. After a crash,
+    the stored time may therefore be behind by the interval between two calls.
     """
     now_us = db.now_us()
     write(db.conn, NEWEST, str(max(now_us, _marked(db.conn))))
 
 
 def resume(db: AppConnection) -> int:
-    """Go on from the newest time on record; returns by how much the clock is behind it, microseconds."""
+    """Continue from the latest stored time. Return how many microseconds the clock lags."""
     if is_postgres(db.conn.dialect):
         return 0
-    # Ids are of version 7: the highest one is the newest, and an index knows it.
+    # The ids are version 7 UUIDs, so the primary key index gives the latest time.
     newest = [
         db.conn.execute(select(func.max(column))).scalar()
         for column in (receipts.c.receipt_id, outbox.c.outbox_id, effects.c.effect_id)

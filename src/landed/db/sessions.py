@@ -1,7 +1,4 @@
-"""Integration with the application's sessions and transactions.
-
-A forgotten ``await`` would lose it without a word.
-"""
+"""Integration with the application's sessions: a guard against early commits, and deferred writes."""
 
 from __future__ import annotations
 
@@ -17,9 +14,7 @@ from sqlalchemy.orm import Session, SessionTransaction
 
 from landed._internal.errors import ConfigurationError, StorageError
 
-# --- A transaction of ours stays open while the program's code runs in it.
-#
-# An early commit would keep a function's rows without its answer, or mark events as handled that were not.
+# --- Commit guard
 
 _START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
 ENDS_TRANSACTION: Final = re.compile(
@@ -28,13 +23,16 @@ ENDS_TRANSACTION: Final = re.compile(
 
 
 class CommitGuard:
-    """Within the block, refuse what ends a connection's transaction.
+    """A context manager that blocks commits and rollbacks on a connection.
 
-    It sees how each statement begins: not what a stored function does, nor the driver's own connection.
+    An early commit would store a function's changes without its response, or mark an event as
+    handled before its handler finished. The guard checks only the start of each statement. It
+    cannot see into stored functions, or statements sent directly to the driver's connection.
 
     Raises:
-        ConfigurationError: at the attempt, and at the end of the block if that one was swallowed.
-        StorageError: SQLite has rolled it back by itself, and the code went on.
+        ConfigurationError: The code tried to end the transaction. If the code catches this error,
+            it is raised again at the end of the block.
+        StorageError: SQLite rolled back the transaction after an error, and the code continued.
     """
 
     def __init__(self, conn: Connection) -> None:
@@ -46,7 +44,7 @@ class CommitGuard:
         self._check_open()
         event.listen(self._conn, "before_cursor_execute", self._look)
         event.listen(self._conn, "commit", self._undo)
-        # Ahead of their events, after which the transaction cannot go on.
+        # Replace the methods, because the transaction is unusable by the time their events fire.
         vars(self._conn).update(commit=self._refuse, rollback=self._refuse)
         return self
 
@@ -61,11 +59,11 @@ class CommitGuard:
             self._check_open()
 
     def _undo(self, conn: Connection) -> None:
-        conn.connection.rollback()  # after a commit that raises, SQLAlchemy does not
+        conn.connection.rollback()  # SQLAlchemy does not roll back after a commit that raises
         self._refuse()
 
     def _check_open(self) -> None:
-        """Some errors end SQLite's transaction; from then on each statement would commit itself."""
+        """Raise if an error ended SQLite's transaction, as later statements would autocommit."""
         conn = self._conn
         begun = conn.get_transaction()
         if conn.dialect.name != "sqlite" or begun is None or conn.invalidated:
@@ -73,7 +71,10 @@ class CommitGuard:
         if getattr(conn.connection.driver_connection, "in_transaction", True):
             self._seen_open = begun
         elif begun is self._seen_open:
-            raise StorageError("SQLite rolled the whole transaction back at an error before this")
+            raise StorageError(
+                "SQLite rolled back the whole transaction after an earlier error. Do not catch "
+                "that error."
+            )
 
     def _look(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
         self._check_open()
@@ -84,12 +85,13 @@ class CommitGuard:
     def _refuse(self) -> NoReturn:
         self._has_refused = True
         raise ConfigurationError(
-            "Landed ends this transaction when the function has returned: do not commit or roll back "
-            "its connection. Write db.commit() or db.rollback() on the session, or raise to undo it all"
+            "Landed commits this transaction after the function returns, so do not commit "
+            "or roll back its connection. Call db.commit() or db.rollback() on the session "
+            "instead, or raise an exception to roll back everything."
         )
 
 
-# --- What is asked for in a session: at once in a plain one; in an async one when it is awaited, or with the commit.
+# --- Deferred writes
 
 T = TypeVar("T")
 
@@ -97,12 +99,18 @@ _SOON: Final = "landed.soon"
 
 
 def within(db: Any, work: Callable[[Session], T]) -> Any:
-    """Do something in a session of the program; returns its result, or what to await for it."""
+    """Run ``work`` in a session and return its result.
+
+    For an ``AsyncSession``, return an awaitable.
+    """
     return DeferredEnqueue(db, work) if isinstance(db, AsyncSession) else work(db)
 
 
 class DeferredEnqueue(Awaitable[T]):
-    """Await it for the result. It is done with the next commit in any case, unless that is rolled back."""
+    """A write in an ``AsyncSession`` that runs when it is awaited, or else at the next commit.
+
+    A forgotten ``await`` therefore cannot silently lose the write. A rollback discards it.
+    """
 
     _result: T
 
@@ -124,6 +132,7 @@ class DeferredEnqueue(Awaitable[T]):
         return self._db.run_sync(self.do).__await__()
 
     def do(self, session: Session) -> T:
+        """Run the write now, and return its result."""
         # Earlier calls that were not awaited go first: messages with one key must keep their order.
         for earlier in takewhile(lambda other: other is not self, session.info[_SOON]):
             earlier.do_at_commit(session)
@@ -132,13 +141,13 @@ class DeferredEnqueue(Awaitable[T]):
         return self._result
 
     def do_at_commit(self, session: Session) -> None:
-        """That may be the commit of a later savepoint, which can still be undone."""
+        """Run the write unless it has run. If its savepoint is rolled back, it runs again later."""
         if self._done_within is None:
             self._result = self._work(session)
             self._done_within = _innermost(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
-        """Whether it was asked for outside of what is undone; if it was done inside, it is due again."""
+        """Return whether the write survives a rollback. If it was undone, mark it as pending."""
         if _is_within(self._done_within, rolled_back):
             self._done_within = None
         return not _is_within(self._within, rolled_back)
@@ -164,6 +173,6 @@ def _forget(session: Session, rolled_back: SessionTransaction) -> None:
 
 
 def _forget_at_close(session: Session, ended: SessionTransaction) -> None:
-    """``close`` tells of no rollback. After a commit all of it is done."""
+    """Discard the writes when the transaction ends, because ``close`` emits no rollback event."""
     if ended.parent is None:
         _forget(session, ended)

@@ -1,12 +1,12 @@
-"""Statements that are built once for each database, and then only run.
+"""SQL statements that are built once per dialect and then cached.
 
-Building a statement costs several times what running it costs, so the statements of every event and
-effect are built here, at their first use, and kept.
+Building a statement costs several times more than executing it, which matters for the statements
+that run for every event and effect.
 
-``Prepared`` is one statement with values. ``Each`` is one statement for many rows, each with guards of
-its own. The database is handed all rows at once, as one JSON document that the statement reads like a
-table: PostgreSQL's driver takes several times as long to write the same as arrays, and SQLite would make
-its temporary tables for every ``IN`` and ``RETURNING`` anew for each row.
+``Prepared`` executes a statement with one set of values. ``Each`` executes one for many rows, each
+with its own conditions. It passes all rows as one JSON document, which the statement reads as a
+table. The PostgreSQL driver needs several times longer to encode the same rows as arrays, and with
+one statement per row SQLite would rebuild its temporary tables for every ``IN`` and ``RETURNING``.
 """
 
 from __future__ import annotations
@@ -53,9 +53,9 @@ FLAG: Final = Boolean()
 
 
 class _Ids(UserDefinedType[str]):
-    """Ids as PostgreSQL's own text of an array, taken as an array when the statement is bound.
+    """A list of UUIDs in PostgreSQL's array syntax, converted to an array when it is bound.
 
-    A cast of a text would be made anew for each row that is looked at, where the table is walked through.
+    An ordinary cast from text would be evaluated again for each row of a sequential scan.
     """
 
     cache_ok = True
@@ -67,7 +67,7 @@ class _Ids(UserDefinedType[str]):
 
 _IDS: Final = _Ids()
 Values = Mapping[str, Any]
-"""One row, or the values of one statement, by name."""
+"""Parameter values by name, for one row or one statement."""
 Insert = postgresql.Insert | sqlite.Insert
 _AT: Final = "at_us"
 _ROWS: Final = "its_rows"
@@ -75,15 +75,16 @@ _BLOBS: Final = "its_blobs"
 
 
 def sql_literals(*words: str) -> list[ColumnElement[str]]:
-    """Constants for ``IN`` within the statement's text. No planner takes a partial index for parameters.
+    """Return string constants as SQL literals, for use with ``IN``. The values are not escaped.
 
-    SQLite needs them in the order in which the index has them, too.
+    The query planners do not use a partial index for bound parameters. SQLite also requires the
+    values in the same order as in the index.
     """
     return [literal_column(f"'{word}'") for word in words]
 
 
 class StatementParts:
-    """What a statement is built from, on one database."""
+    """The parameters and helpers from which a statement is built for one dialect."""
 
     def __init__(
         self, types: Mapping[str, TypeEngine[Any]], *, is_postgres: bool, is_each: bool
@@ -92,7 +93,7 @@ class StatementParts:
         self.at: ColumnElement[int] = (
             DATABASE_CLOCK if is_postgres else bindparam(_AT, type_=NUMBER)
         )
-        """Now, by the clock that orders leases and due times (see ``AppConnection.now``)."""
+        """The current time on the database clock (see ``AppConnection.now``)."""
         self._columns: dict[str, ColumnElement[Any]] = {
             name: bindparam(f"its_{name}", type_=kind) for name, kind in types.items()
         }
@@ -105,34 +106,35 @@ class StatementParts:
             self._columns = _columns_on_sqlite(types)
 
     def __getitem__(self, name: str) -> Any:
-        """A value, or each row's value."""
+        """Return the SQL expression for a named parameter."""
         return self._columns[name]
 
     def among(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
-        """A column is one of the ids that are given as a list under this name."""
+        """Return a condition that ``element`` is in the list of ids passed as parameter ``name``."""
         if self.is_postgres:
             return element == any_(bindparam(f"its_{name}", type_=_IDS))
-        # Not from JSON: SQLite takes that for 25 ids, and walks through a table that it believes to be small.
+        # Not json_each: SQLite estimates 25 rows for it, and then scans a table that it considers
+        # small.
         return element.in_(bindparam(f"its_{name}", type_=ID, expanding=True))
 
     def insert(self, table: Table, **values: Any) -> Insert:
-        """Insert the values that have the names of columns, and these; add what a conflict does."""
+        """Return an INSERT of ``values`` and of all parameters that are named like a column."""
         own = {name: value for name, value in self._columns.items() if name in table.c}
         columns = {**own, **values}
-        # SQLite takes the ON of a conflict for one of a join, unless a WHERE stands before it.
+        # Without a WHERE, SQLite parses the ON of ON CONFLICT as part of a join.
         source = select(*columns.values()).where(text("1 = 1"))
         insert: Insert = postgresql.insert(table) if self.is_postgres else sqlite.insert(table)
         return insert.from_select(list(columns), source)
 
 
 def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, ColumnElement[Any]]:
-    """Read what ``_rows_for_sqlite`` writes."""
+    """Return the expressions that read the columns encoded by ``_rows_for_sqlite``."""
     rows = func.json_each(bindparam(_ROWS, type_=TEXT)).table_valued("value")
-    # With an OFFSET SQLite cuts each row out of the document once, and not for each of its values.
+    # OFFSET makes SQLite extract each row from the document once, instead of once per column.
     apart = literal_column("0", NUMBER)
     cut = select(rows.c.value).offset(apart).subquery()
-    # Planned as for one row, each is looked up by its key. For more, SQLite would walk through a table
-    # that was small when its statistics were taken.
+    # With an estimate of one row, SQLite looks up each row by its key. With more, it would scan a
+    # table that was small when its statistics were collected.
     as_one = text("likelihood(value <> '', 0.04)")
     row = select(cut.c.value).where(as_one).offset(apart).subquery("each").c.value
     paths = (literal_column(f"'$[{place}]'", TEXT) for place in count())
@@ -149,8 +151,11 @@ def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, Column
 def _rows_for_sqlite(
     rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]
 ) -> dict[str, Any]:
-    """Rows as JSON arrays. JSON has no bytes: they lie beside it, and a row says where and how many."""
-    blobs = bytearray(1)  # of an empty one, ``substr`` is NULL
+    """Encode rows as JSON arrays.
+
+    Bytes go into a separate blob, referenced by offset and length.
+    """
+    blobs = bytearray(1)  # ``substr`` of an empty blob is NULL
     columns: list[Sequence[Any]] = []
     for name, kind in types.items():
         values = _stored([row[name] for row in rows], kind)
@@ -169,10 +174,11 @@ Build = Callable[[StatementParts], Executable]
 
 
 class Prepared:
-    """One statement.
+    """A statement that is built on first use and cached per dialect.
 
     Args:
-        types: its values by name, apart from lists that ``among`` takes.
+        build: Builds the statement.
+        types: The type of each parameter, except the lists used with ``among``.
     """
 
     def __init__(self, build: Build, **types: TypeEngine[Any]) -> None:
@@ -181,7 +187,10 @@ class Prepared:
         self._built: dict[tuple[bool, bool], Executable] = {}
 
     def execute(self, db: AppConnection | Connection, **values: Any) -> CursorResult[Any]:
-        """Run it. A connection alone will do where it does not ask for the time."""
+        """Execute the statement.
+
+        A bare ``Connection`` is enough unless the statement uses ``at``.
+        """
         conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
         given = {
             f"its_{name}": _ids_for(conn.dialect, value) if isinstance(value, list) else value
@@ -195,14 +204,14 @@ class Prepared:
         form = is_postgres(conn.dialect), is_each
         if form not in self._built:
             shape = StatementParts(self._types, is_postgres=form[0], is_each=is_each)
-            # Without the option, an INSERT does not say how many rows it wrote.
+            # Without this option, an INSERT does not report its row count.
             self._built[form] = self._build(shape).execution_options(preserve_rowcount=True)
         return self._built[form]
 
 
 def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
-    """Ids as ``among`` takes them: for psycopg as PostgreSQL writes an array."""
-    if not is_postgres(dialect) or dialect.driver == "asyncpg":  # which takes no text for one
+    """Encode ids for ``among``. For psycopg, that is PostgreSQL's array syntax."""
+    if not is_postgres(dialect) or dialect.driver == "asyncpg":  # asyncpg requires a list
         return ids
     return f"{{{_ENCODER.encode(ids).decode()[1:-1]}}}"
 
@@ -210,7 +219,7 @@ def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
 def _rows_for_postgres(
     rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]
 ) -> dict[str, Any]:
-    """Rows as a JSON document that ``json_to_recordset`` reads; bytes as PostgreSQL writes them."""
+    """Encode rows for ``json_to_recordset``, with bytes in PostgreSQL's hex format."""
     written = [dict(row) for row in rows]
     for name, kind in types.items():
         if kind is BYTES or kind is PAYLOAD or kind is PAYLOAD_TEXT:
@@ -220,7 +229,7 @@ def _rows_for_postgres(
 
 
 def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
-    """What the type of a column does where SQLAlchemy binds each value by itself."""
+    """Encrypt payload values. The column type cannot do that for values inside a JSON document."""
     if kind is not PAYLOAD and kind is not PAYLOAD_TEXT:
         return values
     protect = (
@@ -230,33 +239,37 @@ def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
 
 
 def _plain(value: object) -> object:
-    """A user's own kind of text or number, as the database sees it."""
+    """Convert a subclass of ``str`` or ``int`` to its base type."""
     match value:
         case str():
             return str.__str__(value)
         case int():
             return int(value)
         case _:
-            raise TypeError(f"{type(value).__name__} cannot be given to the database")
+            raise TypeError(
+                f"A value of type {type(value).__name__} cannot be used as an SQL parameter."
+            )
 
 
 _ENCODER: Final = msgspec.json.Encoder(enc_hook=_plain)
-_FOR_SQLITE: Final = msgspec.json.Encoder(enc_hook=_plain, uuid_format="hex")  # as it keeps ids
+# as SQLite stores UUIDs
+_FOR_SQLITE: Final = msgspec.json.Encoder(enc_hook=_plain, uuid_format="hex")
 
 
 class Each(Prepared):
-    """One statement for many rows.
+    """A cached statement that is executed for many rows at once.
 
     Args:
-        types: what every row brings along, by name.
+        build: Builds the statement.
+        types: The type of each value in a row.
     """
 
     def run(self, db: AppConnection, rows: Sequence[Values]) -> int:
-        """Run it for all rows; returns how many were written."""
+        """Execute the statement for all rows, and return the number of rows written."""
         return sum(result.rowcount for result in self._results(db, rows))
 
     def returned(self, db: AppConnection, rows: Sequence[Values]) -> list[Any]:
-        """Run it for all rows; returns what it returned of those it wrote, in no order."""
+        """Execute the statement for all rows, and return its RETURNING rows in no particular order."""
         return [row for result in self._results(db, rows) for row in result.all()]
 
     def _results(self, db: AppConnection, rows: Sequence[Values]) -> Iterator[CursorResult[Any]]:
@@ -266,7 +279,8 @@ class Each(Prepared):
             given = _rows_for_postgres(rows, self._types)
         else:
             given = {} if len(rows) == 1 else _rows_for_sqlite(rows, self._types)
-            # One row is quicker without JSON; and SQLite would cut a text in it short at a NUL.
+            # A single row is faster without JSON. SQLite would also truncate a JSON string at a
+            # NUL.
             if not given or "\\u0000" in given[_ROWS]:
                 yield from (self.execute(db, **row) for row in rows)
                 return

@@ -1,6 +1,6 @@
-"""Column types, triggers and the schema placeholder, for both SQLite and PostgreSQL.
+"""Column types, triggers and the schema name, for both SQLite and PostgreSQL.
 
-The triggers keep what was recorded from being changed, also by SQL written by hand.
+The triggers protect stored records from changes, including those made with manual SQL.
 """
 
 from __future__ import annotations
@@ -36,42 +36,43 @@ from sqlalchemy.types import TypeDecorator
 
 from landed._internal.keys import MARK, TEXT_MARK, StoredPayload, get_encryption_keys
 
-# --- The type of columns that hold ids.
+# --- UUID columns
 
 
 class Id(Uuid[UUID]):
-    """SQLAlchemy's ``Uuid``, read three times as fast where it is kept as text: every step of an effect reads several."""
+    """SQLAlchemy's ``Uuid`` type, with faster decoding for databases that store it as text."""
 
     def result_processor(self, dialect: Dialect, _coltype: object) -> Callable[[Any], Any] | None:
         return None if dialect.supports_native_uuid else _id_of
 
 
-@lru_cache(2048)  # the steps of one effect read the same ids, a few hundred effects at a time
+@lru_cache(2048)  # an effect's steps read the same ids repeatedly
 def _id_of(text: str | None) -> UUID | None:
     return None if text is None else convert(text, UUID)
 
 
-# --- Which texts both databases can hold, and what becomes of others.
+# --- Storable strings
 
 
 def is_storable(text: str) -> bool:
-    """Say whether both databases can hold a text: Unicode, without the null character."""
+    """Return whether both databases can store a string: valid Unicode without NUL characters."""
     return text == storable(text)
 
 
 def storable(text: str) -> str:
-    """The text, with a question mark for each character that a database cannot hold.
+    """Replace each character that a database cannot store with a question mark.
 
-    For what others say (an error, a recipient's id): it must not be lost for such a character.
+    Use this for external text, such as an error message, which must be stored even if it is
+    invalid.
     """
     return text.encode(errors="replace").decode().replace("\0", "?")
 
 
-# --- The type of columns that hold what others sent, or were sent: encrypted if the program has a key.
+# --- Payload columns
 
 
 class Payload(TypeDecorator[StoredPayload]):
-    """Bytes that only the program can read."""
+    """A bytes column that is encrypted if the application has an encryption key."""
 
     impl = LargeBinary
     cache_ok = True
@@ -84,7 +85,10 @@ class Payload(TypeDecorator[StoredPayload]):
 
 
 class PayloadText(TypeDecorator[str]):
-    """A text that may quote a payload, such as an error; one that cannot be read says so."""
+    """A text column that may quote a payload, such as an error, and is encrypted like one.
+
+    A value that cannot be decrypted is read as a placeholder.
+    """
 
     impl = Text
     cache_ok = True
@@ -101,29 +105,30 @@ PAYLOAD_TEXT: Final = PayloadText()
 
 
 def is_protected(column: ColumnElement[StoredPayload | None]) -> ColumnElement[bool]:
-    """Whether what a column holds can be looked through by nobody but the program."""
+    """Return a condition that a payload column's value is encrypted."""
     return func.substr(column, 1, len(MARK), type_=LargeBinary) == literal(MARK, LargeBinary)
 
 
-# --- Where the tables lie: on PostgreSQL in a schema of their own, which every statement names.
+# --- Schema
 #
-# So a search path cannot lead a statement to a table that another user of the database planted, and the
-# service's own migrations do not meet ours. In a SQLite file there is one schema, which is called ``main``.
+# On PostgreSQL, the tables have their own schema, and every statement names it. The search path
+# therefore cannot redirect a statement to another user's table, and the application's migrations do
+# not see Landed's tables. On SQLite, the tables are in ``main``.
 
 PREFIX: Final = "landed_"
 SCHEMA: Final = "landed"
 
 _LOCK: Final = 0x6C64_7363_6865_6D61
-"""Key of the lock that migrations take; those of the log, which make the same schema, take it as well."""
+"""The advisory lock for migrations. The event log's migrations use the same lock and schema."""
 
 
 def schema_on(conn: Connection) -> str | None:
-    """The schema, for questions to this database about our tables."""
+    """Return the schema name to use when inspecting Landed's tables."""
     return SCHEMA if conn.dialect.name == "postgresql" else None
 
 
 def begin_migration(conn: Connection) -> None:
-    """On PostgreSQL, one process migrates at a time, and the schema is made where it is missing."""
+    """Acquire the migration lock and create the schema if it is missing. Does nothing on SQLite."""
     if conn.dialect.name != "postgresql":
         return
     conn.execute(text(f"SELECT pg_catalog.pg_advisory_xact_lock({_LOCK})"))
@@ -147,14 +152,15 @@ def _with_schema_translate(preparer: Any, schemas: Any) -> Any:
     return translating
 
 
-# SQLAlchemy asks this while it writes a statement's text, which it then keeps: a run costs nothing more.
-# A schema_translate_map would cost each run, and would have to be set on connections that are the user's.
+# SQLAlchemy calls this only when it compiles a statement, and caches the result. A
+# schema_translate_map would add a cost to every execution, and would have to be set on the
+# application's connections.
 SQLiteIdentifierPreparer.schema_for_object = staticmethod(_schema_on_sqlite)
 _translate: Final[Any] = SQLiteIdentifierPreparer._with_schema_translate
 SQLiteIdentifierPreparer._with_schema_translate = _with_schema_translate  # type: ignore[method-assign]
 
 
-# --- What is made with a table besides its columns: triggers, and how PostgreSQL stores its rows.
+# --- Triggers and storage parameters
 
 _REFUSE = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_reject() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN RAISE EXCEPTION '%%', TG_ARGV[0] USING ERRCODE = 'integrity_constraint_violation'; END
@@ -162,33 +168,32 @@ $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
-    """See that the function which PostgreSQL's triggers call is made before the tables are."""
+    """Create the function that PostgreSQL's triggers call before the tables are created."""
     _with(metadata, "before_create", "postgresql", _REFUSE)
 
 
 def store(table: Table, settings: str) -> None:
-    """How PostgreSQL stores and cleans a table that is often changed."""
+    """Set PostgreSQL storage parameters for a table when it is created."""
     _with(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
 
 
 def forbid_deletes(table: Table) -> None:
-    """Never delete a row."""
+    """Add a trigger that rejects deleting a row."""
     _refuse(table, "no_delete", "DELETE", "", "rows are never deleted")
 
 
 def forbid_column_updates(
     table: Table, columns: Sequence[str], *, erasable: Sequence[str], blankable: Sequence[str] = ()
 ) -> None:
-    """Never change these columns of a row.
+    """Add a trigger that rejects updates to some columns.
 
     Args:
-        table: theirs.
-        columns: never change at all.
-        erasable: may become NULL, because a payload may be erased; and a payload may be protected, also
-            under another key.
-        blankable: may become an empty text: they can quote a payload.
+        table: The table.
+        columns: Columns that must never change.
+        erasable: Payload columns, which may be set to NULL or encrypted again.
+        blankable: Columns that may quote a payload, which may be emptied or encrypted again.
     """
-    # "{differs}" is how the two databases compare values of which one may be NULL.
+    # "{differs}" is replaced with the dialect's NULL-safe inequality operator.
     changed = [f"NEW.{name} {{differs}} OLD.{name}" for name in columns]
     changed += [
         f"(NEW.{name} {{differs}} OLD.{name} AND NEW.{name} IS NOT NULL{_unless_protected(table, name)})"
@@ -203,7 +208,7 @@ def forbid_column_updates(
         "immutable",
         f"UPDATE OF {', '.join([*columns, *erasable, *blankable])}",
         f"WHEN ({' OR '.join(changed)})",
-        "what was recorded stands; a payload may only be erased",
+        "these columns are immutable; a payload may only be erased",
     )
 
 
@@ -218,9 +223,9 @@ def _unless_protected(table: Table, name: str) -> str:
 
 
 def forbid_changes(table: Table) -> None:
-    """Never change or delete a row."""
+    """Add triggers that reject updating or deleting a row."""
     forbid_deletes(table)
-    _refuse(table, "immutable", "UPDATE", "", "what was recorded stands")
+    _refuse(table, "immutable", "UPDATE", "", "rows are immutable")
 
 
 def _refuse(table: Table, name: str, act: str, condition: str, reason: str) -> None:
@@ -242,34 +247,34 @@ def _with(made: MetaData | Table, when: str, dialect: str, statement: str) -> No
     event.listen(made, when, ddl)
 
 
-# --- Kinds of columns, the same on both databases, and what holds all tables together.
+# --- Column constructors
 
 metadata: Final = MetaData(SCHEMA)
 register_trigger_function(metadata)
 
 
 def only(where: str) -> dict[str, Any]:
-    """The rows that a partial index holds, on both databases."""
+    """Return the ``Index`` arguments for a partial index on both databases."""
     return {"sqlite_where": text(where), "postgresql_where": text(where)}
 
 
 def uuid(name: str, *, nullable: bool = False, primary_key: bool = False) -> Column[object]:
-    """An id."""
+    """Return a UUID column."""
     return Column(name, Id, nullable=nullable, primary_key=primary_key)
 
 
 def string(name: str, *, nullable: bool = False, default: str | None = None) -> Column[object]:
-    """A text of any length."""
+    """Return a text column."""
     return Column(name, Text, nullable=nullable, server_default=default)
 
 
 def time(name: str, *, nullable: bool = False) -> Column[object]:
-    """Microseconds since 1970."""
+    """Return a timestamp column, in microseconds since the Unix epoch."""
     return Column(name, BigInteger, nullable=nullable)
 
 
 def number(name: str, *, nullable: bool = False, default: int | None = None) -> Column[object]:
-    """A whole number of 64 bits."""
+    """Return a 64-bit integer column."""
     return Column(
         name,
         BigInteger,
@@ -279,20 +284,20 @@ def number(name: str, *, nullable: bool = False, default: int | None = None) -> 
 
 
 def blob(name: str, *, nullable: bool = False) -> Column[object]:
-    """Bytes."""
+    """Return a bytes column."""
     return Column(name, LargeBinary, nullable=nullable)
 
 
 def payload(name: str) -> Column[object]:
-    """Bytes that others sent, or were sent: see ``Payload``."""
+    """Return a nullable ``Payload`` column."""
     return Column(name, PAYLOAD, nullable=True)
 
 
 def payload_text(name: str, *, nullable: bool = False) -> Column[object]:
-    """A text that may quote a payload: see ``PayloadText``."""
+    """Return a ``PayloadText`` column."""
     return Column(name, PAYLOAD_TEXT, nullable=nullable)
 
 
 def flag(name: str) -> Column[object]:
-    """True or false."""
+    """Return a boolean column."""
     return Column(name, Boolean, nullable=False)

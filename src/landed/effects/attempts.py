@@ -1,6 +1,7 @@
-"""Records the start and the end of each attempt.
+"""Storage of attempts: their start, their outcome, and outcomes that arrive late.
 
-Several end in one transaction, by the same statements as one.
+An attempt is committed before its request is sent. It ends once, either with an outcome or as
+abandoned after its deadline. One transaction can start or end several attempts.
 """
 
 from __future__ import annotations
@@ -65,21 +66,22 @@ from landed.effects.transitions import (
     weakest,
 )
 
-# --- What is kept of the answers of recipients, and of the functions that asked them.
+# --- Stored form of an outcome
 
 A = TypeVar("A", bound=tuple[Any, ...])
 RETRY_AFTER_S_MAX: Final = 86_400.0
-"""A recipient is left alone for no longer, whatever it asks for."""
+"""The longest ``Retry-After`` delay that is honored."""
 
 
 def sanitize(outcome: A) -> A:
-    """The answer as both databases can hold it.
+    """Return a copy of an outcome that both databases can store.
 
-    What a recipient says may be anything, and that it said it must not be lost for that: characters
-    that cannot be stored become question marks, and a time to wait becomes one of at most a day.
+    A response can contain anything, and that must not prevent storing the outcome. Characters that
+    cannot be stored become question marks, and a retry delay is limited to one day.
 
     Raises:
-        TypeError, ValueError: a value in it is of no use at all.
+        TypeError: The result is not bytes.
+        ValueError: The retry delay is not a number.
     """
     values = {
         name: _sanitize_field(name, value)
@@ -91,7 +93,7 @@ def sanitize(outcome: A) -> A:
 def _sanitize_field(name: str, value: Any) -> Any:
     if name == "result":
         if not isinstance(value, bytes | bytearray | memoryview | None):
-            raise TypeError(f"its result is {type(value).__name__}, not bytes")
+            raise TypeError(f"The result must be bytes, not {type(value).__name__}.")
         return bytes(value or b"")
     if value is None:
         return None
@@ -102,7 +104,7 @@ def _sanitize_field(name: str, value: Any) -> Any:
 
 
 def outcome_of(outcome: AttemptOutcome) -> str:
-    """The word under which an attempt records an answer."""
+    """Return the value that the ``outcome`` column stores for an outcome."""
     match outcome:
         case Success():
             return "success"
@@ -127,7 +129,7 @@ def outcome_of(outcome: AttemptOutcome) -> str:
 
 
 def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]:
-    """The columns of evidence; None where the answer has none."""
+    """Return the response and error columns of an attempt, with ``None`` for missing values."""
     result = getattr(outcome, "result", None)
     return {
         "response_code": getattr(outcome, "code", "") or None,
@@ -136,18 +138,16 @@ def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]
     }
 
 
-# --- Attempts begin: on record, durably, before the first byte may leave.
-#
-# Several begin in one transaction, by the same statements as one.
+# --- Starting attempts
 
 _BEGUN: Final = decide(
     Trigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
 ).to
-"""The state of an effect whose attempt begins, by the table."""
+"""The state of an effect with an open attempt, according to the transition table."""
 
 
 class BegunAttempt(Struct, frozen=True, gc=False):
-    """The attempt is durable once the caller has committed; only then may a byte leave."""
+    """A started attempt. Its request may be sent only after the transaction has committed."""
 
     effect: EffectView
     attempt_no: int
@@ -155,13 +155,13 @@ class BegunAttempt(Struct, frozen=True, gc=False):
 
 
 class AttemptNotBegun(NamedTuple):
-    """It has moved meanwhile, is held, waits for an older one, or may not be sent. Drop it."""
+    """An effect that was not started, because it changed, is held, or may not be sent yet."""
 
     effect: EffectView | None
 
 
 class _Opened(Struct, frozen=True):
-    """The columns of an effect that the database decides when an attempt begins."""
+    """The columns of an effect that the database computes when an attempt starts."""
 
     effect_id: UUID
     attempt_no: int
@@ -174,22 +174,19 @@ class _Opened(Struct, frozen=True):
 def begin(
     db: AppConnection, effect: EffectView, contract: Contract, *, worker: str
 ) -> BegunAttempt | AttemptNotBegun:
-    """Open the next attempt of an effect that was read a moment ago.
-
-    Transaction: effect to ``sending`` and its attempt row, or nothing.
-    """
+    """Start the next attempt of an effect: set it to ``sending`` and insert the attempt's row."""
     return begin_all(db, [(effect, contract)], worker=worker)[0]
 
 
 def begin_all(
     db: AppConnection, requested: Sequence[tuple[EffectView, Contract]], *, worker: str
 ) -> list[BegunAttempt | AttemptNotBegun]:
-    """Open the next attempt of several effects, each under its own guard.
+    """Start the next attempt of several effects, and return their results in the same order.
 
-    One that cannot be begun hinders no other. Returns what became of each, in the order given.
+    Each update has its own guard, so an effect that cannot start does not block the others.
     """
-    # Whether the contract allows a resend does not change while state and attempt stand still; only
-    # its time runs out, and that is compared by the database below.
+    # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
+    # except that its window can end. The statement below checks the window.
     tried = {
         effect.effect_id: (effect, contract)
         for effect, contract in requested
@@ -245,8 +242,8 @@ def begin_all(
 
 
 def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
-    """Move effects to ``sending``; those whose guard no longer holds are left alone."""
-    # In one order everywhere, or two workers that meet could wait for each other.
+    """Set effects to ``sending``, skipping those whose guard no longer holds."""
+    # Lock the rows in a consistent order, so that two workers cannot deadlock.
     in_order = sorted(rows, key=lambda row: row["effect_id"].int)
     return [_Opened(*row) for row in _OPEN.returned(db, in_order)]
 
@@ -302,16 +299,16 @@ _RECORD: Final = Each(
 
 
 def _begin_before(effect: EffectView, contract: Contract) -> int | None:
-    """The last moment of a resend in doubt; None where there is no doubt, or no end."""
+    """Return the deadline for retrying an unknown outcome, or ``None`` if none applies."""
     if effect.first_unknown_attempt is None or effect.is_absence_final:
         return None
     return resend_limit_us(effect.history, contract)
 
 
-# --- Answers to attempts that are no longer open: recorded always, applied by the late rules.
+# --- Late outcomes
 
 _READS_MAX: Final = 8
-"""Reads of an effect that moves in between; its other workers have got further by then."""
+"""How often to reread an effect that other workers keep changing."""
 
 
 def end_late(
@@ -323,10 +320,10 @@ def end_late(
     attempt_no: int,
     delays: completion.Delays,
 ) -> EffectState:
-    """Record an answer on its attempt, and apply it; returns the state of the effect.
+    """Store and apply the outcome of an attempt that is already closed. Return the effect's state.
 
     Raises:
-        RetryTransactionError: it was moved again and again meanwhile; begin the transaction anew.
+        RetryTransactionError: The effect kept changing concurrently.
     """
     evidence = {
         name: value for name, value in evidence_of(db, outcome).items() if value is not None
@@ -346,7 +343,9 @@ def end_late(
         state = _apply(db, effect, contract, outcome, attempt_no, delays)
         if state is not None:
             return state
-    raise RetryTransactionError(f"effect {effect_id} moved {_READS_MAX} times meanwhile")
+    raise RetryTransactionError(
+        f"Effect {effect_id} was changed concurrently {_READS_MAX} times. Retry the transaction."
+    )
 
 
 def _apply(
@@ -357,7 +356,7 @@ def _apply(
     attempt_no: int,
     delays: completion.Delays,
 ) -> EffectState | None:
-    """Apply a late answer to an effect as it was seen; None if it has moved since."""
+    """Apply a late outcome. Return the state, or ``None`` if the effect changed meanwhile."""
     result = outcome.result if isinstance(outcome, Success) else None
     is_same = (
         result is None
@@ -372,7 +371,7 @@ def _apply(
         is_same_result=is_same,
     )
     if step is LateMove.CONFIRM and effect.reason == EffectReason.MARKED_FAILED.value:
-        # A person said that it did not act, and it did: an incident, never a silent change.
+        # An operator marked the effect as failed, but it succeeded. That requires an incident.
         step = LateMove.CONTRADICT
     match step:
         case LateMove.CONFIRM:
@@ -390,38 +389,39 @@ def _apply(
             if not moved(db.conn, effect, effect.state, {"has_late_success": True}):
                 return None
         case LateMove.CONTRADICT:
-            completion.contradict(db, effect, f"attempt {attempt_no} answered late: it acted")
+            completion.contradict(db, effect, f"attempt {attempt_no} reported success late")
         case LateMove.RECORD:
             pass
     return effect.state
 
 
-# --- Attempts end: with an answer, once; or by their deadline, and then the outcome is unknown.
+# --- Ending attempts
 
 GRACE_US: Final = 5_000_000
-"""After the send deadline, before the rescuer calls an attempt abandoned."""
+"""How long after its send deadline an open attempt counts as abandoned."""
 
 
 class FinishedAttempt(Struct, frozen=True, gc=False):
-    """An attempt and what came back, by the contract's meaning."""
+    """An attempt and its outcome, as classified by the contract."""
 
     effect: EffectView
-    """As ``begin`` returned it, or as read since."""
+    """The effect as ``begin`` returned it, or as read later."""
     contract: Contract
     outcome: AttemptOutcome
     delays: completion.Delays
-    """When to come again."""
+    """The delays for the next retry or lookup."""
     attempt_no: int
 
     @property
     def is_newest(self) -> bool:
+        """Whether this is the effect's open attempt."""
         return (
             self.effect.state is EffectState.SENDING and self.attempt_no == self.effect.attempt_no
         )
 
 
 class AttemptEnd(NamedTuple):
-    """What the answer made of the effect."""
+    """The state of an effect after an attempt's outcome was stored."""
 
     state: EffectState
     was_late: bool
@@ -436,24 +436,18 @@ def end(
     delays: completion.Delays,
     attempt_no: int | None = None,
 ) -> AttemptEnd:
-    """Close an attempt with its answer and move the effect, or record the answer as late.
+    """Close an attempt and update its effect. If it is already closed, store the outcome as late.
 
-    Args:
-        effect: as ``begin`` returned it, or as read since.
-        contract: the one it is bound to.
-        answer: by the contract's meaning.
-        delays: when to come again.
-        attempt_no: which attempt is answered; the effect's newest by default.
+    ``attempt_no`` defaults to the effect's latest attempt.
     """
     number = effect.attempt_no if attempt_no is None else attempt_no
     return end_all(db, [FinishedAttempt(effect, contract, outcome, delays, number)])[0]
 
 
 def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[AttemptEnd]:
-    """Close several attempts, each by its own answer and under its own guard.
+    """Close several attempts and update their effects. Return the results in the same order.
 
-    Transaction: attempt, effect, result, doubt, schedule, settlement, review, or nothing.
-    Returns what each answer made of its effect, in the order given.
+    The queue, ``done`` tasks and incidents are updated in the same transaction.
     """
     closed = _close(db, finished)
     in_time = [
@@ -470,7 +464,7 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
 
 
 def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
-    """A late success of an earlier attempt was recorded since ``begin``: read the effect again, once."""
+    """Retry the update once, if an earlier attempt has reported success since this one started."""
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
         return None
@@ -492,10 +486,10 @@ def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
 def abandon(
     db: AppConnection, effect: EffectView, contract: Contract, *, delays: completion.Delays
 ) -> bool:
-    """Close an attempt that its worker did not close in time: the effect is unknown, never sendable.
+    """Close an attempt that missed its deadline, which makes the effect unknown.
 
-    Transaction: attempt, effect, schedule, or nothing. Returns False if it was closed
-    meanwhile. The caller has checked the deadline by the database's clock.
+    The caller must have checked the deadline against the database clock. Return ``False`` if the
+    attempt was closed concurrently.
     """
     if effect.state is not EffectState.SENDING:
         return False
@@ -506,7 +500,7 @@ def abandon(
 
 
 def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
-    """Effects whose open attempt is past its deadline and grace, oldest first."""
+    """Return the effects whose open attempt is past its deadline and grace period, oldest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
         .where(
@@ -520,7 +514,7 @@ def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
 
 
 def _close(db: AppConnection, finished: Sequence[FinishedAttempt]) -> set[tuple[UUID, int]]:
-    """Write answers to open attempts; returns which were open."""
+    """Store the outcomes of open attempts, and return the attempts that were still open."""
     rows = [
         {
             "effect_id": one.effect.effect_id,
@@ -564,30 +558,32 @@ _CLOSE: Final = Each(
 
 
 class _Target(Struct, frozen=True, gc=False):
-    """The next state of an effect, and what its row holds then."""
+    """The next state of an effect and the values of its columns."""
 
     to: EffectState
     first_unknown_attempt: int | None
     reason: str | None
     is_proven_unsent: bool
-    """Proven unsent: the recipient cannot have seen the key in this attempt."""
+    """Whether it is proven that no attempt so far has left the key with the recipient."""
     recipient_ref: str | None
     certainty: Certainty | None
-    """Of a terminal state."""
+    """Set only for a terminal state."""
     result: bytes | None
 
 
 def _target(one: FinishedAttempt) -> _Target:
-    """What the table makes of an answer to the open attempt."""
+    """Look up the transition for the outcome of an open attempt."""
     effect, contract, outcome = one.effect, one.contract, one.outcome
     first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
     transition = decide(
         trigger_of(outcome), situation_of(effect.history, contract, attempt_no=one.attempt_no)
     )
-    assert transition.kind is TransitionKind.MOVE, "every answer moves an open attempt"
+    assert transition.kind is TransitionKind.MOVE, (
+        "every outcome changes the state of an open attempt"
+    )
     to = transition.to
     if effect.has_late_success and to not in TERMINAL:
-        # An earlier attempt's success came in while this one was open.
+        # An earlier attempt reported success while this one was open.
         to, first_unknown_attempt = late_target(LateMove.CONFIRM, to), None
     is_terminal = to in TERMINAL
     return _Target(
@@ -605,7 +601,7 @@ def _target(one: FinishedAttempt) -> _Target:
 
 
 def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, EffectState]:
-    """Write what the table says of answers to open attempts; left out: what has moved meanwhile."""
+    """Apply the transitions and return the new states, omitting effects that changed concurrently."""
     targets = {one.effect.effect_id: _target(one) for one in finished}
     rows = [
         {
@@ -683,7 +679,10 @@ _MOVE: Final = Each(
 
 
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
-    """A success is proof in itself; a no rests on what allowed this attempt as well."""
+    """Return the certainty.
+
+    A failure is only as certain as the evidence that allowed this attempt.
+    """
     if isinstance(outcome, Success) or effect.certainty is None:
         return Certainty.PROVEN
     return weakest(Certainty.PROVEN, Certainty(effect.certainty))

@@ -57,27 +57,27 @@ from landed.worker import incidents, tasks
 from landed.worker import queue as task_queue
 from landed.worker.tasks import Subscribers, effect_topic
 
-# --- What follows a move of an effect, in the same transaction: schedule, settlement, review, order.
+# --- Consequences of a transition
 
 CALL: Final = "call"
-"""The cause of an effect whose answer a caller waits for."""
+"""The cause kind of an effect whose result a caller is waiting for."""
 UNKNOWN_OUTCOME: Final = "unknown_outcome"
-"""The review of an effect of which nothing but a person can say what became."""
+"""The incident kind for an unknown outcome that requires manual review."""
 
 
 class Delays(Struct, frozen=True, kw_only=True):
-    """When to come again, microseconds; and which handlers are told of settlements."""
+    """The delays before the next retry and lookup, in microseconds, and the ``done`` handlers."""
 
     retry_us: int = 1_000_000
     lookup_us: int = 1_000_000
     done_handlers: tuple[str, ...] = ()
-    """Names of the handlers of this effect type's settlements; none: no settlement row."""
+    """The names of the effect's ``done`` functions. Each gets a task when the effect ends."""
 
 
 def terminal_values(
     db: AppConnection, result: bytes | None, certainty: Certainty
 ) -> dict[str, object]:
-    """The columns that a terminal state brings with it."""
+    """Return the column values that are set with a terminal state."""
     values: dict[str, object] = {
         "settled_at": db.now,
         "settled_ingest_us": ingest_us(),
@@ -91,10 +91,10 @@ def terminal_values(
 
 
 class Moved(Struct, frozen=True, gc=False):
-    """One move that was written."""
+    """A transition that has been written to an effect's row."""
 
     effect: EffectView
-    """As it was before."""
+    """The effect before the transition."""
     contract: Contract
     to: EffectState
     delays: Delays
@@ -110,12 +110,12 @@ def after_move(
     delays: Delays,
     outcome: AttemptOutcome | None = None,
 ) -> None:
-    """Write what a move brings with it. ``effect`` is the effect as it was before."""
+    """Update the queue, tasks and incidents after a transition. ``effect`` is the earlier row."""
     after_moves(db, [Moved(effect, contract, to, delays, outcome)])
 
 
 def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
-    """Write what several moves bring with them; those that settle share their statements."""
+    """Update the queue, ``done`` tasks and incidents after several transitions."""
     ended = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
     task_queue.drop_all(db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in ended])
     closed = [move.effect for move in ended if move.to is not EffectState.REJECTED]
@@ -147,7 +147,7 @@ def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
 
 
 def _report_rejection(db: AppConnection, move: Moved) -> None:
-    """A refusal that no function of the program hears of, and no caller waits for, needs a person."""
+    """Open an incident for a rejection that no ``done`` function or waiting caller will see."""
     effect, kind = move.effect, EffectState.REJECTED.value
     called = select(effect_causes.c.effect_id).where(
         effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
@@ -158,7 +158,7 @@ def _report_rejection(db: AppConnection, move: Moved) -> None:
             db,
             effect,
             kind,
-            f"{effect.recipient} refused it, and no function of the program hears of that",
+            (f"{effect.recipient} rejected the effect, and no done function handles the rejection"),
             severity="warning",
             cause=incidents.cause_digest(kind, effect.recipient, effect.effect_type),
         )
@@ -168,13 +168,13 @@ def _report_rejection(db: AppConnection, move: Moved) -> None:
 
 
 def _may_have_incident(effect: EffectView) -> bool:
-    """Whether a review may be open: not of an effect that is settled by its first answer."""
+    """Return whether an incident may be open. An effect that ends at its first attempt has none."""
     is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
     return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
 
 
 def _schedule_next(db: AppConnection, move: Moved) -> None:
-    """Say when, and in which queue, an effect comes again that is not settled."""
+    """Schedule the next retry or check of an effect that has not ended."""
     effect, contract, to = move.effect, move.contract, move.to
     delays, outcome = move.delays, move.outcome
     if to is EffectState.RETRY and _cancel_if_requested(db, replace(effect, state=to), delays):
@@ -199,7 +199,7 @@ def _schedule_next(db: AppConnection, move: Moved) -> None:
         cause = _shared_cause(effect, outcome)
         request_manual_review(db, effect, why="only an operator can resolve it", cause=cause)
     if isinstance(outcome, KeyConflict):
-        note = "the recipient knows this key with another payload; nothing is sent again"
+        note = "the recipient has seen this key with another payload, so the effect is not retried"
         open_incident(db, effect, EffectReason.KEY_CONFLICT.value, note)
 
 
@@ -220,7 +220,7 @@ def _shared_cause(effect: EffectView, outcome: AttemptOutcome | None) -> str:
 def request_manual_review(
     db: AppConnection, effect: EffectView, *, why: str, cause: str = ""
 ) -> bool:
-    """Open the review of a doubt that nothing settles by itself. Returns whether it was opened."""
+    """Open an incident for an unknown outcome. Return whether a new incident was opened."""
     note = f"{effect.recipient}: {why}"
     return open_incident(db, effect, UNKNOWN_OUTCOME, note, severity="warning", cause=cause)
 
@@ -234,7 +234,7 @@ def open_incident(
     severity: str = "critical",
     cause: str = "",
 ) -> bool:
-    """Have a person look at an effect. Returns whether that is news."""
+    """Open an incident about an effect. Return ``False`` if one of this kind is already open."""
     return incidents.open_incident(
         db,
         incidents.NewIncident(
@@ -249,11 +249,11 @@ def open_incident(
 
 
 def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
-    """A cancel asked for while it was being sent takes place now that it did not act."""
+    """Apply a cancellation that was requested during an attempt that proved not to be executed."""
     transition = decide(
         Trigger.CANCEL, EffectSituation(state=effect.state, has_unknown_attempt=False)
     )
-    assert transition.kind is TransitionKind.MOVE, "what may be sent again may be cancelled"
+    assert transition.kind is TransitionKind.MOVE, "an effect that may be retried may be cancelled"
     cancelled = db.conn.execute(
         update(effects)
         .where(
@@ -279,9 +279,10 @@ def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) 
 def cancel(
     db: AppConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
 ) -> bool:
-    """Give up an effect for the program that asked for it; returns whether it never happens.
+    """Cancel an effect for the application. Return ``True`` if it is certain never to be executed.
 
-    Its settlement handlers are not told: the program decides it in this very transaction.
+    The ``done`` functions are not called, because the application gets the result in this
+    transaction.
     """
     effect = view_by_key(db, recipient, effect_type, key)
     if effect is None:
@@ -313,7 +314,7 @@ def cancel(
 def announce(
     db: AppConnection, effect: EffectView, to: EffectState, handlers: tuple[str, ...]
 ) -> None:
-    """Tell the settlement handlers, through the outbox, in this very transaction."""
+    """Enqueue a task for each of the effect's ``done`` functions, in the current transaction."""
     topic = effect_topic(effect.effect_type)
     handlers = Subscribers(db.conn, [topic]).including(handlers, topic)
     tasks.add(db, _messages(effect, to, handlers))
@@ -342,11 +343,11 @@ def _messages(
 
 
 def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
-    """A proof that contradicts a terminal state: an incident, and the state stands."""
+    """Open an incident for evidence that contradicts a terminal state. The state is unchanged."""
     db.conn.execute(
         update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
     )
-    note = f"{effect.state.value} on record, yet {what}"
+    note = f"the stored state is {effect.state.value}, but {what}"
     open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
 
 
@@ -363,13 +364,16 @@ def _requeue(
         subject_id=effect.effect_id,
         queue=queue,
         delay_us=delay_us,
-        # Only an attempt that came back shows that its sender does not end its process.
+        # Only an attempt with an outcome shows that the function does not crash the worker.
         is_crash=None if outcome is None else isinstance(outcome, Abandoned),
     )
 
 
 def _count_failed_attempts(conn: Connection, effect_id: UUID) -> int:
-    """Count the attempts since an operator's last retry. In the state ``retry``, none of them has acted."""
+    """Count the attempts since an operator's last retry.
+
+    In the state ``retry``, all have failed.
+    """
     return conn.execute(
         select(func.count())
         .select_from(attempts.join(effects, effects.c.effect_id == attempts.c.effect_id))
@@ -382,10 +386,7 @@ def _count_failed_attempts(conn: Connection, effect_id: UUID) -> int:
 
 
 def _park(db: AppConnection, effect: EffectView) -> None:
-    """The budget of proven non-acts is spent: no doubt, but a person must look.
-
-    ``effect`` is in the state ``retry`` by now.
-    """
+    """Park an effect in the state ``retry`` that has no retries left, and open an incident."""
     transition = decide(
         Trigger.RETRIES_EXHAUSTED, EffectSituation(state=effect.state, has_unknown_attempt=False)
     )
@@ -398,7 +399,7 @@ def _park(db: AppConnection, effect: EffectView) -> None:
         db,
         effect,
         EffectReason.RETRIES_EXHAUSTED.value,
-        "every attempt was proven not to have acted; it needs a person",
+        "the retries are exhausted, and no attempt was executed",
         severity="warning",
         cause=incidents.cause_digest("not done", effect.recipient, effect.effect_type),
     )
@@ -407,13 +408,13 @@ def _park(db: AppConnection, effect: EffectView) -> None:
 def _supersede_older(
     db: AppConnection, newer: EffectView, contract: Contract, delays: Delays
 ) -> None:
-    """A newer version is confirmed: older ones never begun are moot, others are asked about."""
+    """Cancel the older versions of a confirmed effect. Check those whose outcome is unresolved."""
     rows = db.conn.execute(
         select(effects.c.effect_id).where(
             effects.c.order_domain == newer.order_domain,
             effects.c.order_key == newer.order_key,
             effects.c.version < newer.version,
-            effects.c.recipient == newer.recipient,  # another's order says nothing here
+            effects.c.recipient == newer.recipient,  # each recipient has its own order
             is_not_terminal(effects.c.state),
         )
     )
@@ -433,7 +434,7 @@ def _supersede_older(
             _requeue(db, older, reconcile_queue(older.recipient), 0)
 
 
-# --- Changes that the application makes to an enqueued effect, in its own transaction.
+# --- Changes by the application
 
 _WAITING = (EffectState.PENDING, EffectState.RETRY)
 
@@ -501,11 +502,12 @@ def _locked(db: AppConnection, recipient: str, name: str, key: str) -> EffectVie
     return view(db.conn, found.effect_id)
 
 
-# --- What time alone may do to an effect: cancel what was never begun, and ask a person. No more.
+# --- Deadlines and unresolved effects
 #
-# Time never settles a doubt and never makes anything sendable.
+# The passage of time can cancel an effect that was never executed, or open an incident. It never
+# resolves an unknown outcome or allows a retry.
 
-# Each in the words of a partial index: else every look would walk through all effects there ever were.
+# Each condition matches a partial index. Otherwise every poll would scan all effects.
 _MAY_EXPIRE: Final = effects.c.state.in_(sql_literals("pending", "retry", "parked"))
 IS_UNRESOLVED: Final = effects.c.state.in_(sql_literals("unknown", "accepted"))
 _IS_CONFIRMED: Final = effects.c.state.in_(sql_literals("confirmed"))
@@ -513,7 +515,7 @@ _IS_UNSETTLED: Final = is_not_terminal(effects.c.state)
 
 
 def expired(db: AppConnection, *, limit: int) -> list[UUID]:
-    """Effects without doubt whose business deadline has passed, oldest deadline first."""
+    """Return the waiting or parked effects whose deadline has passed, earliest deadline first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
         .where(
@@ -535,9 +537,9 @@ def expire(
     now_us: int,
     delays: Delays,
 ) -> bool:
-    """Cancel an effect without doubt whose business deadline has passed.
+    """Cancel an effect whose deadline has passed, unless it may have been executed.
 
-    Transaction: effect, schedule, settlement, or nothing. Returns whether it was cancelled.
+    Return whether the effect was cancelled.
     """
     if effect.not_after is None or effect.not_after > now_us:
         return False
@@ -555,7 +557,7 @@ def expire(
 
 
 def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
-    """Effects that wait for an answer, in the order of their ids; ``after`` goes on from a page."""
+    """Return the ids of unknown and accepted effects in ascending order, starting after ``after``."""
     conditions: list[ColumnElement[bool]] = [IS_UNRESOLVED]
     if after is not None:
         conditions.append(effects.c.effect_id > after)
@@ -566,7 +568,7 @@ def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) 
 
 
 def is_key_expired(effect: EffectView, contract: Contract, *, now_us: int) -> bool:
-    """A same key is safe there, but not any more for this effect: its memory may be over."""
+    """Return whether an unknown effect is too old to retry, because its key may have expired."""
     limit = resend_limit_us(effect.history, contract)
     return (
         effect.state is EffectState.UNKNOWN
@@ -579,9 +581,9 @@ def is_key_expired(effect: EffectView, contract: Contract, *, now_us: int) -> bo
 
 
 def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
-    """Say that no resend can settle this doubt any more, and ask a person.
+    """Record that an effect's key may have expired, and open an incident.
 
-    Transaction: reason, review and alert, or nothing. Returns whether it was news.
+    Return ``False`` if nothing was changed.
     """
     if effect.reason in (EffectReason.KEY_EXPIRED.value, EffectReason.KEY_CONFLICT.value):
         return False
@@ -591,15 +593,15 @@ def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract
     if not moved(db.conn, effect, transition.to, {"reason": EffectReason.KEY_EXPIRED.value}):
         return False
     note = (
-        f"{effect.recipient}: it may have acted, and the recipient may have forgotten the key; a look-up, "
-        "a seal or a person may still settle it"
+        f"{effect.recipient}: the outcome is unknown, and the idempotency key may have "
+        "expired. A lookup, a tombstone or an operator can still resolve it"
     )
     open_incident(db, effect, EffectReason.KEY_EXPIRED.value, note)
     return True
 
 
 def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
-    """Since when a newer version of its order key is confirmed at the recipient."""
+    """Return when a newer version with the same order key was first confirmed, or ``None``."""
     if effect.order_domain is None:
         return None
     since: int | None = conn.execute(
@@ -607,7 +609,7 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
             effects.c.order_domain == effect.order_domain,
             effects.c.order_key == effect.order_key,
             effects.c.version > effect.version,
-            effects.c.recipient == effect.recipient,  # another's order says nothing here
+            effects.c.recipient == effect.recipient,  # each recipient has its own order
             _IS_CONFIRMED,
         )
     ).scalar()
@@ -615,11 +617,11 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
 
 
 def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
-    """A newer version was begun where nothing but a seal keeps the order.
+    """Return whether a newer version has started at a recipient that has tombstones but no fence.
 
-    An old decision that comes so late is sealed instead of sent: this recipient compares no versions,
-    and would go back. Asked in the transaction that begins an attempt; others that ask about the same order
-    key wait for its end.
+    Such a recipient does not compare versions, so sending the older effect would overwrite the
+    newer one. The effect is tombstoned instead. Call this in the transaction that starts the
+    attempt: it locks the order key until that transaction ends.
     """
     if (
         effect.order_policy != OrderPolicy.STRICT.value
@@ -642,7 +644,8 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
             [EffectState.SENDING.value, EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
         ),
     )
-    # Each has an index of its own. In this order: one that is confirmed meanwhile is seen by the second look.
+    # Two queries, because each has its own index. In this order, the second sees an effect that is
+    # confirmed in between.
     return any(
         _any_newer(conn, effect, and_(effects.c.recipient == effect.recipient, condition))
         for condition in (may_have_executed, _IS_CONFIRMED)
@@ -650,7 +653,7 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
 
 
 def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
-    """A newer version of its order key cannot begin before this one is settled."""
+    """Return whether a newer version with the same order key is waiting for this effect to end."""
     if effect.order_domain is None:
         return False
     waiting = effects.c.state.in_([EffectState.PENDING.value, EffectState.RETRY.value])
@@ -658,9 +661,10 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
 
 
 def wake_older(db: AppConnection, effect: EffectView) -> int:
-    """Have older doubts of the same order key asked about that only waited for a person.
+    """Make the older unknown effects with the same order key due, and return their number.
 
-    Now that a newer effect waits for them, a seal may settle them. Returns how many were woken.
+    They were waiting for an operator. Now that they block a newer effect, a tombstone may resolve
+    them.
     """
     if effect.order_domain is None:
         return 0
@@ -684,7 +688,7 @@ def wake_older(db: AppConnection, effect: EffectView) -> int:
 
 
 class UnresolvedAge(NamedTuple):
-    """The oldest doubt of one recipient, and how many there are."""
+    """The age of a recipient's oldest unresolved effect, and its number of unresolved effects."""
 
     recipient: str
     age_us: int
@@ -692,7 +696,10 @@ class UnresolvedAge(NamedTuple):
 
 
 def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
-    """The oldest doubt per recipient, counted from the first attempt that may have acted."""
+    """Return one entry per recipient.
+
+    Ages start at the first attempt that may have been executed.
+    """
     since = func.min(func.coalesce(effects.c.key_known_since, effects.c.created_at))
     rows = db.conn.execute(
         select(
@@ -707,7 +714,7 @@ def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
 
 
 def alert_age_us(db: AppConnection) -> int:
-    """How old the oldest alert is that was not sent yet; 0: none."""
+    """Return the age of the oldest undelivered alert, or 0 if there is none."""
     age = db.conn.execute(
         select(db.now - func.min(outbox.c.created_at)).where(
             outbox.c.kind == "alert", outbox.c.state.in_(sql_literals("queued", "parked"))

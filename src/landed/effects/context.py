@@ -1,4 +1,4 @@
-"""What the agents of effects share: the database, what is declared, and how fast things go."""
+"""The settings and dependencies that the worker loops for effects share."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkerSettings:
-    """How fast the agents of effects go. Times in the unit of their name."""
+    """Timing of the worker loops for effects. Each name ends with its unit."""
 
     retry_us: int = 1_000_000
-    """Longest delay before the second attempt; the next ones are twice as long each."""
+    """The longest delay before the second attempt. It doubles for each later attempt."""
     retry_max_us: int = 600_000_000
     lookup_us: int = 1_000_000
-    """Delay before the first question about a doubt; the next ones are twice as long each."""
+    """The delay before the first check of an unknown outcome. It doubles for each later check."""
     lookup_max_us: int = 900_000_000
     lease_s: float = 30.0
-    """Of a claim, on top of what one attempt may take."""
+    """The lease of a claim, in addition to the attempt's timeout."""
     breaker_after: int = 5
-    """Failures in a row before a recipient is left alone for a while."""
+    """Consecutive failures before the circuit breaker pauses calls to a host."""
     breaker_s: float = 1.0
     breaker_max_s: float = 30.0
     erase_every_s: float = 3600.0
@@ -45,13 +45,13 @@ class WorkerSettings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkerContext:
-    """Everything that an agent of effects is handed."""
+    """The database, registry and settings of one worker."""
 
     engine: Engine
     app_context: AppContext
     registry: Registry
     worker: str
-    """Written to attempts and leases; shown, never compared with anything."""
+    """The worker's name, stored with attempts and leases for display only."""
     note: EventCallback = ignore_event
     rng: random.Random = field(default_factory=random.Random)
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
@@ -66,11 +66,11 @@ class WorkerContext:
         return await self.database.transact(work, is_durable=is_durable)
 
     def crash_point(self, point: str) -> None:
-        """Note that a crash point is passed (docs/reference/crash-points.md)."""
+        """Emit an event for a crash point (see docs/reference/crash-points.md)."""
         self.note("crash_point", {"point": point})
 
     def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
-        """The contract an effect is bound to; None if a newer version of the program wrote it."""
+        """Return an effect's contract, or ``None`` if this release cannot read it."""
         known = self.registry.contracts.get(effect.contract_digest)
         if known is None:
             try:
@@ -83,11 +83,11 @@ class WorkerContext:
         return known if known is None or effect_type is None else effect_type.adjust(known)
 
     def effect_type(self, effect: EffectView) -> Effect[Any] | None:
-        """What is declared for an effect; None if this program does not know its type."""
+        """Return the registered effect for a row, or ``None`` if this release does not have it."""
         return self.registry.effect_types.get((effect.recipient, effect.effect_type))
 
     def delays(self, effect: EffectView) -> completion.Delays:
-        """When to come again after what happens now; ever later, with jitter, up to a cap."""
+        """Return the delays for the next retry and lookup, using capped backoff with jitter."""
         effect_type = self.effect_type(effect)
         worker_settings = self.worker_settings
         backoff_us = self._backoff_us(effect, effect.attempt_no - 1)
@@ -105,7 +105,7 @@ class WorkerContext:
         )
 
     def lookup_us(self, effect: EffectView) -> int:
-        """The delay before the next question: at least half of the full step, so that it grows."""
+        """Return the delay before the next check. Jitter removes at most half, so that it grows."""
         backoff_us = self._backoff_us(effect, effect.lookup_count)
         if backoff_us:  # with backoff=0, a lookup would poll without a pause
             return backoff_us

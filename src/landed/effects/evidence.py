@@ -1,4 +1,4 @@
-"""Records lookups and webhook events that prove the outcome of an effect."""
+"""Evidence for the outcome of an effect: lookup results, tombstones and webhook events."""
 
 from __future__ import annotations
 
@@ -52,17 +52,20 @@ from landed.effects.models import (
 from landed.effects.records import EffectView, moved, view
 from landed.effects.transitions import LateMove, TransitionKind, Trigger, decide, late, situation_of
 
-# --- Questions about effects in doubt, and what an answer proves. Useless answers change nothing.
+# --- Results of lookups and tombstones
 
 REPEATS_KEPT: Final = 10
-"""Equal useless answers kept as rows of their own; later ones are counted on the last."""
+"""Identical inconclusive results that get their own row. Later ones only increment a counter."""
 LOOKUPS_BEFORE_INCIDENT: Final = 10
-"""Questions without a verdict before a person is asked to look."""
+"""Inconclusive checks before an incident is opened."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evidence:
-    """What an answer rests on. ``text`` is shown to operators; it holds no payload."""
+    """The source of a check's result.
+
+    ``text`` is shown to operators and must not contain a payload.
+    """
 
     method: Method
     text: str = ""
@@ -71,7 +74,7 @@ class Evidence:
 
 
 class CheckResult(NamedTuple):
-    """What the answer made of the effect."""
+    """The state of an effect after a check was stored."""
 
     state: EffectState
     is_terminal: bool
@@ -87,12 +90,10 @@ def record_lookup(
     delays: completion.Delays,
     certainty: Certainty = Certainty.PROVEN,
 ) -> CheckResult:
-    """Write a question's answer and what it proves.
+    """Store the result of a lookup and update the effect's state, queue row and ``done`` tasks.
 
-    Transaction: reconciliation row, effect state, result, schedule, settlement; or nothing.
-
-    An absence is taken for final only if ``outcome.finality`` says why; whether the contract and the
-    time allow that is decided before, by ``effects.finality.final_absence``.
+    An absence is final only if ``outcome.finality`` is set. The caller determines that with
+    ``transitions.final_absence``.
     """
     trigger = _trigger_of(outcome)
     transition = decide(trigger, situation_of(effect.history, contract))
@@ -116,7 +117,7 @@ def record_lookup(
     elif to in TERMINAL:
         values |= completion.terminal_values(db, None, certainty)
     else:
-        assert isinstance(outcome, Absent), "only a final absence makes an effect sendable again"
+        assert isinstance(outcome, Absent), "only a final absence allows a retry"
         values |= {"is_absence_final": True, "key_known_since": None, "certainty": certainty.value}
     if not moved(db.conn, effect, to, values):
         now = view(db.conn, effect.effect_id)
@@ -135,7 +136,7 @@ def record_tombstone(
     is_cancelling: bool,
     delays: completion.Delays,
 ) -> CheckResult:
-    """Write what a seal answered: never acted and never will, or acted already."""
+    """Store the result of a tombstone request and update the effect's state."""
     evidence = Evidence(method=Method.TOMBSTONE)
     if isinstance(outcome, AlreadyCompleted):
         present = Present(outcome.result, outcome.recipient_ref)
@@ -181,26 +182,26 @@ def _late(
     trigger: Trigger,
     outcome: LookupOutcome,
 ) -> None:
-    """An answer about an effect that is terminal already."""
+    """Open an incident if a result contradicts the effect's terminal state."""
     is_same = True
     if isinstance(outcome, Present) and effect.result_digest is not None:
         same = db.context.content_digest(outcome.result) == effect.result_digest
         is_same = same or not contract.is_response_final_for_all
     if late(trigger, effect.state, is_newest=True, is_same_result=is_same) is LateMove.CONTRADICT:
-        completion.contradict(db, effect, "a look-up finds that it acted")
+        completion.contradict(db, effect, "a lookup found that the effect was executed")
 
 
 def _schedule_next_check(
     db: AppConnection, effect: EffectView, contract: Contract, delays: completion.Delays
 ) -> None:
-    """Come back later, ever more slowly: a doubt is never given up."""
+    """Schedule another check. The delay grows, but the checks never stop."""
     if effect.state in TERMINAL:
         return
     moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
     completion.after_move(db, effect, contract, effect.state, delays=delays)
     if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT:
         completion.request_manual_review(
-            db, effect, why=f"still {effect.state.value} after {LOOKUPS_BEFORE_INCIDENT} questions"
+            db, effect, why=f"still {effect.state.value} after {LOOKUPS_BEFORE_INCIDENT} checks"
         )
 
 
@@ -213,7 +214,7 @@ def _store_check(
     *,
     finality: Finality | None = None,
 ) -> None:
-    """Keep the answer as a row; equal useless ones after the tenth are counted."""
+    """Store a check as a row, or count it on an earlier row after ``REPEATS_KEPT`` checks."""
     label = _label(outcome)
     why = finality or (outcome.finality if isinstance(outcome, Absent) else Finality.NONE)
     if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
@@ -267,20 +268,20 @@ def _label(outcome: LookupOutcome | TombstoneOutcome) -> str:
             return "inconclusive"
 
 
-# --- Events that prove what became of an effect, among the receipts already held.
+# --- Webhook events as evidence
 
 _PAGE: Final = 200
-"""Events that are held in memory at once."""
+"""The most events that are loaded into memory at once."""
 _HELD: Final = ("accepted", "released", "ignored")
 _PLAIN: Final = re.compile(r"[A-Za-z0-9_-]+")
-"""A value that stands in JSON in one way only."""
+"""Matches a value that JSON encoders do not escape, so that it can be found in the raw body."""
 _WORD: Final = re.compile(_PLAIN.pattern.encode())
 LATE_US: Final = 5_000_000
-"""Events whose transactions were open for so long are still seen as new."""
+"""How far back each poll looks, to find events whose transaction committed late."""
 
 
 class Proof(NamedTuple):
-    """The event that proves that an effect acted."""
+    """An event that proves that an effect was executed."""
 
     body: bytes
     text: str
@@ -288,22 +289,21 @@ class Proof(NamedTuple):
 
 
 def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Proof | None:
-    """Find an accepted event of the recipient that proves that an effect acted.
+    """Return a received event that proves that an effect was executed, or ``None``.
 
-    The recipient speaks as the producer of its own name. The event must be received after the effect's
-    first attempt, and its JSON must carry the idempotency key, or every correlation value recorded at the
-    request. Values that another effect of the type has as well say nothing about either.
+    The event must come from the source that has the recipient's name, and must have been received
+    after the effect's first attempt. Its JSON must contain the idempotency key or all of the
+    effect's correlation values. Correlation values that another effect of the same type shares are
+    ignored.
 
-    Args:
-        effect: the one in doubt.
-        types: of the events that prove an effect of its type (``Contract.evidence_of``): a charge and a
-            refund of one order may have the same correlation values.
+    ``types`` are the event types that prove this type of effect (``Contract.evidence_of``). They
+    are needed because a charge and a refund for one order may have the same correlation values.
     """
     if not types or effect.first_started_at is None:
         return None
     is_shared = conn.execute(_SHARING, _identity(effect)).first() is not None
     wanted: Mapping[str, str] = {} if is_shared else json.loads(effect.correlation or "{}")
-    # The database looks for the values, so that of many events only a few are read here.
+    # Filter in the database, so that only a few events are parsed here.
     sought = [str(effect.idempotency_key), *list(wanted.values())[:1]]
     held = _held(effect.recipient, types, effect.first_started_at)
     is_plain = all(map(_PLAIN.fullmatch, sought))
@@ -315,16 +315,16 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
         for row in rows:
             body = if_readable(row.body) or b""
             if is_plain and not any(text.encode() in body for text in sought):
-                continue  # the database could not look through it
+                continue  # the body is encrypted, so the database could not filter it
             if _names(body, str(effect.idempotency_key), wanted):
                 return Proof(body, f"{row.type} {row.receipt_id}", hashlib.sha256(body).digest())
     return None
 
 
 class NewEvidence:
-    """Notices events that may end a doubt, so that it is asked about at once and not at its next turn.
+    """A poller for new events that may resolve an effect, so that the effect is checked at once.
 
-    What came before this process began is found at that turn.
+    Events that arrived before this process started are found by the next scheduled check.
     """
 
     def __init__(self, recipient: str, types: tuple[str, ...], *, now_us: int) -> None:
@@ -334,7 +334,7 @@ class NewEvidence:
         self._seen: frozenset[UUID] = frozenset()
 
     def find_effects(self, conn: Connection) -> list[UUID]:
-        """The doubts that events since the last look seem to name."""
+        """Return the unresolved effects that the events since the last call may refer to."""
         held = _held(self._recipient, self.types, self._since_us - LATE_US)
         rows = conn.execute(held.order_by(receipts.c.received_at)).all()
         new = [row for row in rows if row.receipt_id not in self._seen]
@@ -348,7 +348,10 @@ class NewEvidence:
 
 
 def _may_be_named(row: Any, words: set[bytes]) -> bool:
-    """A first sieve, without reading the JSON."""
+    """Return whether the events may refer to an effect.
+
+    This is a fast filter that parses no body.
+    """
     if str(row.idempotency_key).encode() in words:
         return True
     values = list(json.loads(row.correlation or "{}").values())
@@ -384,13 +387,13 @@ _UNRESOLVED: Final = select(
     effects.c.correlation,
 ).where(
     effects.c.recipient == bindparam("recipient"),
-    text("state IN ('unknown','accepted')"),  # as its index has it
+    text("state IN ('unknown','accepted')"),  # matches a partial index
 )
 _SHARING: Final = select(effects.c.effect_id).where(
     effects.c.recipient == bindparam("recipient"),
     effects.c.effect_type == bindparam("effect_type"),
     effects.c.correlation == bindparam("correlation"),
-    effects.c.correlation != literal_column("'{}'"),  # as its index has it
+    effects.c.correlation != literal_column("'{}'"),  # matches a partial index
     effects.c.effect_id != bindparam("effect_id"),
     effects.c.first_started_at.is_not(None),
 )
@@ -412,13 +415,16 @@ def _names(body: bytes, key: str, wanted: Mapping[str, str]) -> bool:
 
 
 def _is_about(value: Json, wanted: Mapping[str, str]) -> bool:
-    """Whether one thing in a document has all values: the items of a list are different things."""
+    """Return whether one object contains all values. The items of a list are separate objects."""
     left = {name: text for name, text in wanted.items() if not _has(value, name, text, lists=False)}
     return not left or any(_is_about(item, left) for item in _items(value))
 
 
 def _has(value: Json, name: str | None, text: str, *, lists: bool = True) -> bool:
-    """Whether a text or a number is there under a name, at any depth; None: under any name."""
+    """Return whether a member at any depth has this value.
+
+    If ``name`` is ``None``, any member counts.
+    """
     if isinstance(value, dict):
         return any(
             (name in (None, member) and _is(inner, text)) or _has(inner, name, text, lists=lists)
@@ -436,7 +442,7 @@ def _is(value: Json, text: str) -> bool:
 
 
 def _items(value: Json) -> Iterator[Json]:
-    """The items of the lists of a document that are in no other list."""
+    """Yield the items of the outermost lists in a document."""
     if isinstance(value, list):
         yield from value
     elif isinstance(value, dict):

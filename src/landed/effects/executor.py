@@ -1,7 +1,8 @@
-"""The executor: takes due effects of one recipient and makes their attempts.
+"""The executor, which claims the due effects of one recipient and runs their attempts.
 
-Claim and begin in one durable transaction, send with no transaction open, end. A claim says
-only who works next; what is begun is guarded by the effect's own row.
+One durable transaction claims an effect and starts its attempt. The request is sent with no
+transaction open, and a second transaction stores the outcome. A claim only assigns the work: the
+effect's own row guards against a second attempt.
 """
 
 from __future__ import annotations
@@ -33,29 +34,29 @@ if TYPE_CHECKING:
 W = TypeVar("W")
 
 UNDECLARED_US: Final = 60_000_000
-"""How long an effect waits whose type or contract this program does not know."""
+"""The longest delay for an effect whose type or contract this release does not have."""
 UNDECLARED_CLAIMS: Final = 6
-"""How often such an effect is postponed before it becomes an incident. That takes about a minute."""
+"""Postponements of such an effect before an incident is opened. They take about a minute."""
 WAIT_US: Final = 1_000_000
-"""How long a newer effect waits before it is looked at again behind an older one."""
+"""The delay before an effect that waits for an older version is checked again."""
 HOSTS_MAX: Final = 32
-"""Hosts of one recipient that can each use their full concurrency at the same time."""
+"""The number of hosts of one recipient that can each use their full concurrency at once."""
 MISMATCH: Final = "arguments_mismatch"
-"""The incident of an effect whose stored arguments do not match the function of this release."""
+"""The incident kind for stored arguments that do not match the function of this release."""
 
 BATCH_MAX: Final = 100
-"""Effects begun in one transaction: enough for its cost to be shared, few enough for it to be short."""
+"""The most attempts that one transaction starts. This amortizes the commit and keeps it short."""
 
 
 class ClaimedEffect(Struct, frozen=True, gc=False):
-    """A claimed effect as it stood when it was claimed."""
+    """A claim, and the effect's row at the time of the claim."""
 
     claim: queue.Claim
     effect: EffectView | None
 
 
 class AttemptToSend(Struct, frozen=True, gc=False):
-    """A claimed effect, and the attempt that was begun for it, if it could be."""
+    """A claimed effect and its attempt. ``begun`` is ``None`` if no attempt could be started."""
 
     claim: queue.Claim
     effect: EffectView | None
@@ -63,19 +64,19 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     contract: Contract | None
     effect_type: Effect[Any] | None
     started_ms: float
-    """On the monotonic clock, before it was begun."""
+    """The monotonic time just before the attempt was started."""
     mismatch: str | None = None
-    """Why this release cannot execute it."""
+    """The reason why this release cannot execute the effect."""
     is_host_blocked: bool = False
 
 
 class RecipientAgent(QueueRunner[W]):
-    """An agent that calls one recipient, in as many slots as its contract allows."""
+    """A worker loop that calls one recipient, within the concurrency of its contract."""
 
     queue_of: Callable[[str], str]
-    """The queue of a recipient."""
+    """Returns the queue name for a recipient."""
     calls_max = 1
-    """For one item of work: so much longer is its lease."""
+    """The most calls that one work item makes. The lease is extended by a timeout for each."""
 
     def __init__(
         self,
@@ -121,7 +122,7 @@ class RecipientAgent(QueueRunner[W]):
 
 
 class Executor(RecipientAgent[AttemptToSend]):
-    """The agent of the queue ``effect:<recipient>``."""
+    """The worker loop for the queue ``effect:<recipient>``."""
 
     queue_of = staticmethod(effect_queue)
 
@@ -142,13 +143,13 @@ class Executor(RecipientAgent[AttemptToSend]):
         return min(self.slots + self._rate_limiter.elsewhere, self._total_max) - held
 
     async def take(self, limit: int) -> Sequence[AttemptToSend]:
-        """Claim and begin what may be sent now; nothing while the recipient is left alone.
+        """Claim due effects and start their attempts. Return nothing while the recipient is paused.
 
-        Each attempt that is begun has its right to one call, so that none has to wait.
+        The rate limiter's permits are acquired first, so a started attempt never waits for one.
 
         Raises:
-            StorageError: nothing was begun; or it is not known whether it was (crash-15), and then
-                nothing is sent either: the attempts are rescued.
+            StorageError: The transaction failed, or its outcome is unknown (crash-15). Nothing is
+                sent. Any attempt that was committed is closed later by ``AttemptRecovery``.
         """
         taken = self._rate_limiter.take_some(min(limit, BATCH_MAX))
         if not taken:
@@ -176,7 +177,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         return made
 
     async def work(self, attempt: AttemptToSend) -> None:
-        """Send what was begun, and end it; or put what could not be begun where it belongs."""
+        """Send a started attempt and store its outcome, or reschedule an effect that has none."""
         worker_context, effect = self._worker_context, attempt.effect
         if effect is None:
             await worker_context.transact(lambda db: queue.finish(db.conn, [attempt.claim]))
@@ -200,7 +201,7 @@ class Executor(RecipientAgent[AttemptToSend]):
     def _begun(
         self, db: AppConnection, limit: int, free: Mapping[str, int], started_ms: float
     ) -> list[AttemptToSend]:
-        """Claim effects, and begin an attempt of each that may be sent."""
+        """Claim effects, and start an attempt for each one that may be sent."""
         worker_context = self._worker_context
         excluded = tuple(sorted(name for name, slots in free.items() if not slots))
         claimed = self._claim(db, limit, excluded)
@@ -223,7 +224,8 @@ class Executor(RecipientAgent[AttemptToSend]):
         for (one, _, _), attempt in zip(ready, begun, strict=True):
             if isinstance(attempt, BegunAttempt):
                 made[one.claim.work_id] = replace(one, begun=attempt)
-        # They had waited for the key of their payload: nothing else holds up a first attempt and tells a person.
+        # Close incidents about a missing encryption key, the only kind that precedes a first
+        # attempt.
         waited = [
             one.effect.effect_id
             for one, _, _ in ready
@@ -256,7 +258,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         )
 
     def _postpone(self, db: AppConnection, claim: queue.Claim, seen: EffectView) -> None:
-        """Leave an effect that this release does not have to another release."""
+        """Postpone an effect that this release does not have, so that another release can run it."""
         effect = view(db.conn, seen.effect_id)
         if effect is None or effect.state in TERMINAL:
             queue.finish(db.conn, [claim])
@@ -265,13 +267,13 @@ class Executor(RecipientAgent[AttemptToSend]):
             report_undeclared(db, effect)
 
     def _retry_soon(self, db: AppConnection, claim: queue.Claim) -> bool:
-        # Soon at first: during a rolling deploy, a worker of the other release can execute it.
+        # The first delays are short: during a rolling deploy, the other release can execute it.
         longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
         delay_us = self._worker_context.rng.randint(longest_us // 2, longest_us)
         return queue.requeue(db, claim, delay_us=delay_us)
 
     def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
-        """Say where claimed work belongs that could not be begun, by what stands now."""
+        """Reschedule a claimed effect whose attempt could not start, based on its current row."""
         worker_context, claim = self._worker_context, attempt.claim
         effect = view(db.conn, seen.effect_id)
         if effect is None or effect.state in TERMINAL or effect.state is EffectState.PARKED:
@@ -286,17 +288,17 @@ class Executor(RecipientAgent[AttemptToSend]):
         if effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED):
             queue.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
         elif effect.state is EffectState.SENDING:
-            # The end of its attempt moves this row; else the rescuer does.
+            # The queue row is updated when the open attempt ends or is recovered.
             until_us = max(0, (effect.send_deadline or now_us) - now_us) + GRACE_US
             queue.requeue(db, claim, delay_us=until_us, is_untouched=True)
         elif effect.not_before is not None and effect.not_before > now_us:
-            # A schedule that was made anew knows no delays.
+            # A rebuilt queue has lost its delays.
             queue.requeue(db, claim, delay_us=effect.not_before - now_us)
         elif effect.held_by is not None:
-            # In place; the release makes it due.
+            # An operator holds the effect. Releasing it makes it due.
             queue.requeue(db, claim, delay_us=None)
         elif contract is not None and completion.is_overtaken(db.conn, effect, contract):
-            # The reconciler seals it.
+            # The reconciler writes a tombstone for it.
             queue.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
         elif isinstance(effect.payload, UnreadablePayload):
             wait_for_key(db, claim, effect.payload.why)
@@ -346,7 +348,7 @@ def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | No
 
 
 def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:
-    """Leave out older versions where the latest wins: once it has, they are not needed."""
+    """Drop all but the newest version of each order key whose policy is "latest wins"."""
     newest: dict[tuple[str | None, str | None], int] = {}
     for one in made:
         if _is_latest_wins(one.effect):

@@ -5,24 +5,24 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final, NamedTuple
 
-# --- The states of an effect, and how sure we are of them.
+# --- States
 
 
 class EffectState(StrEnum):
-    """The state of an effect. Only the last four are terminal, and nothing leaves those."""
+    """The state of an effect. The last four states are terminal and never change."""
 
     PENDING = "pending"
-    """Recorded, never begun."""
+    """The effect is enqueued, and no attempt has started."""
     SENDING = "sending"
-    """An attempt is open."""
+    """An attempt is in progress."""
     RETRY = "retry"
-    """Proven not to have acted; due again."""
+    """The effect is proven not to have been executed, and waits for a retry."""
     ACCEPTED = "accepted"
-    """The recipient durably took it; the result is to come."""
+    """The recipient has durably accepted the request, and the result is pending."""
     UNKNOWN = "unknown"
-    """In doubt: at least one attempt may have acted, and nothing has settled it."""
+    """At least one attempt may have been executed, and no evidence has resolved that."""
     PARKED = "parked"
-    """No doubt, but it needs a person."""
+    """The effect was not executed, and requires an operator to retry or cancel it."""
     CONFIRMED = "confirmed"
     REJECTED = "rejected"
     FENCED = "fenced"
@@ -35,17 +35,18 @@ TERMINAL: Final = frozenset(
 
 
 class Certainty(StrEnum):
-    """How sure a terminal state is: the weakest step it rests on."""
+    """How certain a terminal state is, determined by its weakest evidence."""
 
     PROVEN = "proven"
     CONTRACTUAL = "contractual"
-    """It rests on something the recipient only declared, such as quiescence."""
+    """The state relies on a guarantee in the contract that cannot be verified, such as quiescence.
+    """
     MANUAL = "manual"
-    """A person said so."""
+    """An operator set the state."""
 
 
 class EffectReason(StrEnum):
-    """Why an effect is unknown, or why it was cancelled or parked."""
+    """The reason why an effect is unknown, cancelled or parked."""
 
     NO_RESPONSE = "no_response"
     ABANDONED = "abandoned"
@@ -91,7 +92,7 @@ HALTING: Final = frozenset(
 
 
 class Finality(StrEnum):
-    """Why an absence can be believed for good. Time alone is never a reason."""
+    """The reason why an effect that was not found can never be executed later."""
 
     NONE = "none"
     EXPIRY = "expiry"
@@ -101,7 +102,7 @@ class Finality(StrEnum):
 
 
 class Method(StrEnum):
-    """How a doubt was looked into."""
+    """The method that was used to resolve an unknown outcome."""
 
     LOOKUP = "lookup"
     RESEND = "resend"
@@ -111,13 +112,11 @@ class Method(StrEnum):
     APPLICATION = "application"
 
 
-# --- What a recipient may have answered, as closed unions. The third answer has its own value.
-
-# --- to an attempt ------------------------------------------------------------------------------
+# --- Outcomes of an attempt
 
 
 class Success(NamedTuple):
-    """It acted, and says so durably (else the contract turns it into ``Accepted``)."""
+    """The recipient has durably executed the effect."""
 
     result: bytes
     recipient_ref: str | None = None
@@ -125,27 +124,27 @@ class Success(NamedTuple):
 
 
 class Accepted(NamedTuple):
-    """It durably took the request; the result is to come."""
+    """The recipient has durably accepted the request, and the result is pending."""
 
     recipient_ref: str | None = None
     code: str = ""
 
 
 class RejectedByRecipient(NamedTuple):
-    """It proves, with authority, that no effect occurred and none will."""
+    """The recipient rejected the request. It was not executed and never will be."""
 
     result: bytes = b""
     code: str = ""
 
 
 class Fenced(NamedTuple):
-    """A newer version has passed there, or the identity is sealed."""
+    """The recipient has a newer version, or a tombstone for this key."""
 
     code: str = ""
 
 
 class NotExecuted(NamedTuple):
-    """This attempt did not execute, says the contract (a rate limit, for example)."""
+    """A response that, according to the contract, means "not executed", such as a rate limit."""
 
     retry_after_s: float | None = None
     code: str = ""
@@ -156,20 +155,20 @@ DEFERRED: Final = "deferred"
 
 
 class NotSent(NamedTuple):
-    """Proof that no byte of the request can have left."""
+    """A failure that proves that the request was never sent."""
 
     detail: str = ""
 
 
 class InFlight(NamedTuple):
-    """The same key is being worked on there. Not a failure."""
+    """The recipient is still processing a request with the same key. This is not a failure."""
 
     retry_after_s: float | None = None
     code: str = ""
 
 
 class KeyConflict(NamedTuple):
-    """The key was used there with another payload."""
+    """The recipient has seen the key with a different payload."""
 
     code: str = ""
 
@@ -185,7 +184,10 @@ class Ambiguous(NamedTuple):
 
 
 class Abandoned(NamedTuple):
-    """Nobody closed the attempt before its deadline (written by the rescuer, never by a sender)."""
+    """The attempt was still open after its deadline.
+
+    Only ``AttemptRecovery`` stores this outcome.
+    """
 
 
 AttemptOutcome = (
@@ -201,42 +203,44 @@ AttemptOutcome = (
     | Abandoned
 )
 
-# --- to a look-up -------------------------------------------------------------------------------
+# --- Outcomes of a lookup
 
 
 class Present(NamedTuple):
-    """It acted. The result is the evidence found, not a guess at the first answer."""
+    """The effect was executed. ``result`` is the data that was found, not the original response."""
 
     result: bytes
     recipient_ref: str | None = None
 
 
 class InProgress(NamedTuple):
-    """It is still working on it."""
+    """The recipient is still processing the effect."""
 
 
 class Absent(NamedTuple):
-    """It has no trace of the key. Proof only if ``finality`` says why."""
+    """The recipient has no record of the effect. This is proof only if ``finality`` is set."""
 
     finality: Finality = Finality.NONE
 
 
 class Inconclusive(NamedTuple):
-    """The question itself got no usable answer."""
+    """The call failed or returned nothing usable."""
 
     detail: str = ""
 
 
 LookupOutcome = Present | InProgress | Absent | Inconclusive
 
-# --- to a seal ----------------------------------------------------------------------------------
+# --- Outcomes of a tombstone request
 
 
 class TombstoneWritten(NamedTuple):
-    """It never acted under this identity, and never will."""
+    """The effect was not executed, and the recipient will reject its key from now on."""
 
 
 class AlreadyCompleted(NamedTuple):
+    """The effect had already been executed, so no tombstone was written."""
+
     result: bytes
     recipient_ref: str | None = None
 

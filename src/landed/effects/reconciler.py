@@ -1,7 +1,8 @@
-"""The reconciler: finds out what became of effects in doubt, by the first method there is.
+"""Resolution of unknown outcomes, and recovery of abandoned attempts.
 
-Evidence already received; a look-up; the same key again; a seal where one is wanted; a person.
-Nothing gives up on doubt, and nothing but evidence ends it.
+The reconciler uses the first method that is available: a webhook event that was already received, a
+lookup, a retry with the same idempotency key, a tombstone, and finally manual review. Only evidence
+resolves an unknown outcome. It never times out.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ if TYPE_CHECKING:
     from landed.effects.effect import Effect
 
 
-# --- The reconciler: finds out what became of effects in doubt, by the first method there is.
+# --- Reconciliation
 
 A = TypeVar("A", bound=tuple[Any, ...])
 
@@ -55,27 +56,30 @@ _RECHECK_US: Final = 900_000_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnresolvedEffect:
-    """A doubt as it stood before anything was asked. Times are the database's."""
+    """An unresolved effect and its context, read before any call. Times use the database clock."""
 
     effect: EffectView
     contract: Contract
     effect_type: Effect[Any]
     checked_us: int
-    """When the question is asked: absence is judged by this, never by when it was answered."""
+    """When the check started.
+
+    An absence is evaluated at this time, not when the response arrived.
+    """
     newer_confirmed_us: int | None
     is_newer_waiting: bool
     is_overtaken: bool
-    """It was never begun, and is sealed instead: only that keeps the order there."""
+    """Whether a newer version has started, so that this one must be tombstoned instead of sent."""
     is_paused: bool
-    """A person stopped the sending to this recipient; questions go on."""
+    """Whether an operator has paused sending to this recipient. Lookups continue."""
     proof: evidence.Proof | None
 
 
 class Reconciler(RecipientAgent[ClaimedEffect]):
-    """The agent of the queue ``reconcile:<recipient>``."""
+    """The worker loop for the queue ``reconcile:<recipient>``."""
 
     queue_of = staticmethod(reconcile_queue)
-    calls_max = 2  # a question, then perhaps a resend or a seal
+    calls_max = 2  # a lookup, then possibly a retry or a tombstone
 
     def __init__(
         self,
@@ -93,7 +97,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         )
 
     async def take(self, limit: int) -> Sequence[ClaimedEffect]:
-        """Claim doubts whose next question is due, or which a new event may end."""
+        """Claim unresolved effects whose next check is due, or that a new event may resolve."""
         if self._new_evidence.types:
             await self._worker_context.transact(self._wake_proven, is_durable=False)
         taken = await self._worker_context.transact(
@@ -107,7 +111,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         queue.make_due(db, EFFECT, ids)
 
     async def work(self, claimed: ClaimedEffect) -> None:
-        """Ask once about one effect."""
+        """Try once to resolve one effect."""
         unresolved = await self._worker_context.transact(lambda db: self._load(db, claimed))
         if unresolved is None:
             return
@@ -146,7 +150,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             lambda db: self._leave_unresolved(db, claimed, unresolved, has_looked_up=has_looked_up)
         )
 
-    # --- What is known before the question -----------------------------------------------------
+    # --- Loading
 
     def _load(self, db: AppConnection, claimed: ClaimedEffect) -> UnresolvedEffect | None:
         worker_context, claim = self._worker_context, claimed.claim
@@ -158,7 +162,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             queue.finish(db.conn, [claim])
             return None
         if effect.state is EffectState.SENDING:
-            # Its end, or the rescuer, moves this row.
+            # The queue row is updated when the open attempt ends or is recovered.
             queue.requeue(db, claim, delay_us=_LATER_US, is_untouched=True)
             return None
         is_blocked = effect.reason == EffectReason.BLOCKED_WRITE.value
@@ -193,13 +197,13 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             proof=evidence.proof_of(db.conn, effect, contract.evidence_of(effect.effect_type)),
         )
 
-    # --- Look-up -------------------------------------------------------------------------------
+    # --- Lookup
 
     async def _is_resolved_by_lookup(self, unresolved: UnresolvedEffect) -> bool:
-        """Ask the recipient. True if nothing else need be tried now."""
+        """Run the lookup and store its result. Return ``True`` if no other method is needed now."""
         outcome = await self._run_lookup(unresolved)
         if isinstance(outcome, Absent):
-            # The look-up cannot say whether that is final; the contract and the time do.
+            # Whether an absence is final depends on the contract and the time, not on the lookup.
             outcome = Absent(
                 final_absence(
                     unresolved.contract,
@@ -235,7 +239,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
     async def _record(
         self, unresolved: UnresolvedEffect, outcome: LookupOutcome, found: evidence.Evidence
     ) -> evidence.CheckResult:
-        """Write the answer and what follows from it, in one transaction."""
+        """Store the result of a check and update the effect, in one transaction."""
         worker_context = self._worker_context
         certainty = Certainty.PROVEN
         if isinstance(outcome, Absent):
@@ -261,7 +265,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         self._emit_checked(unresolved, found.method, type(outcome).__name__, checked)
         return checked
 
-    # --- The same key again --------------------------------------------------------------------
+    # --- Retry with the same key
 
     def _may_resend(self, unresolved: UnresolvedEffect) -> bool:
         effect = unresolved.effect
@@ -270,13 +274,13 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             and effect.held_by is None
             and not unresolved.is_paused
             and not effect.is_cancel_requested
-            # The recipient knows the key with another payload: sending again proves nothing.
+            # The recipient has seen the key with another payload, so a retry proves nothing.
             and effect.reason != EffectReason.KEY_CONFLICT.value
             and may_resend(effect.history, unresolved.contract, now_us=unresolved.checked_us)
         )
 
     async def _has_resent(self, claimed: ClaimedEffect, unresolved: UnresolvedEffect) -> bool:
-        """Send again under the same key. True if an attempt was made, or is only put off."""
+        """Retry with the same key. Return ``True`` if an attempt was made or was postponed."""
         limiter, effect = self._rate_limiter, unresolved.effect
         if (
             mismatch_of(effect, unresolved.effect_type) is None
@@ -285,7 +289,8 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         ):
             try:
                 if await limiter.take_for_resend():
-                    # The question may have been counted meanwhile; state and attempt guard the begin.
+                    # The row may have changed since it was read. Its state and attempt number guard
+                    # the start.
                     made = await self._attempts.make(
                         effect, unresolved.contract, unresolved.effect_type, is_resend=True
                     )
@@ -304,7 +309,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         )
         return True
 
-    # --- Seal ----------------------------------------------------------------------------------
+    # --- Tombstone
 
     async def _write_tombstone(self, unresolved: UnresolvedEffect, *, is_cancelling: bool) -> None:
         worker_context = self._worker_context
@@ -327,12 +332,12 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
     async def _run_tombstone(self, unresolved: UnresolvedEffect) -> TombstoneOutcome:
         return await self._call(unresolved.effect_type.run_tombstone, unresolved)
 
-    # --- A person ------------------------------------------------------------------------------
+    # --- Manual review
 
     def _suspend(
         self, db: AppConnection, claimed: ClaimedEffect, unresolved: UnresolvedEffect
     ) -> None:
-        """Its sender or its look-up ends the process each time: it stays unknown, for a person."""
+        """Stop checking an effect whose functions keep crashing the worker, and open an incident."""
         completion.request_manual_review(
             db,
             unresolved.effect,
@@ -348,7 +353,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         *,
         has_looked_up: bool,
     ) -> None:
-        """Nothing settled it now: say why, ask a person, and come again later."""
+        """Schedule the next check, and open an incident if only an operator can resolve the effect."""
         worker_context = self._worker_context
         effect = view(db.conn, unresolved.effect.effect_id)
         if effect is None or effect.state in TERMINAL:
@@ -360,8 +365,8 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             is_known_otherwise or effect.is_cancel_requested
         )
         if effect.state is not EffectState.UNKNOWN or effect.held_by is not None or is_resendable:
-            # It has moved on, it or its recipient is held up by a person, or it was accepted and there
-            # is no look-up.
+            # The state has changed, an operator holds the effect or has paused its recipient, or
+            # the effect was accepted and has no lookup.
             if not has_looked_up:
                 delay_us = min(worker_context.worker_settings.lookup_max_us, _HELD_US)
                 queue.requeue(db, claimed.claim, delay_us=delay_us)
@@ -369,15 +374,15 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         if completion.is_key_expired(effect, unresolved.contract, now_us=now_us):
             completion.report_expired_key(db, effect, unresolved.contract)
         if has_looked_up:
-            # The look-up comes again; its record has put the work where it belongs.
+            # Storing the lookup's result has already scheduled the next lookup.
             return
         if not is_known_otherwise:
-            completion.request_manual_review(db, effect, why="nothing but a person can settle it")
+            completion.request_manual_review(db, effect, why="only an operator can resolve it")
         later_us: int | None = _RECHECK_US
         if unresolved.contract.evidence_of(effect.effect_type):
             later_us = worker_context.worker_settings.lookup_max_us
         elif unresolved.contract.tombstone is not None:
-            later_us = None  # a newer effect wakes it, for its tombstone
+            later_us = None  # a newer version wakes the effect to write its tombstone
         queue.requeue(db, claimed.claim, delay_us=later_us)
 
     def _emit_checked(
@@ -400,15 +405,16 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         )
 
 
-# --- The rescuer: closes attempts whose workers did not. The effect is then unknown.
-#
-# It never makes anything sendable: an attempt past its deadline may have acted.
+# --- Recovery of abandoned attempts
 
 BATCH: Final = 100
 
 
 class AttemptRecovery:
-    """The agent of the queue ``rescue``."""
+    """The worker loop that closes attempts that are past their deadline.
+
+    Such an attempt may have been executed, so its effect becomes unknown, never due for a retry.
+    """
 
     name = "rescue"
     ignores_wakeups = True
@@ -417,7 +423,7 @@ class AttemptRecovery:
         self._worker_context = worker_context
 
     async def run_once(self) -> int:
-        """Close what is overdue; returns how many attempts were closed."""
+        """Close overdue attempts, and return how many were closed."""
         worker_context = self._worker_context
         overdue = await worker_context.transact(
             lambda db: attempts.overdue(db, limit=BATCH), is_durable=False
@@ -435,7 +441,7 @@ class AttemptRecovery:
             if effect is None or effect.send_deadline is None:
                 return False
             if effect.send_deadline + attempts.GRACE_US >= db.now_us():
-                # A newer attempt was opened since it was found.
+                # A newer attempt has started since the query.
                 return False
             contract = worker_context.contract(db.conn, effect)
             if contract is None:

@@ -1,7 +1,7 @@
-"""Runs one attempt and stores its outcome.
+"""Execution of one attempt, and group commit of the outcomes.
 
-The executor and the reconciler's same-key resend go through here alike; there is no other way to a
-sender, and none that sends an effect under another key.
+Both the executor and the reconciler's retry use this module. It is the only caller of an effect's
+function, and it always sends the effect's original idempotency key.
 """
 
 from __future__ import annotations
@@ -54,32 +54,32 @@ if TYPE_CHECKING:
     from landed.effects.effect import Effect
 
 
-# --- Answers written down in groups: what comes in while one group commits is the next one.
+# --- Group commit
 
 GROUP_MAX: Final = 100
-"""Answers in one transaction: enough for its cost to be shared, few enough for it to be short."""
+"""The most outcomes that one transaction stores. This amortizes the commit and keeps it short."""
 HOLD_S: Final = 60.0
-"""How long an answer in hand waits for a database that is away: without it, the outcome is unknown."""
+"""How long to retry storing an outcome during a database outage. The effect is then unknown."""
 SHUTDOWN_S: Final = 3.0
-"""How long all of them wait together, once the worker has to leave."""
+"""How long to retry storing all remaining outcomes once the worker is shutting down."""
 
 
 @dataclass(slots=True, eq=False)
 class PendingOutcome:
-    """An answer in hand that is not written yet."""
+    """The outcome of an attempt that has not been stored yet."""
 
     finished: FinishedAttempt
     is_resend: bool
     since_s: float = field(default_factory=lambda: asyncio.get_running_loop().time())
-    """By the event loop's clock."""
+    """When the outcome arrived, on the event loop's clock."""
     done: asyncio.Future[AttemptEnd] = field(
         default_factory=lambda: asyncio.get_running_loop().create_future()
     )
-    """For the task that waits, which may be cancelled; what counts is ``outcome``."""
+    """Wakes the waiting task. It may be cancelled, so ``outcome`` is authoritative."""
     outcome: AttemptEnd | BaseException | None = None
 
     def resolve(self, outcome: AttemptEnd | BaseException) -> None:
-        """It is written, or cannot be."""
+        """Report the stored result, or the error that prevented storing it, to the waiting task."""
         self.outcome = outcome
         if self.done.done():
             return
@@ -91,13 +91,14 @@ class PendingOutcome:
 
 WriteGroup = Callable[[Sequence[PendingOutcome]], Coroutine[Any, Any, list[AttemptEnd]]]
 WriteAlone = Callable[[PendingOutcome, bool], Coroutine[Any, Any, AttemptEnd]]
-"""The flag says that it may be on record already: a group that held it has failed."""
+"""Stores one outcome. The flag is set after a failed group commit, which may have stored it."""
 
 
 class AttemptCompleter:
-    """Writes what attempts came to, one group at a time.
+    """A writer that stores the outcomes of attempts in groups.
 
-    A group that fails is written one by one, so that what cannot be written holds up nothing else.
+    Outcomes that arrive during a commit form the next group. If a group fails, its outcomes are
+    stored one by one, so that a bad one does not block the others.
     """
 
     def __init__(self, write: WriteGroup, write_alone: WriteAlone) -> None:
@@ -108,25 +109,24 @@ class AttemptCompleter:
         self._shutdown_s: float | None = None
 
     def begin_shutdown(self) -> None:
-        """The worker's time is over: what is in hand gets a few seconds more."""
+        """Limit the remaining retries to ``SHUTDOWN_S`` from now."""
         if self._shutdown_s is None:
             self._shutdown_s = asyncio.get_running_loop().time()
 
     def should_retry(self, one: PendingOutcome) -> bool:
-        """Whether to go on trying to write an answer while the database is away."""
+        """Return whether there is time left to retry storing an outcome."""
         until_s = (
             one.since_s + HOLD_S if self._shutdown_s is None else self._shutdown_s + SHUTDOWN_S
         )
         return asyncio.get_running_loop().time() < until_s
 
     async def end(self, finished: FinishedAttempt, *, is_resend: bool) -> AttemptEnd:
-        """Write one answer, with whatever else waits; returns after its commit.
+        """Store an outcome with any others that are waiting, and return after the commit.
 
-        The answer is written even if the task that waits for it is cancelled: the worker's
-        time is over then, and the cancellation comes after the answer.
+        If the calling task is cancelled, the outcome is stored before the cancellation propagates.
 
         Raises:
-            StorageError: it could not be written; the attempt is rescued, as if never answered.
+            StorageError: The outcome was not stored. The attempt is later recovered as unknown.
         """
         waiting = PendingOutcome(finished, is_resend)
         self._waiting.append(waiting)
@@ -139,7 +139,7 @@ class AttemptCompleter:
                 self.begin_shutdown()
                 waiting.done = asyncio.get_running_loop().create_future()
                 await asyncio.wait({waiting.done})
-                waiting.done.exception()  # retrieved: the cancelled task has no use for it
+                waiting.done.exception()  # mark the exception as retrieved
             raise
 
     async def _write_all(self) -> None:
@@ -150,7 +150,7 @@ class AttemptCompleter:
                 del self._waiting[: len(group)]
                 await self._write_group(group)
         except asyncio.CancelledError as e:
-            # The event loop ends, and every task with it: those that wait for this one must not wait on.
+            # The event loop is closing. Wake every task that waits for this one.
             for one in (*group, *self._waiting):
                 if one.outcome is None:
                     one.resolve(e)
@@ -162,7 +162,7 @@ class AttemptCompleter:
     async def _write_group(self, group: Sequence[PendingOutcome]) -> None:
         ended: Sequence[AttemptEnd] = ()
         if len(group) > 1:
-            with suppress(Exception):  # each of them meets it again, alone
+            with suppress(Exception):  # the error recurs below, for the outcome that caused it
                 ended = await self._write(group)
         if ended:
             for one, end in zip(group, ended, strict=True):
@@ -176,16 +176,16 @@ class AttemptCompleter:
             end = await self._write_alone(one, is_retry)
         except asyncio.CancelledError:
             raise
-        except BaseException as e:  # noqa: BLE001  # it belongs to the task that waits for this one
+        except BaseException as e:  # noqa: BLE001  # raised in the waiting task
             one.resolve(e)
         else:
             one.resolve(end)
 
 
-# --- One attempt: opened durably, sent with no transaction open, and closed with what came back.
+# --- Attempts
 
 _MARGIN: Final = 0.05
-"""Part of an attempt's time kept back, so that a sender is cut off before the send deadline."""
+"""The share of the timeout that is reserved, so that the call ends before the send deadline."""
 _MARGIN_MAX_S: Final = 1.0
 _END_TRIES: Final = 5
 _END_PAUSE_S: Final = 0.2
@@ -193,7 +193,7 @@ _END_PAUSE_MAX_S: Final = 1.0
 
 
 class Attempts:
-    """Makes attempts at one recipient."""
+    """The runner of attempts for one recipient."""
 
     def __init__(self, worker_context: WorkerContext, rate_limiter: RateLimiter) -> None:
         self._worker_context = worker_context
@@ -208,11 +208,12 @@ class Attempts:
         *,
         is_resend: bool = False,
     ) -> AttemptEnd | AttemptNotBegun:
-        """Begin, send, end. The caller has taken the right to one call from the rate limiter.
+        """Start an attempt, send it and store its outcome. The caller holds a rate limiter permit.
 
         Raises:
-            StorageError: nothing was begun; or it is not known whether it was (crash-15), and then
-                nothing was sent either: the attempt is rescued.
+            StorageError: A transaction failed, or its outcome is unknown (crash-15). Nothing is
+                sent unless the start is known to be committed. An attempt that stays open is
+                recovered later.
         """
         started_ms = self._worker_context.database.monotonic_ms()
         if isinstance(effect.payload, UnreadablePayload):
@@ -239,14 +240,15 @@ class Attempts:
         started_ms: float,
         is_resend: bool = False,
     ) -> AttemptEnd:
-        """Send what was begun, and end it; its right to one call is used up, whatever happens.
+        """Send a started attempt and store its outcome. This always consumes the caller's permit.
 
         Args:
-            begun: durably, by this worker, a moment ago.
-            contract: the one it is bound to.
-            effect_type: what is declared for it.
-            started_ms: on the monotonic clock, before it was begun.
-            is_resend: a question is counted where it settles nothing.
+            begun: The attempt, which this worker has just committed.
+            contract: The contract that the effect is bound to.
+            effect_type: The registered effect.
+            started_ms: The monotonic time just before the attempt was started.
+            is_resend: Whether this retries an unknown outcome. If the outcome stays unknown, the
+                attempt also counts as a check.
         """
         effect = begun.effect
         with span(
@@ -280,7 +282,7 @@ class Attempts:
         try:
             outcome = await self._sent(begun, contract, effect_type, slot, started_ms=started_ms)
         except BaseException:
-            # We are being stopped: the attempt stays open, and is rescued.
+            # The worker is stopping. The attempt stays open and is recovered later.
             slot.release(None)
             raise
         slot.release(outcome)
@@ -310,7 +312,7 @@ class Attempts:
         )
         return ended
 
-    # --- Begin --------------------------------------------------------------------------------
+    # --- Start
 
     async def _begin(
         self, effect: EffectView, contract: Contract
@@ -328,7 +330,7 @@ class Attempts:
             worker_context.crash_point("crash-15")
         return begun
 
-    # --- The send -----------------------------------------------------------------------------
+    # --- Send
 
     async def _sent(
         self,
@@ -344,8 +346,8 @@ class Attempts:
         margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)
         left_s = contract.timeout_s - margin_s - passed_s
         if left_s <= 0:
-            # The worker was paused after the begin: it has sent nothing, and does not.
-            return NotSent("its time was over before it could be sent")
+            # The process was suspended after it started the attempt.
+            return NotSent("the attempt timed out before the request was sent")
         headers = headers_of(begun, contract)
         self._worker_context.crash_point("crash-16")
         try:
@@ -354,7 +356,7 @@ class Attempts:
                     begun, contract, headers=headers, timeout_s=left_s, slot=slot
                 )
         except TimeoutError:
-            return Ambiguous("no answer in time")
+            return Ambiguous("no response in time")
         except asyncio.CancelledError:
             if _is_being_cancelled():
                 raise
@@ -364,19 +366,19 @@ class Attempts:
         self._worker_context.crash_point("crash-18")
         return sanitize(outcome)
 
-    # --- End ----------------------------------------------------------------------------------
+    # --- Store the outcome
 
     async def _write(self, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
-        """Write the answers of several attempts in one transaction."""
+        """Store the outcomes of several attempts in one transaction."""
         ended = await self._worker_context.transact(lambda db: self._written(db, group))
         self._worker_context.crash_point("crash-20")
         return ended
 
     async def _write_alone(self, waiting: PendingOutcome, is_retry: bool) -> AttemptEnd:
-        """Write one answer; an answer in hand is worth several tries, and many while the database is away.
+        """Store one outcome. Retry a few times after any failure, and longer during an outage.
 
         Raises:
-            StorageError: it could not be written; the attempt is rescued, as if never answered.
+            StorageError: The outcome was not stored. The attempt is later recovered as unknown.
         """
         worker_context, finished = self._worker_context, waiting.finished
         effect_id = finished.effect.effect_id
@@ -415,7 +417,7 @@ class Attempts:
         return ended
 
     def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:
-        """A resend that settled nothing is a question without a verdict."""
+        """Record a retry that left the outcome unknown as an inconclusive check."""
         fresh = view(db.conn, finished.effect.effect_id)
         assert fresh is not None, "effects are never deleted"
         outcome, delays = finished.outcome, finished.delays
@@ -446,7 +448,7 @@ def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
 
 
 def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
-    """Where the effect stands, if this attempt's end is on record already (crash-20)."""
+    """Return the effect's state if this attempt's outcome is already stored (crash-20)."""
     row = conn.execute(
         select(attempt_rows.c.ended_at, attempt_rows.c.outcome, attempt_rows.c.late_outcome).where(
             attempt_rows.c.effect_id == effect_id, attempt_rows.c.attempt_no == attempt_no
@@ -455,13 +457,13 @@ def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState |
     if row is None or row.ended_at is None:
         return None
     if row.outcome == outcome_of(Abandoned()) and row.late_outcome is None:
-        return None  # the rescuer ended it, without this answer
+        return None  # closed by recovery, without this outcome
     found = view(conn, effect_id)
     return None if found is None else found.state
 
 
 def _is_outage(error: StorageError) -> bool:
-    """Whether the database as a whole fails, rather than this one transaction."""
+    """Return whether the database is unavailable, as opposed to one transaction failing."""
     return isinstance(error.__cause__, OperationalError | InterfaceError | InternalError)
 
 

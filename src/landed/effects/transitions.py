@@ -1,6 +1,7 @@
-"""The effect state machine.
+"""The effect state machine, and the rules for ordering, retries and final absence.
 
-Every move of an effect, by whatever agent, is looked up here and then written as one guarded update.
+These functions do no I/O. Every state change is looked up in ``TABLE``, and the caller writes it
+with one conditional update.
 """
 
 from __future__ import annotations
@@ -32,49 +33,56 @@ from landed.effects.models import (
     Success,
 )
 
-# --- Versions within an order key: which decision is the newer one.
+# --- Versions within an order key
 #
-# What is compared here saves calls. The order itself is kept by the recipient's fence or seal:
-# no local lock or queue can keep it there.
+# These comparisons only avoid needless calls. No local lock or queue can guarantee the order at the
+# recipient. That takes a fence or a tombstone.
 
 
 class OrderPolicy(StrEnum):
+    """How effects with the same order key are sequenced."""
+
     STRICT = "strict"
     """A newer effect waits until the older one is terminal."""
     LATEST_WINS = "latest_wins"
-    """A newer one need not wait; older ones never begun are superseded. Needs a fence."""
+    """A newer effect does not wait, and supersedes older ones that never started.
+
+    Requires a fence.
+    """
 
 
 class FreeVersion(NamedTuple):
-    """The version may be recorded."""
+    """A version that no effect with this order key has yet."""
 
     is_behind_head: bool
-    """An old decision. Recorded all the same, and still goes through the recipient's control."""
+    """Whether a higher version exists. The effect is still stored, and the recipient decides."""
 
 
 class SameVersion(NamedTuple):
-    """Another effect has this version already: nothing may be written."""
+    """A version that another effect already has. The new effect must not be stored."""
 
 
 def classify_version(
     version: int, *, head_version: int | None, is_version_taken: bool
 ) -> FreeVersion | SameVersion:
-    """Say what a version means within its order key."""
+    """Classify a version relative to the others with its order key."""
     if is_version_taken:
         return SameVersion()
     return FreeVersion(is_behind_head=head_version is not None and version <= head_version)
 
 
 class FenceVerdict(StrEnum):
+    """The result of a recipient's fence check."""
+
     TAKE = "take"
-    """Higher than anything taken, or the same version under the same key."""
+    """The version is the highest so far, or repeats the highest with the same key."""
     REFUSE = "refuse"
 
 
 def compare_fence(
     version: int, key: str, *, taken_version: int | None, taken_key: str | None
 ) -> FenceVerdict:
-    """Compare at the recipient: refuse older, refuse equal from another key."""
+    """Accept a newer version or a retry of the current one, as a recipient's fence does."""
     if taken_version is None or version > taken_version:
         return FenceVerdict.TAKE
     if version == taken_version and key == taken_key:
@@ -82,11 +90,11 @@ def compare_fence(
     return FenceVerdict.REFUSE
 
 
-# --- The states an effect passes through, as a table. No transition exists outside it.
+# --- The transition table
 
 
 class Trigger(Enum):
-    """What may happen to an effect: the rows of the table."""
+    """An event that can change the state of an effect. Each is a row of ``TABLE``."""
 
     REQUESTED_AGAIN = "requested_again"
     REQUESTED_OTHERWISE = "requested_otherwise"
@@ -122,43 +130,45 @@ class Trigger(Enum):
 
 
 class TransitionKind(Enum):
+    """The kind of a cell in ``TABLE``."""
+
     MOVE = "move"
     STAY = "stay"
-    """Allowed; the state stays."""
+    """The trigger is allowed, and the state is unchanged."""
     REFUSE = "refuse"
-    """Not allowed; nothing is written."""
+    """The trigger is not allowed, and nothing is written."""
     LATE = "late"
-    """An answer to an attempt that is no longer open: recorded, then ``late`` decides."""
+    """The attempt is already closed. Its outcome is stored, and ``late`` determines the effect."""
     VOID = "void"
-    """Cannot arise. Treated as REFUSE and counted as a broken invariant."""
+    """The combination cannot occur. It is handled like ``REFUSE``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Transition:
-    """What the table says. ``to`` is the next state, the present one unless ``kind`` is MOVE."""
+    """The result of a table lookup. ``to`` is the current state unless ``kind`` is ``MOVE``."""
 
     kind: TransitionKind
     to: EffectState
 
 
 class EffectSituation(Struct, frozen=True, kw_only=True):
-    """What the table needs to know of an effect besides what happened."""
+    """An effect's state, and the conditions that cells of ``TABLE`` refer to."""
 
     state: EffectState
     has_unknown_attempt: bool
-    """An attempt *before* the one that is answered now is unsettled."""
+    """Whether an attempt before the current one has an unknown outcome."""
     may_resend: bool = False
-    """The contract allows a same-key resend and its time is not over, or absence is final."""
+    """Whether the contract still allows a retry with the same key, or the absence is final."""
     is_response_final_for_all: bool = False
-    """The contract's same-key promise makes a definite answer speak for earlier attempts."""
+    """Whether the contract guarantees that a definite response also covers earlier attempts."""
     is_key_consulted_first: bool = False
-    """The recipient looks for the key before it compares the fence."""
+    """Whether the recipient checks the idempotency key before the fence."""
     is_cancelling: bool = False
-    """A seal was asked for to cancel, not to clear the order."""
+    """Whether the tombstone was requested to cancel the effect, not to unblock a newer one."""
 
 
-# Columns in the order of _COLUMNS. A cell is a state, `=` stay, `x` refuse, `late`, `.` void, or
-# `state?condition:otherwise`, where a condition is a field of EffectSituation or `sure` (not in doubt).
+# The columns follow _COLUMNS. A cell is a state, `=` (stay), `x` (not allowed), `late`, `.` (cannot
+# occur), or `state?condition:otherwise`. The conditions are defined in `_holds`.
 _COLUMNS: Final = ("pending", "retry", "sending", "accepted", "unknown", "parked", "terminal")
 TABLE: Final = MappingProxyType(
     {
@@ -201,11 +211,9 @@ TABLE: Final = MappingProxyType(
 
 
 def decide(trigger: Trigger, situation: EffectSituation) -> Transition:
-    """Look up what a happening makes of an effect. Pure; the caller writes it, guarded.
+    """Return the transition for a trigger. The caller writes it with a conditional update.
 
-    Returns:
-        A verdict whose ``to`` is never a terminal state while the effect is in doubt, unless the
-        happening is the evidence that settles the doubt.
+    While an outcome is unknown, only evidence or an operator's decision leads to a terminal state.
     """
     column = "terminal" if situation.state in TERMINAL else situation.state.value
     cell = TABLE[trigger].split()[_COLUMNS.index(column)]
@@ -243,29 +251,32 @@ def _holds(condition: str, situation: EffectSituation) -> bool:
 
 
 class LateMove(Enum):
-    """What a late answer does, once it is recorded on its attempt."""
+    """The consequence of an outcome that arrives after its attempt was closed."""
 
     RECORD = "record"
-    """Nothing more."""
+    """Only store the outcome."""
     CONFIRM = "confirm"
-    """The effect acted: confirm it from the late answer."""
+    """The effect was executed, so confirm it."""
     NOTE_SUCCESS = "note_success"
-    """A newer attempt is open; its end takes the success into account."""
+    """A newer attempt is open.
+
+    Record the success, and confirm the effect when that attempt ends.
+    """
     CONTRADICT = "contradict"
-    """It acted although a terminal state says otherwise: review, alert, state unchanged."""
+    """The success contradicts a terminal state. Open an incident, and leave the state unchanged."""
 
 
 def late(
     trigger: Trigger, state: EffectState, *, is_newest: bool, is_same_result: bool
 ) -> LateMove:
-    """Say what an answer to a closed attempt does.
+    """Return the consequence of an outcome that arrives after its attempt was closed.
 
     Args:
-        happening: what the late answer would have been in time.
-        state: of the effect, now.
-        is_newest: the attempt answered is the newest one.
-        is_same_result: of a confirmed effect: the late result equals the one on record, or the
-            contract does not promise that repeats are equal.
+        trigger: The trigger that the outcome would have been if it had arrived in time.
+        state: The effect's current state.
+        is_newest: Whether the outcome belongs to the latest attempt.
+        is_same_result: For a confirmed effect, whether the late result equals the stored one. Also
+            true if the contract does not guarantee equal results.
     """
     if trigger not in (Trigger.SUCCESS, Trigger.PRESENT, Trigger.ALREADY_COMPLETED):
         return LateMove.RECORD
@@ -287,23 +298,23 @@ def late(
 
 
 def late_target(step: LateMove, state: EffectState) -> EffectState:
-    """The state that a late answer leads to: confirmed, or the present one."""
+    """Return the state after a late outcome, which is confirmed or unchanged."""
     return EffectState.CONFIRMED if step is LateMove.CONFIRM else state
 
 
-# --- What the table of moves asks besides the state: doubt, and what a contract allows.
+# --- Unknown outcomes and retries
 
 
 class AttemptHistory(Struct, frozen=True, kw_only=True):
-    """The attempts of one effect, as far as its doubt goes. Times are microseconds since 1970."""
+    """A summary of an effect's attempts. Times are microseconds since the Unix epoch."""
 
     state: EffectState
     attempt_no: int
-    """Attempts begun."""
+    """The number of attempts that were started."""
     first_unknown_attempt: int | None
-    """The lowest attempt whose outcome is unsettled."""
+    """The number of the earliest attempt whose outcome is still unknown."""
     key_known_since_us: int | None
-    """Begin of the earliest attempt not proven unsent: the recipient may know the key since."""
+    """The start of the earliest attempt that may have delivered the key to the recipient."""
     is_absence_final: bool = False
     """A final absence was recorded after the last attempt."""
     is_halted: bool = False
@@ -318,14 +329,14 @@ def situation_of(
     now_us: int | None = None,
     is_cancelling: bool = False,
 ) -> EffectSituation:
-    """Say what the table needs to know.
+    """Return the conditions that ``decide`` needs for an effect.
 
     Args:
-        doubt: of the effect, as it is now.
-        contract: the one it is bound to.
-        attempt_no: the attempt that is answered now; None where no attempt is.
-        now_us: for a resend, the database's time; without it no resend is allowed.
-        is_cancelling: a seal was asked for to cancel.
+        history: The effect's attempts so far.
+        contract: The contract that the effect is bound to.
+        attempt_no: The attempt whose outcome is being applied, if any.
+        now_us: The database time. Without it, retrying an unknown outcome is not allowed.
+        is_cancelling: Whether a tombstone was requested to cancel the effect.
     """
     earlier = history.first_unknown_attempt is not None and (
         attempt_no is None or history.first_unknown_attempt < attempt_no
@@ -341,10 +352,7 @@ def situation_of(
 
 
 def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> bool:
-    """Say whether an effect in doubt may be sent again under its own key.
-
-    Never under another one: there is no such path.
-    """
+    """Return whether an effect with an unknown outcome may be retried with its idempotency key."""
     if history.is_absence_final:
         return True
     if history.is_halted:
@@ -356,13 +364,12 @@ def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> b
 
 
 def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
-    """The last moment at which a resend in doubt may begin; None: no bound is known to apply.
+    """Return the latest time to retry an unknown outcome, or ``None`` if no limit applies.
 
-    A recipient whose memory is of unknown length is believed for as long as one series of attempts
-    may last, and not longer.
+    If the recipient's key retention is unknown, the contract's retry window is used instead.
     """
     if history.key_known_since_us is None or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
-        # Where repeats do no harm, the recipient need not remember the key.
+        # If duplicates are harmless, the key's retention does not matter.
         return None
     retention_s = contract.key.retention_s if contract.key is not None else None
     if retention_s is None:
@@ -375,7 +382,7 @@ def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
 def can_resolve_automatically(
     contract: Contract, effect_type: str, *, is_halted: bool = False
 ) -> bool:
-    """Say whether anything but a person may end a doubt: the same key again, a look-up, an event."""
+    """Return whether a retry, a lookup or an event can resolve an unknown outcome."""
     may_retry = contract.is_same_key_safe or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED
     return (
         (may_retry and not is_halted)
@@ -385,7 +392,7 @@ def can_resolve_automatically(
 
 
 def trigger_of(outcome: AttemptOutcome) -> Trigger:
-    """The row of the table that an answer to an attempt belongs to."""
+    """Return the trigger for an attempt's outcome."""
     match outcome:
         case Success():
             return Trigger.SUCCESS
@@ -410,14 +417,14 @@ def trigger_of(outcome: AttemptOutcome) -> Trigger:
 
 
 def is_unknown_outcome(outcome: AttemptOutcome) -> bool:
-    """An answer that leaves open whether the attempt acted."""
+    """Return whether an outcome leaves it unknown if the attempt was executed."""
     return isinstance(outcome, Ambiguous | InFlight | KeyConflict | Abandoned)
 
 
 def first_unknown_after(
     history: AttemptHistory, contract: Contract, outcome: AttemptOutcome, attempt_no: int
 ) -> int | None:
-    """The lowest unsettled attempt once this answer is in."""
+    """Return the earliest attempt that is still unknown after this outcome, or ``None``."""
     if is_unknown_outcome(outcome):
         return (
             attempt_no
@@ -442,7 +449,7 @@ def first_unknown_after(
 
 
 def reason_of(outcome: AttemptOutcome) -> EffectReason | None:
-    """Why the effect is unknown after this answer."""
+    """Return the reason to store for an unknown outcome, or ``None`` for a known one."""
     match outcome:
         case Ambiguous(code=code, halt=halt):
             return halt or (EffectReason.AMBIGUOUS_RESPONSE if code else EffectReason.NO_RESPONSE)
@@ -457,7 +464,7 @@ def reason_of(outcome: AttemptOutcome) -> EffectReason | None:
 
 
 def weakest(*certainties: Certainty | None) -> Certainty:
-    """The weakest of the steps a terminal state rests on."""
+    """Return the weakest of several certainties, ignoring ``None``."""
     order = (Certainty.PROVEN, Certainty.CONTRACTUAL, Certainty.MANUAL)
     return max((c for c in certainties if c is not None), key=order.index, default=Certainty.PROVEN)
 
@@ -466,7 +473,7 @@ def _us(seconds: float) -> int:
     return int(seconds * 1_000_000)
 
 
-# --- When an absence can be believed for good. Elapsed time alone is never a reason.
+# --- Final absence
 
 
 def final_absence(
@@ -476,19 +483,18 @@ def final_absence(
     last_send_deadline_us: int | None,
     newer_confirmed_us: int | None,
 ) -> Finality:
-    """Say why an absence found now would be final; NONE if it is not.
+    """Return why a "not found" result is final, or ``Finality.NONE`` if it is not.
 
-    Behind a fence nothing older acts once a newer version is confirmed. For the rest, the
-    clock starts at the last *possible* send, the deadline of the last attempt, whatever became of its
-    worker. An eventual look-up shows what was done only its lag later, so the lag comes on
-    top of the last moment at which the effect may have acted, whatever bounds that moment.
+    Elapsed time alone is never enough. With a fence, an older version cannot be executed once a
+    newer one is confirmed. Otherwise the wait starts at the last attempt's send deadline, the last
+    moment at which a request could have been sent. In both cases, the lookup's lag is added.
 
     Args:
-        contract: the one the effect is bound to.
-        asked_us: the database's time when the question was asked, not when it was answered.
-        last_send_deadline_us: until when the last attempt may have been sent; None: none was begun.
-        newer_confirmed_us: since when a newer version of its order key is confirmed at this recipient,
-            by the database's time; None: none is.
+        contract: The contract that the effect is bound to.
+        checked_us: The database time when the lookup started, not when it returned.
+        last_send_deadline_us: The last attempt's send deadline, or ``None`` if none was started.
+        newer_confirmed_us: The database time when a newer version with the same order key was
+            confirmed at this recipient, or ``None``.
     """
     lookup = contract.lookup
     if lookup is None or lookup.lag_s is None:
@@ -516,6 +522,6 @@ def final_absence(
 
 
 def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
-    """How sure a state is that rests on this absence, and on what came before."""
+    """Return the certainty of a final absence, limited by that of the earlier evidence."""
     rests = Certainty.CONTRACTUAL if finality is Finality.QUIESCENCE else Certainty.PROVEN
     return weakest(rests, so_far)

@@ -1,7 +1,7 @@
-"""The agent that hands outbox rows on: one destination, from row state, head of each group first.
+"""The worker loop that delivers outbox messages to one destination.
 
-A row is done only with the destination's proof in hand. It may be handed on more than once,
-always as the same message.
+Messages with the same key are sent in order. A message is complete only when the destination has
+acknowledged it. It may be delivered more than once, always with the same id.
 """
 
 from __future__ import annotations
@@ -39,18 +39,21 @@ from landed.worker.registry import Registry
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PublishingSettings:
-    """How hand-offs go. Times in the unit of their name."""
+    """Limits and timing of a publisher. Each duration's name ends with its unit."""
 
     batch: int = 100
-    """Claimed at most at once."""
+    """The most messages that are claimed at once."""
     concurrency: int = 16
-    """Handed on at once."""
+    """The most messages that are sent concurrently."""
     timeout_s: float = 20.0
     """The time limit of one attempt."""
     takeover_s: float = LEASE_S
-    """How soon others take up the work of a worker that was killed; its leases are renewed till then."""
+    """The lease duration. Other workers take over this long after a worker was killed."""
     tries_max: int = 40
-    """Failures before a message is set aside; with these delays, after more than a day."""
+    """Failed attempts before a message is parked.
+
+    With the default backoff, that takes about a day.
+    """
     backoff_us: int = 1_000_000
     backoff_max_us: int = 3_600_000_000
 
@@ -62,7 +65,7 @@ class _Sent(NamedTuple):
 
 
 class Publisher:
-    """One queue: ``publish:<destination>``, or ``alert``."""
+    """The worker loop for one queue: ``publish:<destination>`` or ``alert``."""
 
     def __init__(
         self,
@@ -102,7 +105,7 @@ class Publisher:
         self._leases = Leases(database, lease_s=self._settings.takeover_s)
 
     async def run_once(self) -> int:
-        """Claim what is due, hand it on, record each proof; returns how many were claimed."""
+        """Claim due messages, send them and store the results. Return how many were claimed."""
         if self._database.monotonic_ms() < self._paused_until_ms:
             return 0
         claimed = await self._database.transact(self._claim, is_durable=False)
@@ -116,7 +119,7 @@ class Publisher:
         pending = {asyncio.ensure_future(self._send(claim, row)) for claim, row in claimed}
         try:
             while pending:
-                # What is answered while a record is written is recorded together by the next.
+                # Results that arrive during one transaction are stored together by the next.
                 done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
                 await self._record([task.result() for task in done])
         finally:
@@ -125,7 +128,7 @@ class Publisher:
             self._leases.let_go([claim for claim, _ in claimed])
 
     async def close(self) -> None:
-        """Let go of the sink's connections."""
+        """Close the sink's connections."""
         await self._sink.close()
 
     def _claim(self, db: AppConnection) -> list[tuple[task_queue.Claim, tasks.OutboxRow]]:
@@ -160,7 +163,7 @@ class Publisher:
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
                     result = await self._sink.send(self._outgoing(row))
-            except Exception as e:  # noqa: BLE001  # whatever a sink raises proves nothing
+            except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result = NotDelivered(f"{type(e).__name__}: {e}")
             self._note("crash_point", {"point": "crash-10"})
             return _Sent(claim, row, result)
@@ -178,7 +181,7 @@ class Publisher:
         )
 
     def _check_dedup_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:
-        """A repeat later than the destination recognises it: consumers must."""
+        """Emit an event for a retry that is too late for the destination to deduplicate."""
         window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
             return
@@ -186,13 +189,13 @@ class Publisher:
         if age_s > window_s:
             self._note("publish.outside_window", {"queue": self.queue, "message": row.message_id})
 
-    # --- Record -------------------------------------------------------------------------------------
+    # --- Storing results
 
     async def _record(self, sent: Sequence[_Sent]) -> None:
         try:
             await self._database.transact(lambda db: self._write(db, sent))
         except StorageError as e:
-            # The leases end, and the same messages go out again.
+            # The leases will expire, and the messages will be sent again.
             self._note("publish.unrecorded", {"queue": self.queue, "why": str(e)})
         for one in sent:
             self._note(
@@ -246,11 +249,14 @@ class Publisher:
         return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
 
     def _park(self, db: AppConnection, row: tasks.OutboxRow, error: str) -> None:
-        """Set a row aside: it blocks its group until a person decides, unless skipping is allowed."""
+        """Park a message and open an incident.
+
+        It blocks later messages with its key, unless skipped.
+        """
         if not tasks.park(db, row.outbox_id, error=error, is_skipping=self._is_skipping):
             return
         if row.kind == "alert":
-            return  # an alert about an alert would come here again
+            return  # an incident would create another undeliverable alert
         incidents.open_incident(
             db,
             incidents.NewIncident(
@@ -258,7 +264,7 @@ class Publisher:
                 subject_kind=tasks.OUTBOX,
                 subject_id=str(row.outbox_id),
                 severity="warning",
-                description=f"{self.queue}: message {row.message_id} was not taken: {error}",
+                description=f"{self.queue}: message {row.message_id} was not delivered: {error}",
             ),
         )
 

@@ -74,7 +74,7 @@ def test_a_program_that_must_not_migrate_says_who_does(url, capsys):
     if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
         calls.append(partial(shop.run_sync, add, key="2", card="x", cents=5))
     for call in calls:
-        with pytest.raises(IncompatibleStorageError, match="run 'landed migrate --database URL'"):
+        with pytest.raises(IncompatibleStorageError, match="Run 'landed migrate --database URL'"):
             call()
     assert run(["migrate", "--database", url]) == 0
     capsys.readouterr()

@@ -200,7 +200,7 @@ def test_what_a_quarantine_recorded_cannot_be_changed_by_raw_sql(ledger_db, colu
             )
         )
     )
-    with pytest.raises(DBAPIError, match="what was recorded stands"), ledger_db.engine.begin() as c:
+    with pytest.raises(DBAPIError, match="immutable"), ledger_db.engine.begin() as c:
         c.execute(update(quarantine).values({column: value}))
     with pytest.raises(DBAPIError, match="never deleted"), ledger_db.engine.begin() as c:
         c.execute(delete(quarantine))

@@ -207,7 +207,7 @@ def test_an_effects_bytes_and_key_cannot_be_changed(ledger_db):
         ("fingerprint", b"x"),
         ("recipient", "other"),
     ):
-        with pytest.raises(DBAPIError, match="stands"), ledger_db.engine.begin() as conn:
+        with pytest.raises(DBAPIError, match="immutable"), ledger_db.engine.begin() as conn:
             conn.execute(update(effect_rows).values({column: value}))
     with ledger_db.engine.begin() as conn:
         conn.execute(update(effect_rows).values(payload=None, effect_key=None))

@@ -389,5 +389,5 @@ def test_tables_of_a_newer_version_are_refused(db):
             insert(migrations.applied).values(tables=TABLES.name, version=TABLES.newest + 1)
         )
     )
-    with pytest.raises(IncompatibleStorageError, match="Upgrade it"):
+    with pytest.raises(IncompatibleStorageError, match="Upgrade Landed"):
         db.transact(create_tables)

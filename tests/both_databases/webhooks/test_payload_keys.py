@@ -549,7 +549,7 @@ def test_the_secret_that_contents_are_compared_with_can_be_taken_out_of_a_databa
     assert run(["admin", "digest-key", *place, "--export"]) == 0
     secret = capsys.readouterr().out.strip().rpartition("LANDED_DIGEST_KEY=")[2]
     assert secret.encode() not in stored(ledger_db)["landed_meta.value"]
-    with pytest.raises(ConfigurationError, match="set LANDED_DIGEST_KEY"):
+    with pytest.raises(ConfigurationError, match="Set LANDED_DIGEST_KEY"):
         start(ledger_db)
     monkeypatch.setenv("LANDED_DIGEST_KEY", secret)
     start(ledger_db)

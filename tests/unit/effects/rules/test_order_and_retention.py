@@ -60,12 +60,12 @@ def test_what_a_fence_takes_never_goes_back(requests):
 @pytest.mark.parametrize(
     ("producer", "installation", "binding", "length"),
     [
-        (SourceDelays(retry_s=10 * H, transit_s=0), HOUSE, "replayed by people", 12 * H),
+        (SourceDelays(retry_s=10 * H, transit_s=0), HOUSE, "manual replay", 12 * H),
         (SourceDelays(retry_s=1 * H, transit_s=1 * H), HOUSE, "backfilled", 5 * H),
         (
             SourceDelays(retry_s=1 * H, transit_s=1 * H, replay_s=9 * H),
             HOUSE,
-            "replayed by people",
+            "manual replay",
             13 * H,
         ),
         (
@@ -93,7 +93,7 @@ def test_what_a_fence_takes_never_goes_back(requests):
             99 * DAY_S,
         ),
         (SourceDelays(retry_s=None), HOUSE, "redelivery", None),
-        (SourceDelays(retry_s=1, replay_s=None), HOUSE, "replayed by people", None),
+        (SourceDelays(retry_s=1, replay_s=None), HOUSE, "manual replay", None),
         (
             SourceDelays(retry_s=1),
             InstallationDelays(look_back_s=None, clock_tolerance_s=60, erase_every_s=60),
@@ -130,7 +130,7 @@ def test_the_longest_chain_binds_a_receipt_and_an_unknown_input_is_endless(
         (
             RecipientDelays(series_s=1 * H, key_retention_s=1 * H),
             (SourceDelays(retry_s=72 * H, transit_s=0),),
-            "replayed by people",
+            "manual replay",
             74 * H,
         ),
     ],
