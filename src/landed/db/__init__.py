@@ -1,6 +1,6 @@
 """Tables, migrations, transactions and the integration with the application's sessions.
 
-Start with the package tables.
+Start with tables.py for the schema, and connection.py for transactions.
 """
 
 from landed._internal.errors import missing_extra_error

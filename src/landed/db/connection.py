@@ -77,9 +77,9 @@ class _Connected(OwnedByProcess):
         keep_open(self._engine.pool)
         self._engine.dispose(close=False)
         if not self._is_usable_in_child:
-            self._engine.pool = NullPool(self._refuse)
+            self._engine.pool = NullPool(self._reject)
 
-    def _refuse(self) -> Any:
+    def _reject(self) -> Any:
         self.raise_if_inherited("this Landed application")
 
 
@@ -128,8 +128,8 @@ KEEPALIVES: Final = {
 _RETRYABLE_STATES: Final = frozenset({"40001", "40P01"})
 _LOCK_NOT_AVAILABLE: Final = "55P03"
 _READ_ONLY: Final = "25006"
-_NO_RIGHT: Final = "42501"
-_RIGHTS: Final = (
+_NO_PRIVILEGE: Final = "42501"
+_GRANT_HINT: Final = (
     "Grant the database role USAGE on the schema landed, and SELECT, INSERT, UPDATE and "
     "DELETE on its tables (GRANT)"
 )
@@ -333,11 +333,11 @@ def close_engine(engine: Engine) -> None:
     """
     pool = engine.pool
     engine.dispose()  # replaces the pool, so the engine stays usable
-    event.listen(pool, "checkin", _close_what_comes_late)
+    event.listen(pool, "checkin", _close_on_checkin)
     pool.dispose()  # connections that were returned in between
 
 
-def _close_what_comes_late(_connection: object, entry: ConnectionPoolEntry) -> None:
+def _close_on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
     entry.invalidate()
 
 
@@ -457,7 +457,7 @@ def transact(
             if attempt == tries_max:
                 raise
         except DBAPIError as e:
-            is_lost = is_committing and _is_commit_answer_lost(e)
+            is_lost = is_committing and _is_commit_outcome_unknown(e)
             if is_retryable(e) and not is_lost and attempt < tries_max:
                 continue
             raise failure_of(e, is_committing=is_committing) from e
@@ -484,7 +484,7 @@ def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
     """
     return StorageError(
         f"the database failed: {_first_line(error)}",
-        is_outcome_known=not (is_committing and _is_commit_answer_lost(error)),
+        is_outcome_known=not (is_committing and _is_commit_outcome_unknown(error)),
     )
 
 
@@ -534,7 +534,7 @@ def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> in
     return rng.randint(0, min(cap_us, base_us * 2 ** min(tries, 32)))
 
 
-def _is_commit_answer_lost(error: DBAPIError) -> bool:
+def _is_commit_outcome_unknown(error: DBAPIError) -> bool:
     if error.connection_invalidated:
         return True
     state = getattr(error.orig, "sqlstate", None)
@@ -545,8 +545,8 @@ def _is_commit_answer_lost(error: DBAPIError) -> bool:
 
 def _first_line(error: DBAPIError) -> str:
     line = str(error.orig).strip().partition("\n")[0]
-    if getattr(error.orig, "sqlstate", None) == _NO_RIGHT:
-        line += f". {_RIGHTS}"
+    if getattr(error.orig, "sqlstate", None) == _NO_PRIVILEGE:
+        line += f". {_GRANT_HINT}"
     return line
 
 

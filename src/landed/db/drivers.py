@@ -1,11 +1,4 @@
-"""Blocking connections on top of asyncio drivers, and cancellable SQLite connections.
-
-SQLite lets any thread interrupt a statement, but a connection must not be closed while a statement
-runs on it: the thread that waits for the statement would go on in freed memory, and the process dies.
-So every call that reaches SQLite is made under a lock of the connection, and ``cancel`` closes the
-connection under the same lock; if a statement will not end, its own thread closes the connection
-afterwards.
-"""
+"""Blocking connections on top of asyncio drivers, and cancellable SQLite connections."""
 
 from __future__ import annotations
 
@@ -29,11 +22,12 @@ from landed._internal.errors import StorageError
 from landed._internal.process import keep_open
 from landed._internal.sqlite_files import OpenFiles, create_private
 
-# --- Blocking DBAPI connections on top of SQLAlchemy's adapters for asyncio drivers.
+# --- Blocking connections for asyncio drivers
 #
-# Landed's own transactions are synchronous code on threads. With an ``AsyncEngine`` they still have to use the
-# application's driver, because only that driver understands the application's connection settings. Each
-# call that does I/O is therefore submitted to an event loop, and the calling thread waits for the result.
+# Landed's own transactions are synchronous code on threads. With an ``AsyncEngine`` they still have
+# to use the application's driver, because only that driver understands the application's connection
+# settings. Each call that does I/O is therefore submitted to an event loop, and the calling thread
+# waits for the result.
 
 R = TypeVar("R")
 
@@ -221,72 +215,79 @@ class _BufferedCursor:
         self._rows.clear()
 
 
-# --- A SQLite connection that another thread may cancel while it is used.
+# --- Cancellable SQLite connections
 
 CANCEL_S: Final = 1.0
-"""How long ``cancel`` waits for a statement that it interrupted; then it is closed by its own thread."""
+"""How long ``cancel`` waits for an interrupted statement. After that, its own thread closes it."""
 _AGAIN_S: Final = 0.05
-"""An interrupt that came just before the statement began was lost, so it is repeated this often."""
+"""How often the interrupt is repeated, because one sent just before a statement starts is lost."""
 
 _OPEN: Final[WeakValueDictionary[str, OpenFiles]] = WeakValueDictionary()
-"""Of each database, while a connection to it is open: a new one must find the files of the others."""
+"""The open files of each database, by path. All connections to it must use the same files."""
 
 
 class CancellableConnection(sqlite3.Connection):
-    """A connection for one thread at a time, and for ``cancel``. Needs ``check_same_thread=False``."""
+    """A SQLite connection that another thread can cancel. Requires ``check_same_thread=False``.
 
-    def __init__(self, *given: Any, **named: Any) -> None:
-        name = "" if named.get("uri") else str(given[0])
+    SQLite lets any thread interrupt a statement, but closing the connection while a statement runs
+    crashes the process. Every call into SQLite therefore holds a lock, and ``cancel`` closes the
+    connection under that lock. If a statement does not end in time, its own thread closes the
+    connection afterwards.
+    """
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        name = "" if kwargs.get("uri") else str(args[0])
         self._path = "" if name == ":memory:" else name
         if self._path:
             create_private(self._path)
-        super().__init__(*given, **named)
+        super().__init__(*args, **kwargs)
         self._files: OpenFiles | None = None
-        # Re-entrant: a function of the user's may be called by a statement and run another one.
-        self._turn = threading.RLock()
+        # Reentrant, because a statement may call a user-defined function that runs another one.
+        self._lock = threading.RLock()
         self._depth = 0
         self._is_cancelled = False
         self._cursors: WeakSet[sqlite3.Cursor] = WeakSet()
 
     def watch_files(self) -> None:
-        """From now on a commit fails if the database's files are not the ones that are open."""
+        """Make commits fail from now on if the database's files are deleted or replaced."""
         if self._path:
             self.execute("SELECT count(*) FROM sqlite_schema").fetchone()  # opens all of them
             known = _OPEN.get(self._path) or OpenFiles(self._path, is_sole=False)
             self._files = _OPEN.setdefault(self._path, known)
 
     def cancel(self) -> None:
-        """Take the connection away: what its transaction wrote is rolled back, later calls fail.
+        """Roll back the transaction and close the connection, so that later calls fail.
 
-        From any thread but one that is within a call. Returns within about ``CANCEL_S``.
+        Call this from another thread than the one using the connection. It returns within about
+        ``CANCEL_S``.
         """
         self._is_cancelled = True
         until = time.monotonic() + CANCEL_S
         while True:
-            with suppress(sqlite3.ProgrammingError):  # its thread closed it in this moment
+            with suppress(sqlite3.ProgrammingError):  # the other thread has just closed it
                 self.interrupt()
-            if self._turn.acquire(timeout=_AGAIN_S):
-                self._turn.release()
+            if self._lock.acquire(timeout=_AGAIN_S):
+                self._lock.release()
                 self._end()
                 return
             if time.monotonic() >= until:
-                return  # the thread within a call closes it when that ends
+                return  # the other thread closes it when its call returns
 
-    def call(self, work: Callable[..., R], *given: Any) -> R:
-        """Make one call that reaches SQLite.
+    def call(self, work: Callable[..., R], *args: Any) -> R:
+        """Call a function that uses SQLite, while holding the connection's lock.
 
         Raises:
-            sqlite3.ProgrammingError: the connection was taken away.
+            sqlite3.ProgrammingError: The connection was cancelled.
         """
         try:
-            with self._turn:
+            with self._lock:
                 if self._is_cancelled:
                     raise sqlite3.ProgrammingError(
-                        "this connection was taken away: it took too long"
+                        "The connection was cancelled because its transaction timed out."
                     )
                 self._depth += 1
                 try:
-                    return work(*given)
+                    return work(*args)
                 finally:
                     self._depth -= 1
         finally:
@@ -295,14 +296,14 @@ class CancellableConnection(sqlite3.Connection):
                 self._end()
 
     def _end(self) -> None:
-        """Roll back and close, unless a thread is within a call: that one does it then. Idempotent."""
-        if not self._turn.acquire(blocking=False):
+        """Roll back and close, unless a call is in progress, which then does so. Idempotent."""
+        if not self._lock.acquire(blocking=False):
             return
         try:
             if self._depth > 0:
                 return
-            # While one of them has rows left, the interrupt stands and would break the rollback too;
-            # and closing the connection alone would leave the transaction open as long.
+            # While a cursor has unread rows, the interrupt stays active and would abort the
+            # rollback. Closing only the connection would also leave the transaction open.
             for cursor in list(self._cursors):
                 with suppress(sqlite3.Error):
                     cursor.close()
@@ -311,37 +312,37 @@ class CancellableConnection(sqlite3.Connection):
             self._files = None
             super().close()
         finally:
-            self._turn.release()
+            self._lock.release()
 
     @property
     def in_transaction(self) -> bool:
-        """See ``sqlite3.Connection``."""
-        with self._turn:
+        """Whether a transaction is open."""
+        with self._lock:
             return super().in_transaction
 
     def cursor(self, factory: Any = None) -> Any:
-        """See ``sqlite3.Connection``."""
-        return self.call(self._made, _Cursor if factory is None else factory)
+        """Return a cursor whose calls hold the connection's lock."""
+        return self.call(self._create_cursor, _Cursor if factory is None else factory)
 
-    def _made(self, factory: Any) -> Any:
-        made = super().cursor(factory)
-        self._cursors.add(made)
-        return made
+    def _create_cursor(self, factory: Any) -> Any:
+        cursor = super().cursor(factory)
+        self._cursors.add(cursor)
+        return cursor
 
-    def execute(self, *given: Any) -> Any:
-        """See ``sqlite3.Connection``, whose own would not pass through the cursor's ``execute``."""
-        return self.cursor().execute(*given)
+    def execute(self, *args: Any) -> Any:
+        """Execute a statement. The inherited method would bypass the cursor's locking."""
+        return self.cursor().execute(*args)
 
-    def executemany(self, *given: Any) -> Any:
-        """See ``execute``."""
-        return self.cursor().executemany(*given)
+    def executemany(self, *args: Any) -> Any:
+        """Execute a statement for each set of parameters."""
+        return self.cursor().executemany(*args)
 
     def executescript(self, script: str, /) -> Any:
-        """See ``execute``."""
+        """Execute several statements."""
         return self.cursor().executescript(script)
 
     def commit(self) -> None:
-        """See ``sqlite3.Connection``."""
+        """Commit, and fail if the database's files were deleted or replaced."""
         self.call(self._commit)
 
     def _commit(self) -> None:
@@ -354,32 +355,33 @@ class CancellableConnection(sqlite3.Connection):
                 raise sqlite3.OperationalError(str(error)) from error
 
     def rollback(self) -> None:
-        """See ``sqlite3.Connection``."""
+        """Roll back the transaction."""
         self.call(super().rollback)
 
     def close(self) -> None:
-        """See ``sqlite3.Connection``. Never fails on one that was taken away."""
-        with self._turn:
+        """Close the connection. This succeeds even if it was cancelled."""
+        with self._lock:
             is_replaced = self._files is not None and self._files.is_replaced()
-            # Before it closes: SQLite removes the files of the last connection, and the next one,
-            # perhaps on another thread at this moment, must not take the removed ones for its own.
+            # Clear this before closing. SQLite deletes its auxiliary files with the last
+            # connection, and a connection that another thread is opening must not expect those
+            # files.
             self._files = None
             if is_replaced:
-                keep_open(self)  # SQLite would remove the other program's write-ahead log
+                keep_open(self)  # closing would delete the new database's write-ahead log
             else:
                 super().close()
 
 
 class _Cursor(sqlite3.Cursor):
-    """A cursor whose every step is a call of its connection."""
+    """A cursor whose calls go through its connection's lock."""
 
     connection: CancellableConnection
 
-    def execute(self, *given: Any) -> Any:
-        return self.connection.call(super().execute, *given)
+    def execute(self, *args: Any) -> Any:
+        return self.connection.call(super().execute, *args)
 
-    def executemany(self, *given: Any) -> Any:
-        return self.connection.call(super().executemany, *given)
+    def executemany(self, *args: Any) -> Any:
+        return self.connection.call(super().executemany, *args)
 
     def executescript(self, script: str, /) -> Any:
         return self.connection.call(super().executescript, script)
@@ -387,8 +389,8 @@ class _Cursor(sqlite3.Cursor):
     def fetchone(self) -> Any:
         return self.connection.call(super().fetchone)
 
-    def fetchmany(self, *given: Any, **named: Any) -> Any:
-        return self.connection.call(lambda: super(_Cursor, self).fetchmany(*given, **named))
+    def fetchmany(self, *args: Any, **kwargs: Any) -> Any:
+        return self.connection.call(lambda: super(_Cursor, self).fetchmany(*args, **kwargs))
 
     def fetchall(self) -> Any:
         return self.connection.call(super().fetchall)
@@ -397,8 +399,8 @@ class _Cursor(sqlite3.Cursor):
         return self.connection.call(super().__next__)
 
     def close(self) -> None:
-        """See ``sqlite3.Cursor``. Never fails on a connection that was taken away."""
-        with self.connection._turn:
+        """Close the cursor. This succeeds even if the connection was cancelled."""
+        with self.connection._lock:
             try:
                 super().close()
             except sqlite3.ProgrammingError:

@@ -62,7 +62,9 @@ def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
     return found
 
 
-def reencrypt_stored(engine: Engine, metadata: MetaData, tell: Callable[[int], None]) -> None:
+def reencrypt_stored(
+    engine: Engine, metadata: MetaData, on_progress: Callable[[int], None]
+) -> None:
     """Encrypt all stored values with the newest key. Values that cannot be decrypted are unchanged.
 
     It is safe to interrupt this function and run it again. Rows that are done are skipped.
@@ -80,7 +82,7 @@ def reencrypt_stored(engine: Engine, metadata: MetaData, tell: Callable[[int], N
         while last is not None:
             work = partial(_rewrite, table=table, columns=columns, last=last)
             written, last = transact(engine, work)
-            tell(written)
+            on_progress(written)
 
 
 def _rewrite(

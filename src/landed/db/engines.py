@@ -45,8 +45,6 @@ from landed.db.drivers import (
     running_loop,
 )
 
-# --- Landed's own connection pool, derived from the application's engine.
-
 POOL_SIZE_MIN: Final = 5
 """The least size and overflow of the pool: a slow handler must not block webhooks or lease renewals."""
 
@@ -363,17 +361,17 @@ def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
         raise DisconnectionError from e
 
 
-# --- Whether a user's connection keeps each statement on its own, whichever driver is under it.
+# --- Autocommit detection
 
 
 def reject_autocommit(conn: Connection) -> None:
-    """Check that what is written through a connection will commit or vanish as one.
+    """Check that writes on a connection are part of a transaction.
 
     Raises:
-        NotInTransactionError: it is in autocommit.
+        NotInTransactionError: The connection is in autocommit mode.
     """
     if conn.dialect.name == "sqlite":
-        # The driver begins by itself before the first write, unless it was told not to.
+        # By default, the driver begins a transaction before the first write.
         driver: Any = conn.connection.driver_connection
         begins_nothing = driver.isolation_level is None or getattr(driver, "autocommit", 0) is True
         is_autocommit = begins_nothing and not driver.in_transaction
@@ -383,6 +381,7 @@ def reject_autocommit(conn: Connection) -> None:
         is_autocommit = adapter.autocommit is True
     if is_autocommit:
         raise NotInTransactionError(
-            "this connection is in autocommit, where each statement is kept on its own: take one "
-            "without isolation_level='AUTOCOMMIT', and begin a transaction"
+            "The connection is in autocommit mode, so Landed's writes would not commit "
+            "together with yours. Use a connection without isolation_level='AUTOCOMMIT', "
+            "and begin a transaction."
         )

@@ -37,30 +37,30 @@ class CommitGuard:
 
     def __init__(self, conn: Connection) -> None:
         self._conn = conn
-        self._has_refused = False
+        self._has_rejected = False
         self._seen_open: RootTransaction | None = None
 
     def __enter__(self) -> Self:
         self._check_open()
-        event.listen(self._conn, "before_cursor_execute", self._look)
-        event.listen(self._conn, "commit", self._undo)
+        event.listen(self._conn, "before_cursor_execute", self._check_statement)
+        event.listen(self._conn, "commit", self._roll_back)
         # Replace the methods, because the transaction is unusable by the time their events fire.
-        vars(self._conn).update(commit=self._refuse, rollback=self._refuse)
+        vars(self._conn).update(commit=self._reject, rollback=self._reject)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_rest: object) -> None:
-        event.remove(self._conn, "before_cursor_execute", self._look)
-        event.remove(self._conn, "commit", self._undo)
+        event.remove(self._conn, "before_cursor_execute", self._check_statement)
+        event.remove(self._conn, "commit", self._roll_back)
         for name in ("commit", "rollback"):
             vars(self._conn).pop(name, None)
-        if self._has_refused and (kind is None or issubclass(kind, SQLAlchemyError)):
-            self._refuse()
+        if self._has_rejected and (kind is None or issubclass(kind, SQLAlchemyError)):
+            self._reject()
         if kind is None:
             self._check_open()
 
-    def _undo(self, conn: Connection) -> None:
+    def _roll_back(self, conn: Connection) -> None:
         conn.connection.rollback()  # SQLAlchemy does not roll back after a commit that raises
-        self._refuse()
+        self._reject()
 
     def _check_open(self) -> None:
         """Raise if an error ended SQLite's transaction, as later statements would autocommit."""
@@ -76,14 +76,16 @@ class CommitGuard:
                 "that error."
             )
 
-    def _look(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
+    def _check_statement(
+        self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any
+    ) -> None:
         self._check_open()
         statement = statement.lower()
         if ENDS_TRANSACTION.match(statement):
-            self._refuse()
+            self._reject()
 
-    def _refuse(self) -> NoReturn:
-        self._has_refused = True
+    def _reject(self) -> NoReturn:
+        self._has_rejected = True
         raise ConfigurationError(
             "Landed commits this transaction after the function returns, so do not commit "
             "or roll back its connection. Call db.commit() or db.rollback() on the session "
@@ -95,7 +97,7 @@ class CommitGuard:
 
 T = TypeVar("T")
 
-_SOON: Final = "landed.soon"
+_DEFERRED: Final = "landed.soon"
 
 
 def within(db: Any, work: Callable[[Session], T]) -> Any:
@@ -121,12 +123,12 @@ class DeferredEnqueue(Awaitable[T]):
             session.begin()
         self._within = _innermost(session)
         self._done_within: SessionTransaction | None = None
-        if _SOON not in session.info:
-            session.info[_SOON] = []
+        if _DEFERRED not in session.info:
+            session.info[_DEFERRED] = []
             event.listen(session, "before_commit", _do_all)
             event.listen(session, "after_soft_rollback", _forget)
             event.listen(session, "after_transaction_end", _forget_at_close)
-        session.info[_SOON].append(self)
+        session.info[_DEFERRED].append(self)
 
     def __await__(self) -> Generator[Any, None, T]:
         return self._db.run_sync(self.do).__await__()
@@ -134,9 +136,9 @@ class DeferredEnqueue(Awaitable[T]):
     def do(self, session: Session) -> T:
         """Run the write now, and return its result."""
         # Earlier calls that were not awaited go first: messages with one key must keep their order.
-        for earlier in takewhile(lambda other: other is not self, session.info[_SOON]):
+        for earlier in takewhile(lambda other: other is not self, session.info[_DEFERRED]):
             earlier.do_at_commit(session)
-        session.info[_SOON] = [other for other in session.info[_SOON] if other is not self]
+        session.info[_DEFERRED] = [other for other in session.info[_DEFERRED] if other is not self]
         self.do_at_commit(session)
         return self._result
 
@@ -164,12 +166,12 @@ def _is_within(found: SessionTransaction | None, transaction: SessionTransaction
 
 
 def _do_all(session: Session) -> None:
-    for one in session.info[_SOON]:
+    for one in session.info[_DEFERRED]:
         one.do_at_commit(session)
 
 
 def _forget(session: Session, rolled_back: SessionTransaction) -> None:
-    session.info[_SOON] = [one for one in session.info[_SOON] if one.outlives(rolled_back)]
+    session.info[_DEFERRED] = [one for one in session.info[_DEFERRED] if one.outlives(rolled_back)]
 
 
 def _forget_at_close(session: Session, ended: SessionTransaction) -> None:

@@ -70,7 +70,7 @@ __all__ = [
 ]
 
 
-# --- What was received: events, what was set aside of them, and runs that take or replay many.
+# --- The inbox: received events, quarantine, replays and backfills
 
 receipts: Final = Table(
     PREFIX + "receipts",
@@ -114,7 +114,7 @@ Index(
     receipts.c.received_at,
     **only("settled_at IS NULL"),
 )
-# Payloads have one age, and identities one for each namespace.
+# Payloads have one retention period. Identities have one per namespace.
 Index(
     PREFIX + "receipts_to_erase",
     receipts.c.settled_at,
@@ -126,7 +126,7 @@ Index(
     receipts.c.settled_at,
     **only("settled_at IS NOT NULL AND erased_level = 1"),
 )
-# For events that prove what became of an effect: newest first, of one producer and type.
+# Finds the events of one source and type that may prove an effect's outcome.
 Index(PREFIX + "receipts_evidence", receipts.c.namespace, receipts.c.type, receipts.c.received_at)
 
 Index(PREFIX + "receipts_event", receipts.c.event_id)
@@ -265,7 +265,7 @@ ingest_clock: Final = Table(
     number("elapsed_us", default=0),
     time("heartbeat_at"),
 )
-"""One row: how long events could be received, all told."""
+"""A single row with the total time during which events could be received."""
 
 cursors: Final = Table(
     PREFIX + "feed_cursors",
@@ -274,10 +274,10 @@ cursors: Final = Table(
     string("position"),
     time("changed_at"),
 )
-"""How far a follower of some feed has come; moved in the transaction that keeps what it read."""
+"""The position of each feed consumer, updated in the transaction that stores what it read."""
 
 
-# --- What is to be done and what became of it: effects, their attempts, messages, the queue, people's decisions.
+# --- Effects, the outbox, the queue, incidents and the audit log
 
 meta: Final = Table(
     PREFIX + "meta",
@@ -286,14 +286,14 @@ meta: Final = Table(
     string("value"),
 )
 INSTALLATION: Final = "installation"
-"""What tells this database from all others, in the keys that recipients see."""
+"""A random id for this database. It is part of every idempotency key that is sent."""
 DIGEST_KEY: Final = "digest_key"
-"""The secret that identities are digested with, unless the program brings one."""
+"""The secret key for digests, unless the application supplies its own."""
 
 
 @event.listens_for(meta, "after_create")
 def _draw_once(_table: object, conn: Connection, **_: Any) -> None:
-    """Made with the table, so that each is there before anything can depend on it."""
+    """Generate both values when the table is created, before anything can depend on them."""
     for name in (INSTALLATION, DIGEST_KEY):
         conn.execute(insert(meta).values(name=name, value=secrets.token_hex(32)))
 
@@ -337,9 +337,9 @@ Index(
     outbox.c.order_seq,
     **only("state IN ('queued','parked')"),
 )
-# Without those that have none: where they are many, SQLite's statistics call the index useless.
+# NULLs are excluded, because with many of them SQLite's planner would ignore the index.
 Index(PREFIX + "outbox_cause", outbox.c.cause_id, **only("cause_id IS NOT NULL"))
-# What failed and comes again by itself: few rows, found among millions that are done.
+# Finds the few rows that wait for a retry among the many that are done.
 Index(
     PREFIX + "outbox_failing",
     outbox.c.created_at,
@@ -438,7 +438,7 @@ Index(
 )
 Index(PREFIX + "effects_retry", effects.c.created_at, **only("state = 'retry'"))
 Index(PREFIX + "effects_business_key", effects.c.effect_key)
-# What an event proves, it must prove of one effect only.
+# Finds other effects with the same correlation values, which make an event ambiguous.
 Index(
     PREFIX + "effects_correlation",
     effects.c.recipient,
@@ -451,7 +451,7 @@ Index(
     effects.c.not_after,
     **only("not_after IS NOT NULL AND state IN ('pending','retry','parked')"),
 )
-# Payloads have one age, and identities one for each recipient.
+# Payloads have one retention period. Identities have one per recipient.
 Index(
     PREFIX + "effects_to_erase",
     effects.c.settled_at,
@@ -573,7 +573,7 @@ queue: Final = Table(
 )
 Index(PREFIX + "queue_due", queue.c.queue, queue.c.ready_at)
 Index(PREFIX + "queue_group", queue.c.queue, queue.c.group_key, queue.c.group_seq)
-# Each row is claimed, changed and deleted within moments: dead rows are cleared at once.
+# Rows are claimed, updated and deleted within moments, so vacuum aggressively.
 store(
     queue,
     "fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,"
@@ -611,8 +611,10 @@ incidents: Final = Table(
     payload_text("resolution_note", nullable=True),
     CheckConstraint("state IN ('open','retrying','closed')", name=PREFIX + "incidents_state"),
 )
-"""What needs a person, one row a subject; those of one ``cause`` are shown as one. ``retrying``: a person had
-the work done again, and it is not over yet."""
+"""The subjects that require manual review. Rows with the same ``cause`` are shown as one incident.
+
+The state ``retrying`` means that an operator has requested a retry, which has not finished yet.
+"""
 _NOT_CLOSED: Final = only("state <> 'closed'")
 Index(
     PREFIX + "incidents_open", incidents.c.subject_id, incidents.c.kind, unique=True, **_NOT_CLOSED
@@ -673,4 +675,4 @@ stopped_queues: Final = Table(
     string("stopped_by"),
     time("stopped_at"),
 )
-"""Queues that stand still until a person lets them go on (a retired webhook, say)."""
+"""Queues that are paused until an operator resumes them, for example after an HTTP 410."""

@@ -162,24 +162,24 @@ SQLiteIdentifierPreparer._with_schema_translate = _with_schema_translate  # type
 
 # --- Triggers and storage parameters
 
-_REFUSE = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_reject() RETURNS trigger LANGUAGE plpgsql AS $$
+_REJECT_FUNCTION = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_reject() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN RAISE EXCEPTION '%%', TG_ARGV[0] USING ERRCODE = 'integrity_constraint_violation'; END
 $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
     """Create the function that PostgreSQL's triggers call before the tables are created."""
-    _with(metadata, "before_create", "postgresql", _REFUSE)
+    _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 
 def store(table: Table, settings: str) -> None:
     """Set PostgreSQL storage parameters for a table when it is created."""
-    _with(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
+    _add_ddl(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
 
 
 def forbid_deletes(table: Table) -> None:
     """Add a trigger that rejects deleting a row."""
-    _refuse(table, "no_delete", "DELETE", "", "rows are never deleted")
+    _add_trigger(table, "no_delete", "DELETE", "", "rows are never deleted")
 
 
 def forbid_column_updates(
@@ -203,7 +203,7 @@ def forbid_column_updates(
         f"(NEW.{name} {{differs}} OLD.{name} AND NEW.{name} <> ''{_unless_protected(table, name)})"
         for name in blankable
     ]
-    _refuse(
+    _add_trigger(
         table,
         "immutable",
         f"UPDATE OF {', '.join([*columns, *erasable, *blankable])}",
@@ -225,24 +225,24 @@ def _unless_protected(table: Table, name: str) -> str:
 def forbid_changes(table: Table) -> None:
     """Add triggers that reject updating or deleting a row."""
     forbid_deletes(table)
-    _refuse(table, "immutable", "UPDATE", "", "rows are immutable")
+    _add_trigger(table, "immutable", "UPDATE", "", "rows are immutable")
 
 
-def _refuse(table: Table, name: str, act: str, condition: str, reason: str) -> None:
+def _add_trigger(table: Table, name: str, act: str, condition: str, reason: str) -> None:
     begin = f"CREATE TRIGGER {table.name}_{name} BEFORE {act} ON %(fullname)s FOR EACH ROW"
     message = f"'{table.name}: {reason}'"
     on_sqlite = f"{begin} {condition} BEGIN SELECT RAISE(ABORT, {message}); END"
     on_postgres = f"{begin} {condition} EXECUTE FUNCTION {SCHEMA}.landed_reject({message})"
-    _with(table, "after_create", "sqlite", _spelled(on_sqlite, "IS NOT", f"x'{MARK.hex()}'"))
-    on_postgres = _spelled(on_postgres, "IS DISTINCT FROM", f"'\\x{MARK.hex()}'::bytea")
-    _with(table, "after_create", "postgresql", on_postgres)
+    _add_ddl(table, "after_create", "sqlite", _for_dialect(on_sqlite, "IS NOT", f"x'{MARK.hex()}'"))
+    on_postgres = _for_dialect(on_postgres, "IS DISTINCT FROM", f"'\\x{MARK.hex()}'::bytea")
+    _add_ddl(table, "after_create", "postgresql", on_postgres)
 
 
-def _spelled(statement: str, differs: str, mark: str) -> str:
+def _for_dialect(statement: str, differs: str, mark: str) -> str:
     return statement.replace("{differs}", differs).replace("{mark}", mark)
 
 
-def _with(made: MetaData | Table, when: str, dialect: str, statement: str) -> None:
+def _add_ddl(made: MetaData | Table, when: str, dialect: str, statement: str) -> None:
     ddl = DDL(statement).execute_if(dialect=dialect)  # type: ignore[no-untyped-call]  # SQLAlchemy's
     event.listen(made, when, ddl)
 

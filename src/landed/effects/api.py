@@ -117,7 +117,8 @@ class Api:
             self.resolve_headers()
         except KeyError as e:
             raise ConfigurationError(
-                f"{self.name}: its headers need {e}, which is not set"
+                f"Api {self.name}: the headers function needs {e}, which is not set. Set it "
+                "in the environment."
             ) from None
 
     def resolve_headers(self) -> Mapping[str, str]:
@@ -193,7 +194,7 @@ def apply_limits(
     return replace(contract, **changes)
 
 
-def told(error: BaseException) -> str:
+def format_error(error: BaseException) -> str:
     """Format an error and its location in the application's code as one line."""
     frames = [
         frame

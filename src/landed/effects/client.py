@@ -17,7 +17,7 @@ import httpx
 import msgspec
 
 from landed._internal.errors import LandedError, NotSentError, Rejected
-from landed.effects.api import Api, told
+from landed.effects.api import Api, format_error
 from landed.effects.contracts import Ambiguity, Contract
 from landed.effects.models import (
     Ambiguous,
@@ -44,9 +44,6 @@ if TYPE_CHECKING:
     from stripe import StripeClient
 
 
-# --- The ``api`` argument of an effect: an httpx client that sends one write and records it.
-
-
 class BlockedWriteError(LandedError):
     """A write that the effect's idempotency key does not cover. It was not sent."""
 
@@ -55,7 +52,7 @@ class BlockedWriteError(LandedError):
 class Exchange:
     """One request through ``api``. It is unknown until its response has been read completely."""
 
-    answer: AttemptOutcome = Ambiguous("no response")  # noqa: RUF009  # immutable
+    outcome: AttemptOutcome = Ambiguous("no response")  # noqa: RUF009  # immutable
     is_replay: bool = False
     is_open: bool = True
     error: BaseException | None = None
@@ -110,7 +107,7 @@ class Recorder:
         """End the attempt and return the sends of its write."""
         with self._lock:
             self._is_closed = True
-            return tuple(Send(one.answer, one.is_replay) for one in self.writes)
+            return tuple(Send(one.outcome, one.is_replay) for one in self.writes)
 
     @property
     def has_unawaited_request(self) -> bool:
@@ -121,7 +118,7 @@ class Recorder:
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
         """Return the slot to move to the request's host, or ``None`` if the request needs no other one."""
-        if any(not isinstance(one.answer, NotSent) for one in self.writes):
+        if any(not isinstance(one.outcome, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
         api = self.api
         is_other_host = not api.url or (api.is_write(request) and not api.serves(request.url))
@@ -142,7 +139,7 @@ class Recorder:
             send = classify_status(self.contract, response.status_code, response.headers, body)
             with self._lock:
                 self._check_open(request)
-                exchange.answer, exchange.is_replay = send
+                exchange.outcome, exchange.is_replay = send
                 exchange.is_open = False
 
         try:
@@ -151,7 +148,9 @@ class Recorder:
         except Exception as e:
             with self._lock:
                 self._check_open(request)
-                exchange.answer = (NotSent if isinstance(e, NOT_SENT) else Ambiguous)(told(e))
+                exchange.outcome = (NotSent if isinstance(e, NOT_SENT) else Ambiguous)(
+                    format_error(e)
+                )
                 exchange.is_open, exchange.error = False, e
             raise
         except asyncio.CancelledError as e:
@@ -193,10 +192,10 @@ class Recorder:
                 "an effect makes one write. Split the function into two effects. If one request "
                 'changes nothing, mark it with Api(read_only=[path]) or extensions={"read_only": True}'
             )
-        if isinstance(previous.answer, EXECUTED):
+        if isinstance(previous.outcome, EXECUTED):
             return "this write has already succeeded"
         may_repeat = contract.is_same_key_safe or contract.ambiguity is not Ambiguity.MANUAL
-        if isinstance(previous.answer, UNKNOWN) and not may_repeat:
+        if isinstance(previous.outcome, UNKNOWN) and not may_repeat:
             return "this write may have been executed, and the provider does not deduplicate"
         return ""
 
@@ -322,7 +321,7 @@ class SyncApiClient(_EffectClient, httpx.Client):
         super().__init__(**_client_options(recorder))
 
 
-# --- Turns the record of an attempt, and how its function ended, into the input of the outcome table.
+# --- The outcome of a recorded attempt
 
 _LOG: Final = logging.getLogger("landed")
 
@@ -353,7 +352,7 @@ def conclude_attempt(
     else:
         unrecorded = classify_error(provider, contract, error)
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
-    answer = classify_attempt(
+    outcome = classify_attempt(
         Attempt(
             contract=contract,
             number=recorder.attempt_no,
@@ -364,15 +363,15 @@ def conclude_attempt(
             is_unawaited=error is None and recorder.has_unawaited_request,
             is_key_read=recorder.is_key_read,
             is_read_outage=_ended_by_outage(recorder.last_read, error, unrecorded),
-            error="" if error is None else told(error),
+            error="" if error is None else format_error(error),
             claim=_read_claim(error),
             is_claim_indirect=is_chained or recorder.last_read is not None,
             unrecorded=unrecorded,
         )
     )
-    if isinstance(answer, Success) and returned is not None and unrecorded is None:
-        return answer._replace(result=encode_result(returned))
-    return answer
+    if isinstance(outcome, Success) and returned is not None and unrecorded is None:
+        return outcome._replace(result=encode_result(returned))
+    return outcome
 
 
 def encode_result(value: Any) -> bytes:
@@ -398,7 +397,7 @@ def _to_builtins(value: Any) -> Any:
 
 def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
     if isinstance(error, NotSentError):
-        return NotSent(told(error))
+        return NotSent(format_error(error))
     if not isinstance(error, Rejected):
         return None
     if error.retryable:
@@ -408,9 +407,9 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
 
 def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: Send | None) -> bool:
     """Return whether the last read met an outage, and no other client failed after it."""
-    if read is None or not isinstance(read.answer, NOT_EXECUTED + UNKNOWN):
+    if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
         return False
-    status = getattr(read.answer, "code", "")
+    status = getattr(read.outcome, "code", "")
     if read.is_open:  # the function timed out while it waited for the read
         return isinstance(error, TimeoutError)
     if read.error is not None:
@@ -420,5 +419,5 @@ def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: S
             if one.__cause__ is None and _read_claim(one) is None:
                 return False  # a handler for the read's error went on, and failed by itself
         return False
-    is_same_response = seen is None or getattr(seen.answer, "code", "") == status
+    is_same_response = seen is None or getattr(seen.outcome, "code", "") == status
     return is_same_response and not status.startswith("3")

@@ -1,4 +1,4 @@
-"""The settings and dependencies that the worker loops for effects share."""
+"""The dependencies that the worker loops for effects share."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from landed.db.connection import AppConnection, AppContext, jittered_us
 from landed.db.database import WorkerDatabase
 from landed.effects import completion, records
 from landed.effects.contracts import Contract
+from landed.effects.models import WorkerSettings
 from landed.effects.records import EffectView
 from landed.worker.registry import Registry
 
@@ -21,26 +22,6 @@ if TYPE_CHECKING:
     from landed.effects.effect import Effect
 
 T = TypeVar("T")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WorkerSettings:
-    """Timing of the worker loops for effects. Each name ends with its unit."""
-
-    retry_us: int = 1_000_000
-    """The longest delay before the second attempt. It doubles for each later attempt."""
-    retry_max_us: int = 600_000_000
-    lookup_us: int = 1_000_000
-    """The delay before the first check of an unknown outcome. It doubles for each later check."""
-    lookup_max_us: int = 900_000_000
-    lease_s: float = 30.0
-    """The lease of a claim, in addition to the attempt's timeout."""
-    breaker_after: int = 5
-    """Consecutive failures before the circuit breaker pauses calls to a host."""
-    breaker_s: float = 1.0
-    breaker_max_s: float = 30.0
-    erase_every_s: float = 3600.0
-    gauge_every_s: float = 15.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,8 +1,8 @@
-"""Contracts: what a provider guarantees, and what its responses mean.
+"""Contracts, which describe a provider's guarantees, and the keys and headers they rely on.
 
-A contract is a value, versioned by its own digest and never changed. What it does not declare is
-taken as the worst case: unsafe same key, no look-up, absence never final, success not
-durable, every error ambiguous.
+A contract is immutable and identified by its digest. For anything that it omits, Landed assumes the
+worst: retries are unsafe, there is no lookup, absence is never final, success is not durable, and
+every error is an unknown outcome.
 """
 
 from __future__ import annotations
@@ -33,11 +33,16 @@ from landed.effects.models import (
     Success,
 )
 
-# --- What a recipient promises, declared; and what its answers mean under that promise.
+# --- Contracts
 
 
 class SameKey(StrEnum):
-    """What happens to a second request under one key."""
+    """How a provider handles a second request with the same idempotency key.
+
+    ``UNSAFE``: it may execute the request again. ``DEDUPLICATES``: it does not, but its response
+    does not report the first result. ``REPLAYS``: it returns the stored result of the first
+    request.
+    """
 
     UNSAFE = "unsafe"
     DEDUPLICATES = "deduplicates_without_result"
@@ -61,7 +66,11 @@ class StoredErrors(StrEnum):
 
 
 class Ambiguity(StrEnum):
-    """What to do when nothing can settle a doubt."""
+    """What to do with an unknown outcome that cannot be resolved safely.
+
+    ``MANUAL`` opens an incident. ``DUPLICATES_TOLERATED`` retries, which may execute the effect
+    twice.
+    """
 
     MANUAL = "manual"
     DUPLICATES_TOLERATED = "duplicates_tolerated"
@@ -94,20 +103,32 @@ class Key:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lookup:
-    """A question by key, correlation or query."""
+    """The guarantees of a provider's status lookup. The function itself is ``@effect.lookup``."""
 
     lag_s: float | None = 0.0
-    """How long after the last possible send an absence means nothing; 0 for a strong look-up,
-    None for an eventual one whose lag nobody states."""
+    """Seconds until an executed effect is visible to the lookup.
+
+    Use 0 if the lookup is strongly consistent, and ``None`` if the delay has no known bound.
+    """
     absence: Finality = Finality.NONE
-    """What makes "not found" final, if anything does (EXPIRY, FENCE or QUIESCENCE)."""
+    """What makes a "not found" result final: ``EXPIRY``, ``FENCE``, ``QUIESCENCE``, or ``NONE``."""
     quiescence_s: float | None = None
-    """For QUIESCENCE: how long after the last possible send nothing can arrive any more."""
+    """For ``QUIESCENCE``, the seconds after the last possible send when no request can still
+    arrive.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fence:
-    """A check at the recipient that refuses a version older than the newest it has taken."""
+    """A check at the provider that rejects a version older than the newest it has accepted.
+
+    Attributes:
+        header: The request header that carries ``DOMAIN/KEY/VERSION``.
+        rejected_by: The status codes with which the provider rejects an old version.
+        is_key_consulted_first: Whether the provider checks the idempotency key before the version.
+            A rejection then proves that no earlier attempt was executed.
+        retention_s: Seconds for which the provider remembers a version, or ``None`` if not known.
+    """
 
     header: str = "Landed-Fence"
     rejected_by: tuple[int, ...] = (412,)
@@ -117,14 +138,23 @@ class Fence:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tombstone:
-    """A call after which an identity can never act there."""
+    """A provider's support for blocking an idempotency key, so that its request is never executed.
+
+    Attributes:
+        retention_s: Seconds for which the provider keeps a tombstone, or ``None`` if not known.
+    """
 
     retention_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expiry:
-    """A deadline that travels with the request and that the recipient enforces."""
+    """A deadline that is sent with each request, after which the provider rejects the request.
+
+    Attributes:
+        header: The request header that carries the deadline, in milliseconds since the Unix epoch.
+        tolerance_s: The allowance for clock skew, in seconds.
+    """
 
     header: str = "Landed-Expires"
     tolerance_s: float = 5.0
@@ -132,21 +162,28 @@ class Expiry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StatusMap:
-    """Which answers, by HTTP status or the text code of another transport, mean what.
+    """The meaning of each HTTP status code. A code that has no meaning is an unknown outcome.
 
-    An answer that is in none of the lists is ambiguous, whatever its number.
+    Attributes:
+        success: The effect was executed.
+        is_success_durable: Whether a success is final. If not, it counts as ``accepted`` until a
+            lookup or an event confirms it.
+        accepted: The provider has stored the request and will execute it later.
+        rejections: The effect was not executed, and a retry would not help.
+        not_executed: The effect was not executed, and can be retried.
+        in_flight: The provider is still processing a request with the same key.
+        key_conflict: The provider has seen the key with a different payload.
+        gone: The provider has a tombstone for the key.
     """
 
     success: tuple[str, ...] = ()
     is_success_durable: bool = False
-    """Success is durable on its own. If not, it only counts as accepted until looked up."""
     accepted: tuple[str, ...] = ()
     rejections: tuple[str, ...] = ()
     not_executed: tuple[str, ...] = ()
     in_flight: tuple[str, ...] = ()
     key_conflict: tuple[str, ...] = ()
     gone: tuple[str, ...] = ()
-    """The identity is sealed there (a tombstone)."""
 
     def __post_init__(self) -> None:
         for name in _STATUS_LISTS:
@@ -167,17 +204,20 @@ _STATUS_LISTS: Final = (
 
 
 class EvidenceEvent(NamedTuple):
-    """An event of the recipient that proves that one kind of effect acted."""
+    """A webhook event from the provider that proves that an effect was executed."""
 
     type: str
-    """Of the event, as the recipient sends it: ``charge.succeeded``."""
+    """The event type, such as ``charge.succeeded``."""
     proves: str
-    """Name of the effect type. Events about others may carry the same correlation values."""
+    """The name of the effect. It is needed because other effects may have the same key values."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contract:
-    """One recipient's promises. Times are seconds."""
+    """A provider's guarantees, which determine how outcomes are classified and resolved.
+
+    Pass it as ``Api(contract=...)``. All durations are in seconds.
+    """
 
     source: str = ""
     """Where the provider documents these guarantees. Documentation that ``landed doctor`` shows."""
@@ -191,15 +231,18 @@ class Contract:
     tombstone: Tombstone | None = None
     expiry: Expiry | None = None
     evidence_events: tuple[EvidenceEvent, ...] = ()
-    """Events from that recipient that settle an effect."""
+    """The provider's webhook events that confirm an effect."""
     timeout_s: float = 30.0
-    """One attempt, from the first byte to the answer."""
+    """The time limit for one attempt."""
     concurrency: int = 8
     rate_per_s: float | None = None
     retry_window_s: float = 24 * 3600.0
-    """How long attempts and questions about one effect may go on before a person is asked."""
+    """How long an outcome may stay unresolved before an incident is opened.
+
+    It also limits retries with the same key if ``key.retention_s`` is not set.
+    """
     failed_attempts_max: int = 20
-    """Attempts proven not to have acted before the effect is parked."""
+    """The number of attempts that were not executed, after which the effect becomes an incident."""
     sends_max: int | None = None
     """Attempts after which an unknown outcome is not resent, although the recipient deduplicates."""
     ambiguity: Ambiguity = Ambiguity.MANUAL
@@ -207,11 +250,11 @@ class Contract:
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def declaration(self) -> bytes:
-        """The contract as canonical bytes; its digest is its version."""
+        """Return the contract as canonical JSON."""
         return _declaration(self)
 
     def digest(self) -> bytes:
-        """SHA-256 of the declaration, 32 bytes."""
+        """Return the SHA-256 digest of the declaration, which identifies the contract."""
         return hashlib.sha256(self.declaration()).digest()
 
     def describe(self) -> dict[str, str]:
@@ -231,16 +274,17 @@ class Contract:
         return {name: str(value or "not recorded") for name, value in values.items()}
 
     def evidence_of(self, effect_type: str) -> tuple[str, ...]:
-        """The types of the events that prove that an effect of this type acted."""
+        """Return the event types that prove that an effect of this type was executed."""
         return tuple(event.type for event in self.evidence_events if event.proves == effect_type)
 
     @property
     def is_same_key_safe(self) -> bool:
+        """Whether the provider deduplicates requests by idempotency key."""
         return self.key is not None and self.key.same_key is not SameKey.UNSAFE
 
     @property
     def is_response_final_for_all(self) -> bool:
-        """A definite answer speaks for every earlier attempt under the key."""
+        """Whether a definite response also covers all earlier attempts with the same key."""
         return self.key is not None and self.key.same_key is SameKey.REPLAYS
 
     def classify_status(
@@ -251,34 +295,34 @@ class Contract:
         recipient_ref: str | None = None,
         retry_after_s: float | None = None,
     ) -> AttemptOutcome:
-        """Say what an answer means: the contract decides, never the sender.
+        """Return the outcome that a status code means under this contract.
 
         Args:
-            code: the HTTP status as text, or another transport's code, as the lists spell it.
-            result: what to keep of the answer's body.
-            recipient_ref: the recipient's own id of what it did.
-            retry_after_s: what the answer asked for, seconds.
+            code: The HTTP status code as a string.
+            result: The response body to store.
+            recipient_ref: The provider's own id for the operation.
+            retry_after_s: The delay that the response requested, in seconds.
         """
-        answers = self.statuses
-        if code in answers.success:
-            if answers.is_success_durable:
+        statuses = self.statuses
+        if code in statuses.success:
+            if statuses.is_success_durable:
                 return Success(result, recipient_ref, code)
             return Accepted(recipient_ref, code)
-        if code in answers.accepted:
+        if code in statuses.accepted:
             return Accepted(recipient_ref, code)
-        if code in answers.gone or (
+        if code in statuses.gone or (
             self.fence is not None and code in map(str, self.fence.rejected_by)
         ):
             return Fenced(code)
-        if code in answers.rejections:
+        if code in statuses.rejections:
             return RejectedByRecipient(result, code)
-        if code in answers.in_flight:
+        if code in statuses.in_flight:
             return InFlight(retry_after_s, code)
-        if code in answers.key_conflict:
+        if code in statuses.key_conflict:
             return KeyConflict(code)
-        if code in answers.not_executed:
+        if code in statuses.not_executed:
             return NotExecuted(retry_after_s, code)
-        return Ambiguous(f"the contract does not say what {code} means", code, retry_after_s)
+        return Ambiguous(f"the contract does not define status {code}", code, retry_after_s)
 
 
 @lru_cache(maxsize=256)
@@ -288,14 +332,14 @@ def _declaration(contract: Contract) -> bytes:
 
 
 def contract_of(declaration: bytes) -> Contract:
-    """Read a contract back from its declaration; the digest is the same.
+    """Parse a stored declaration into a contract with the same digest.
 
     Raises:
-        ValueError: it declares something this version does not know, so its meaning is not known.
+        ValueError: The declaration has a field or value that this version does not support.
     """
     document = parse_json(declaration)
     if not isinstance(document, dict):
-        raise ValueError("a contract is declared as a JSON object")  # noqa: TRY004  # bytes are bad
+        raise ValueError("a contract must be a JSON object")  # noqa: TRY004  # bytes are bad
     fields = dict(document)
     for name, part in _PARTS.items():
         if fields.get(name) is not None:
@@ -339,41 +383,41 @@ def _rebuilt(part: type, fields: Any) -> Any:
     try:
         return part(**values)
     except TypeError as e:
-        raise ValueError(f"this version does not know all of the contract: {e}") from None
+        raise ValueError(f"the contract has an unsupported field: {e}") from None
 
 
 _KEY_LENGTH: Final = 36
 RESEND_MARGIN_S: Final = 60.0
-"""Clock difference between us and a recipient, on top of one whole attempt."""
+"""The allowance for clock skew between Landed and a provider."""
 
 
 def resend_margin_s(contract: Contract) -> float:
-    """How long before the end of the recipient's memory the last resend must begin."""
+    """Return how long before the key expires at the provider the last retry must start."""
     return RESEND_MARGIN_S + contract.timeout_s
 
 
 def check_contract(contract: Contract, *, recipient: str) -> tuple[str, ...]:
-    """Refuse a contract that cannot be kept; return warnings about what is weak.
+    """Validate a contract, and return warnings about weak guarantees.
 
     Raises:
-        ConfigurationError: with the sentence to show to a person.
+        ConfigurationError: The contract is inconsistent, or a field is out of range.
     """
     for sentence in _faults(contract):
-        raise ConfigurationError(f"recipient {recipient}: {sentence}")
+        raise ConfigurationError(f"The contract of {recipient} is invalid: {sentence}")
     return tuple(_warnings(contract))
 
 
 def _faults(contract: Contract) -> list[str]:
     faults = []
-    can_settle = contract.lookup or contract.tombstone or contract.evidence_events
+    can_resolve = contract.lookup or contract.tombstone or contract.evidence_events
     states_ambiguity = contract.ambiguity is not Ambiguity.MANUAL or contract.ambiguity_reason
-    if not contract.is_same_key_safe and not can_settle and not states_ambiguity:
+    if not contract.is_same_key_safe and not can_resolve and not states_ambiguity:
         faults.append(
-            "the same key is not safe and nothing can settle a doubt (no look-up, seal or evidence "
-            "event); state what to do then: ambiguity with a reason"
+            "the provider does not deduplicate, and no lookup, tombstone or evidence event "
+            "can resolve an unknown outcome. Set ambiguity and ambiguity_reason"
         )
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED and not contract.ambiguity_reason:
-        faults.append("duplicates are tolerated, but without a reason: give ambiguity_reason")
+        faults.append("duplicates are tolerated without a reason. Set ambiguity_reason")
     if (
         contract.statuses.success
         and not contract.statuses.is_success_durable
@@ -381,8 +425,8 @@ def _faults(contract: Contract) -> list[str]:
         and not contract.evidence_events
     ):
         faults.append(
-            "success is not durable and there is neither a look-up nor an evidence event to "
-            "confirm it later"
+            "success is not durable, and no lookup or evidence event can confirm it later. "
+            "Add one, or set is_success_durable=True"
         )
     retention = contract.key.retention_s if contract.key is not None else None
     if (
@@ -393,28 +437,31 @@ def _faults(contract: Contract) -> list[str]:
         and not contract.tombstone
     ):
         faults.append(
-            f"attempts may go on for {contract.retry_window_s:g} s, but the recipient forgets the key "
-            f"after {retention:g} s (less {resend_margin_s(contract):g} s of margin) and no look-up "
-            "or seal takes over; shorten retry_window_s"
+            f"retries may continue for {contract.retry_window_s:g} s, but the idempotency "
+            f"key expires after {retention:g} s (less a margin of "
+            f"{resend_margin_s(contract):g} s), and there is no lookup or tombstone. Shorten "
+            "retry_window_s"
         )
     if (
         contract.lookup is not None
         and contract.lookup.lag_s is None
         and contract.lookup.absence is not Finality.NONE
     ):
-        faults.append("an eventual look-up without a lag bound cannot make an absence final")
+        faults.append(
+            "a lookup without a bound on its lag cannot make an absence final. Set lookup.lag_s"
+        )
     if (
         contract.lookup is not None
         and contract.lookup.absence is Finality.QUIESCENCE
         and contract.lookup.quiescence_s is None
     ):
-        faults.append("absence by quiescence needs quiescence_s, the bound it rests on")
+        faults.append("absence=Finality.QUIESCENCE needs a time bound. Set lookup.quiescence_s")
     return [*faults, *_unusable_fields(contract)]
 
 
 def _unusable_fields(contract: Contract) -> Iterator[str]:
     """Yield a message for each field that is out of range, or that nothing would apply."""
-    key, lookup, answers = contract.key, contract.lookup, contract.statuses
+    key, lookup, statuses = contract.key, contract.lookup, contract.statuses
     for name, value, is_zero_allowed in (
         ("timeout_s", contract.timeout_s, False),
         ("concurrency", contract.concurrency, False),
@@ -431,7 +478,7 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
             yield f"{name}={value!r} is invalid. Pass {'0 or more' if is_zero_allowed else 'more than 0'}"
     if key is not None and key.length_max < _KEY_LENGTH:
         yield f"key.length_max={key.length_max} is too short. Idempotency keys have {_KEY_LENGTH} characters"
-    meanings = {name: set(getattr(answers, name)) for name in _STATUS_LISTS}
+    meanings = {name: set(getattr(statuses, name)) for name in _STATUS_LISTS}
     for first, second in combinations(_STATUS_LISTS, 2):
         for code in sorted(meanings[first] & meanings[second]):
             yield f"status {code} is in both statuses.{first} and statuses.{second}. Remove it from one"
@@ -451,7 +498,9 @@ def _warnings(contract: Contract) -> list[str]:
     if contract.key is not None and contract.key.retention_s is None:
         warnings.append("the retention period of idempotency keys is not known")
     if contract.lookup is not None and contract.lookup.absence is Finality.QUIESCENCE:
-        warnings.append("absence rests on quiescence: shown as contractual, not proven")
+        warnings.append(
+            "absence relies on quiescence, so it is reported as contractual, not proven"
+        )
     return warnings
 
 
@@ -462,17 +511,17 @@ def _plain(value: object) -> Json:
         return [_plain(item) for item in value]
     if value is None or isinstance(value, bool | int | float | str):
         return str(value) if isinstance(value, StrEnum) else value
-    raise TypeError(f"a contract holds no {type(value).__name__}")
+    raise TypeError(f"A contract cannot contain a value of type {type(value).__name__}.")
 
 
-# --- How a version and a deadline travel with a request, as text.
+# --- Fence and expiry headers
 #
-# ``Landed-Fence: DOMAIN/KEY/VERSION``, domain and key percent-encoded; ``Landed-Expires`` is in
-# milliseconds since 1970. Sender and recipient both read and write them here.
+# ``Landed-Fence`` is ``DOMAIN/KEY/VERSION``, with the domain and key percent-encoded.
+# ``Landed-Expires`` is in milliseconds since the Unix epoch.
 
 
 class FenceText(NamedTuple):
-    """What a fence compares: a version, within a key of a domain."""
+    """The value of a fence header: a version, and the domain and key that it belongs to."""
 
     domain: str
     key: str
@@ -480,74 +529,73 @@ class FenceText(NamedTuple):
 
 
 def fence_text(fence: FenceText) -> str:
-    """Write a fence as a header's value."""
+    """Format a fence as a header value."""
     return f"{quote(fence.domain, safe='')}/{quote(fence.key, safe='')}/{fence.version}"
 
 
 def parse_fence(text: str) -> FenceText:
-    """Read a fence from a header's value.
+    """Parse the value of a fence header.
 
     Raises:
-        ValueError: it is none.
+        ValueError: The value is malformed.
     """
     parts = text.split("/")
     if len(parts) != 3 or not parts[2].isascii() or not parts[2].isdecimal():
-        raise ValueError(f"a fence is DOMAIN/KEY/VERSION, not {text[:100]!r}")
+        raise ValueError(f"a fence must be DOMAIN/KEY/VERSION, not {text[:100]!r}")
     return FenceText(unquote(parts[0]), unquote(parts[1]), int(parts[2]))
 
 
 def expires_text(expires_us: int) -> str:
-    """Write a deadline (microseconds since 1970) as a header's value; never later than it is."""
+    """Format a deadline in microseconds as a header value, rounded down to milliseconds."""
     return str(expires_us // 1000)
 
 
 def parse_expires(text: str) -> int:
-    """Read a deadline, microseconds since 1970.
+    """Parse the value of an expiry header into microseconds since the Unix epoch.
 
     Raises:
-        ValueError: it is none.
+        ValueError: The value is malformed.
     """
     if not text.isascii() or not text.isdecimal():
-        raise ValueError(f"a deadline is milliseconds since 1970, not {text[:100]!r}")
+        raise ValueError(
+            f"a deadline must be milliseconds since the Unix epoch, not {text[:100]!r}"
+        )
     return int(text) * 1000
 
 
-# --- What makes two requests one effect: recipient, type and key, told to the recipient as one value.
-#
-# The idempotency key is derived from them and from what the database was given when it was made, so that a
-# restored one derives the same for the same effect, and two programs that both begin at order 1
-# never get each other's answers from a recipient they share. It is also what the rows are unique by.
+# --- Idempotency keys
 
 EFFECT_KEY_CHARS_MAX: Final = 512
-"""Longer texts are payload, not identity."""
+"""The longest key of an effect. Longer values belong in its other arguments."""
 
 
 def idempotency_key(installation: str, recipient: str, effect_type: str, effect_key: str) -> UUID:
-    """Derive the identity of an effect: 128 bits, written as a UUID. Never depends on chance.
+    """Derive an effect's idempotency key, which is also unique among the stored effects.
 
-    The type is part of it: a refund and a charge of one order may have one key, and both happen.
+    The result is deterministic, so a restored database derives the same key. The installation id
+    separates applications that share a provider account and both have an order 1. The effect type
+    separates a charge from a refund of the same order.
     """
     parts = (installation, recipient, effect_type, effect_key)
     return _made_of(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
 
 
-def key_after(refused: UUID) -> UUID:
-    """The key of an effect that is done again after it was refused: its recipient may have kept that answer."""
-    return _made_of(digest_parts(b"landed-effect-again-1", refused.bytes))
+def key_after(rejected: UUID) -> UUID:
+    """Derive a new key for retrying a rejected effect, as the provider may replay the rejection."""
+    return _made_of(digest_parts(b"landed-effect-again-1", rejected.bytes))
 
 
 def _made_of(digest: bytes) -> UUID:
     number = int.from_bytes(digest[:16], "big")
-    # RFC 9562 version 8 (a scheme of one's own) and its variant; UUID() takes no 8 before 3.14.
+    # Set the RFC 9562 version (8, custom) and variant. UUID() accepts version 8 only from 3.14.
     number = number & ~(0xF << 76) | 8 << 76
     number = number & ~(0x3 << 62) | 2 << 62
     return UUID(int=number)
 
 
 def resend_until_us(key_known_since_us: int, key_retention_us: int, margin_us: int) -> int:
-    """The last moment at which a same-key resend may begin while in doubt.
+    """Return the latest time to start a retry with the same key, in microseconds.
 
-    The margin covers clock difference and the whole attempt: it must be over before the recipient
-    may have forgotten the key. All in microseconds.
+    The margin covers clock skew and a whole attempt, which must end before the key expires.
     """
     return key_known_since_us + key_retention_us - margin_us

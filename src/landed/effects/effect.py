@@ -1,4 +1,4 @@
-"""``@landed.effect``: a function that does something at another system, once for each key."""
+"""The ``Effect`` class behind ``@landed.effect``: an external write, executed once per key."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from landed._internal.process import on_thread
 from landed.db.connection import AppConnection
 from landed.db.sessions import within
 from landed.effects import completion, models, records
-from landed.effects.api import Api, Smtp, told
+from landed.effects.api import Api, Smtp, format_error
 from landed.effects.attempts import BegunAttempt
 from landed.effects.client import (
     ApiClient,
@@ -188,14 +188,16 @@ class Effect(Task[Result], Generic[P]):
                 )
 
     async def __call__(self, api: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
-        """Call the plain function, in a test.
+        """Call the function directly with a client of your own, for example in a unit test.
 
         Raises:
-            ConfigurationError: it was given a session, and would act before the commit, perhaps twice.
+            ConfigurationError: The first argument is a session. Use ``later`` to enqueue the
+                effect.
         """
         if isinstance(api, Session | AsyncSession):
             raise ConfigurationError(
-                f"{self.name} is done after your commit: write {self.name}.later(db, …)"
+                f"Calling {self.name}(db, ...) would execute the effect before your commit. "
+                f"Use {self.name}.later(db, ...)."
             )
         returned = self.function.function(api, *args, **kwargs)
         return await returned if asyncio.iscoroutine(returned) else returned
@@ -355,8 +357,8 @@ class Effect(Task[Result], Generic[P]):
         wait = kwargs.pop("wait", 10.0)
         if is_open():
             raise ConfigurationError(
-                f"{self.name}.now waits for another system, and a transaction is open here: use "
-                f"`{self.name}.later(db, …)`, or call it before or after"
+                f"{self.name}.now waits for another system, but a transaction is open here. "
+                f"Use `{self.name}.later(db, ...)`, or call it outside the transaction."
             )
         key, document = self._arguments.encode(args, kwargs)
         runtime, order = self._runtime, self._order_of(document)
@@ -631,7 +633,7 @@ class Effect(Task[Result], Generic[P]):
             client = _client_for(self.function, recorder)
         except Exception as e:  # noqa: BLE001  # the function has not been called
             self._log(effect, contract, e)
-            return NotSent(told(e))
+            return NotSent(format_error(e))
         error: BaseException | None = None
         returned = None
         try:
@@ -714,9 +716,9 @@ class Effect(Task[Result], Generic[P]):
         if isinstance(error, NotSentError | ConnectionError) or classify_error(
             None, contract, error
         ):
-            _LOG.warning("%s %s: %s", self.name, effect.effect_key, told(error))
+            _LOG.warning("%s %s: %s", self.name, effect.effect_key, format_error(error))
         else:
-            _LOG.error("%s %s fails", self.name, effect.effect_key, exc_info=error)
+            _LOG.error("%s %s raised an exception", self.name, effect.effect_key, exc_info=error)
 
 
 def _client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncApiClient:
@@ -756,5 +758,5 @@ def _encode_found(value: Any) -> bytes:
 def _read(result: bytes | None) -> Any:
     try:
         return None if not result else json.loads(result)
-    except ValueError:  # no JSON, or too long to be kept whole
+    except ValueError:  # not JSON, or truncated
         return result.decode(errors="replace") if result else None

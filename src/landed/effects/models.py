@@ -1,7 +1,8 @@
-"""The states of an effect, and the outcomes of its attempts and lookups."""
+"""The states of an effect, the outcomes of its attempts and lookups, and worker settings."""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, NamedTuple
 
@@ -246,3 +247,26 @@ class AlreadyCompleted(NamedTuple):
 
 
 TombstoneOutcome = TombstoneWritten | AlreadyCompleted | Inconclusive
+
+
+# --- Settings
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkerSettings:
+    """Timing of the worker loops for effects. Each name ends with its unit."""
+
+    retry_us: int = 1_000_000
+    """The longest delay before the second attempt. It doubles for each later attempt."""
+    retry_max_us: int = 600_000_000
+    lookup_us: int = 1_000_000
+    """The delay before the first check of an unknown outcome. It doubles for each later check."""
+    lookup_max_us: int = 900_000_000
+    lease_s: float = 30.0
+    """The lease of a claim, in addition to the attempt's timeout."""
+    breaker_after: int = 5
+    """Consecutive failures before the circuit breaker pauses calls to a host."""
+    breaker_s: float = 1.0
+    breaker_max_s: float = 30.0
+    erase_every_s: float = 3600.0
+    gauge_every_s: float = 15.0

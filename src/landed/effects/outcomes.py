@@ -1,4 +1,4 @@
-"""The outcome table: how one attempt of an effect function is classified.
+"""The outcome table, which classifies one attempt of an effect function.
 
 The row numbers in the comments are those of the table in docs/guides/effects.md.
 """
@@ -30,7 +30,7 @@ UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
 class Send(NamedTuple):
     """The result of sending the effect's write once."""
 
-    answer: AttemptOutcome
+    outcome: AttemptOutcome
     is_replay: bool = False
     """The provider marked its response as the stored response of an earlier request."""
 
@@ -86,22 +86,22 @@ def classify_attempt(attempt: Attempt) -> AttemptOutcome:
     if attempt.is_unawaited:  # row 5
         return Ambiguous("a request was never awaited", halt=EffectReason.NOT_AWAITED)
     send = _classify_recorded(attempt) if attempt.sends else _classify_unrecorded(attempt)
-    answer = _account_for_earlier_sends(attempt, send)
-    if isinstance(answer, RejectedByRecipient):
-        answer = _refine_rejection(answer, attempt.claim)
-    return _limit_retries(attempt, answer)
+    outcome = _account_for_earlier_sends(attempt, send)
+    if isinstance(outcome, RejectedByRecipient):
+        outcome = _refine_rejection(outcome, attempt.claim)
+    return _limit_retries(attempt, outcome)
 
 
 def _classify_recorded(attempt: Attempt) -> Send:
     """Classify an attempt by its recorded write, which outranks how the function ended."""
     send = attempt.sends[-1]
-    if not attempt.error or not isinstance(send.answer, EXECUTED):  # rows 1 to 4
+    if not attempt.error or not isinstance(send.outcome, EXECUTED):  # rows 1 to 4
         return send
     is_error_in_body = isinstance(attempt.claim, RejectedByRecipient | NotExecuted)
     if attempt.claim is not None and is_error_in_body and not attempt.is_claim_indirect:
         # Row 3. A provider that deduplicates returns the same 2xx body for every repeat.
         return Send(attempt.claim, is_replay=True)
-    detail = f"the write returned {send.answer.code}, then: {attempt.error}"
+    detail = f"the write returned {send.outcome.code}, then: {attempt.error}"
     halt = None if attempt.is_read_outage else EffectReason.ERROR_AFTER_WRITE  # row 5
     return Send(Ambiguous(detail, halt=halt))
 
@@ -109,78 +109,78 @@ def _classify_recorded(attempt: Attempt) -> Send:
 def _classify_unrecorded(attempt: Attempt) -> Send:
     """Classify an attempt that sent no write through ``api``."""
     seen = attempt.unrecorded
-    if not attempt.error and (seen is None or isinstance(seen.answer, EXECUTED)):  # row 1
-        result = b"null" if seen is None else getattr(seen.answer, "result", b"null")
+    if not attempt.error and (seen is None or isinstance(seen.outcome, EXECUTED)):  # row 1
+        result = b"null" if seen is None else getattr(seen.outcome, "result", b"null")
         return Send(Success(result) if attempt.contract.statuses.is_success_durable else Accepted())
     if attempt.is_read_outage and not attempt.is_key_read:  # row 2
         return Send(NotSent(f"a read failed before the write: {attempt.error or 'outage'}"))
-    if seen is not None and isinstance(seen.answer, UNKNOWN):  # row 4; it outranks a claim
+    if seen is not None and isinstance(seen.outcome, UNKNOWN):  # row 4; it outranks a claim
         return seen
     if seen is not None and (attempt.single_write or attempt.is_keyed):
-        code = getattr(seen.answer, "code", "")
-        may_hide_a_send = isinstance(seen.answer, NOT_EXECUTED) or code == "409"
+        code = getattr(seen.outcome, "code", "")
+        may_hide_a_send = isinstance(seen.outcome, NOT_EXECUTED) or code == "409"
         if attempt.contract.is_same_key_safe and may_hide_a_send:
             # Row 4. The SDKs of such providers retry by themselves and report only the last error.
-            wait_s = getattr(seen.answer, "retry_after_s", None)
+            wait_s = getattr(seen.outcome, "retry_after_s", None)
             return Send(Ambiguous(attempt.error, code, retry_after_s=wait_s))
         return seen  # rows 2 and 3
     if attempt.claim is not None:  # rows 2 and 3
         return Send(attempt.claim)
-    code = "" if seen is None else getattr(seen.answer, "code", "")
+    code = "" if seen is None else getattr(seen.outcome, "code", "")
     return Send(Ambiguous(attempt.error or f"the function returned a {code} response", code))
 
 
 def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
     """Apply row 7: a repeat that fails says nothing about the unknown send before it."""
-    answer = send.answer
-    is_repeat = any(isinstance(one.answer, UNKNOWN) for one in attempt.sends[:-1])
-    if not (is_repeat or attempt.follows_unknown) or isinstance(answer, EXECUTED + UNKNOWN):
-        return answer
-    if isinstance(answer, NOT_EXECUTED):
+    outcome = send.outcome
+    is_repeat = any(isinstance(one.outcome, UNKNOWN) for one in attempt.sends[:-1])
+    if not (is_repeat or attempt.follows_unknown) or isinstance(outcome, EXECUTED + UNKNOWN):
+        return outcome
+    if isinstance(outcome, NOT_EXECUTED):
         # Across attempts, the state machine keeps the effect unknown.
-        wait_s = getattr(answer, "retry_after_s", None)
+        wait_s = getattr(outcome, "retry_after_s", None)
         detail = "a response was lost, and the repeat was not executed"
-        return Ambiguous(detail, retry_after_s=wait_s) if is_repeat else answer
-    if not isinstance(answer, RejectedByRecipient):
-        return Ambiguous("a response was lost, and the repeat was fenced") if is_repeat else answer
-    if attempt.is_keyed and (answer.code == "402" or send.is_replay):
-        return answer
-    if attempt.is_keyed and answer.code == "409":
+        return Ambiguous(detail, retry_after_s=wait_s) if is_repeat else outcome
+    if not isinstance(outcome, RejectedByRecipient):
+        return Ambiguous("a response was lost, and the repeat was fenced") if is_repeat else outcome
+    if attempt.is_keyed and (outcome.code == "402" or send.is_replay):
+        return outcome
+    if attempt.is_keyed and outcome.code == "409":
         return InFlight(code="409")
-    detail = f"the repeat was rejected ({answer.code}), but an earlier send may have been executed"
-    return Ambiguous(detail, answer.code, halt=EffectReason.REJECTED_REPEAT)
+    detail = f"the repeat was rejected ({outcome.code}), but an earlier send may have been executed"
+    return Ambiguous(detail, outcome.code, halt=EffectReason.REJECTED_REPEAT)
 
 
-def _refine_rejection(answer: RejectedByRecipient, claim: AttemptOutcome | None) -> AttemptOutcome:
+def _refine_rejection(outcome: RejectedByRecipient, claim: AttemptOutcome | None) -> AttemptOutcome:
     """Let the function describe a rejection, or mark it as temporary. Nothing was executed."""
     if isinstance(claim, RejectedByRecipient):
-        return answer._replace(result=claim.result)
-    return claim if isinstance(claim, NotExecuted) else answer
+        return outcome._replace(result=claim.result)
+    return claim if isinstance(claim, NotExecuted) else outcome
 
 
-def _limit_retries(attempt: Attempt, answer: AttemptOutcome) -> AttemptOutcome:
+def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
     """Apply row 6: halt an unknown outcome unless a retry is safe or was asked for."""
-    stays_unknown = attempt.follows_unknown and isinstance(answer, NOT_EXECUTED)
-    if not (stays_unknown or isinstance(answer, UNKNOWN)) or getattr(answer, "halt", None):
-        return answer
+    stays_unknown = attempt.follows_unknown and isinstance(outcome, NOT_EXECUTED)
+    if not (stays_unknown or isinstance(outcome, UNKNOWN)) or getattr(outcome, "halt", None):
+        return outcome
     contract = attempt.contract
-    detail, code = getattr(answer, "detail", ""), getattr(answer, "code", "")
-    if isinstance(answer, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
+    detail, code = getattr(outcome, "detail", ""), getattr(outcome, "code", "")
+    if isinstance(outcome, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
         return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
     if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):
         # An outage passes, but the function's own error would recur until the key expires.
         is_explained = attempt.sends or attempt.unrecorded or attempt.is_read_outage
-        is_own_error = not is_explained or answer is attempt.claim
+        is_own_error = not is_explained or outcome is attempt.claim
         limit = contract.failed_attempts_max if is_own_error else contract.sends_max
         if limit is None or attempt.number < limit:
-            return answer
+            return outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         if attempt.number < contract.failed_attempts_max:
-            return answer
+            return outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if attempt.sends or stays_unknown:
-        return answer  # the contract allows no retry
+        return outcome  # the contract allows no retry
     return Ambiguous(detail, code, halt=_explain_halt(attempt))
 
 
@@ -191,6 +191,6 @@ def _explain_halt(attempt: Attempt) -> EffectReason:
         return EffectReason.UNRECORDED_ERROR
     if seen is None:
         return EffectReason.FUNCTION_ERROR
-    if isinstance(seen.answer, UNKNOWN) or attempt.single_write:
+    if isinstance(seen.outcome, UNKNOWN) or attempt.single_write:
         return EffectReason.UNRECORDED_ERROR
     return EffectReason.NO_SINGLE_WRITE

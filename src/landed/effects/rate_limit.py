@@ -19,9 +19,8 @@ from uuid import UUID
 
 from landed._internal.clock import Clock
 from landed._internal.instrumentation import EventCallback
-from landed.effects.context import WorkerSettings
 from landed.effects.contracts import Contract
-from landed.effects.models import Ambiguous, AttemptOutcome, NotSent
+from landed.effects.models import Ambiguous, AttemptOutcome, NotSent, WorkerSettings
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -74,7 +73,7 @@ class RateLimiter:
         self._tokens = self._burst
         self._filled_ms = float(clock.monotonic_ms())
         self._clock = clock
-        self._chance = rng
+        self._rng = rng
         self._worker_settings = worker_settings
         self._note = note
         self._free_by_type = dict(type_limits or {})
@@ -128,11 +127,11 @@ class RateLimiter:
             self._vacate(host or self._own, calls)
             self._tokens = min(self._burst, self._tokens + calls)
 
-    def answered(self, answer: AttemptOutcome, *, host: _Host | None = None) -> None:
+    def record_outcome(self, outcome: AttemptOutcome, *, host: _Host | None = None) -> None:
         """Release a call. Only timeouts, server errors and failed connections count for the breaker."""
         host, settings = host or self._own, self._worker_settings
         fields = {"recipient": self.recipient, **({"host": host.name} if host.name else {})}
-        if isinstance(answer, Ambiguous | NotSent):
+        if isinstance(outcome, Ambiguous | NotSent):
             host.failures += 1
         else:
             if self._is_open(host):
@@ -141,7 +140,7 @@ class RateLimiter:
         if self._is_open(host):
             doublings = min(host.failures - settings.breaker_after, 16)
             longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
-            pause_s = longest_s * (0.5 + self._chance.random() / 2)
+            pause_s = longest_s * (0.5 + self._rng.random() / 2)
             host.paused_until_ms = self._now_ms() + pause_s * 1000
             self._note("recipient.paused", {**fields, "seconds": pause_s})
         self._vacate(host, 1)
@@ -267,14 +266,14 @@ class Slot:
             return False
         return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()
 
-    def release(self, answer: AttemptOutcome | None) -> None:
+    def release(self, outcome: AttemptOutcome | None) -> None:
         """End the call with its outcome, or with ``None`` if that says nothing about the host."""
         self.is_released = True
-        if answer is None or self.is_denied:
+        if outcome is None or self.is_denied:
             self._limiter.release(host=self.host)
             return
-        self._limiter.answered(answer, host=self.host)
-        if not isinstance(answer, Ambiguous | NotSent):
+        self._limiter.record_outcome(outcome, host=self.host)
+        if not isinstance(outcome, Ambiguous | NotSent):
             self._limiter.forget(self.effect_id)
 
 

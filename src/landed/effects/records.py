@@ -1,6 +1,7 @@
-"""Creates and reads effect rows.
+"""Storage of effects: reading and inserting their rows, their order versions, and their contracts.
 
-records.py reads them, and moves them on.
+A state is changed only by ``moved`` or by the conditional updates in attempts.py, and only as the
+table in transitions.py allows.
 """
 
 from __future__ import annotations
@@ -54,14 +55,11 @@ from landed.worker import queue, transactions
 from landed.worker.registry import Registry
 from landed.worker.transactions import Cause
 
-# --- Effects as they are now: read by id or by key, and moved on from the state that was read.
-#
-# Moves go through ``moved`` here, or through the guarded updates of attempts.py and attempts.py, towards a
-# state that the table in effects/transitions.py names.
+# --- Reading and updating
 
 
 class EffectView(Struct, frozen=True, gc=False):
-    """One effect, as it is now. Times are microseconds since 1970."""
+    """A snapshot of an effect's row. Times are microseconds since the Unix epoch."""
 
     effect_id: UUID
     recipient: str
@@ -111,7 +109,7 @@ class EffectView(Struct, frozen=True, gc=False):
 
     @property
     def history(self) -> AttemptHistory:
-        """What the rules need of it."""
+        """The fields that the state machine's rules depend on."""
         return AttemptHistory(
             state=self.state,
             attempt_no=self.attempt_no,
@@ -128,7 +126,7 @@ _STATES: Final = {state.value: state for state in EffectState}
 
 
 def view(conn: Connection, effect_id: UUID) -> EffectView | None:
-    """Read one effect."""
+    """Return an effect by id, or ``None`` if it does not exist."""
     return next(iter(views(conn, [effect_id])), None)
 
 
@@ -142,7 +140,7 @@ def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
 def view_by_key(
     db: AppConnection, recipient: str, effect_type: str, effect_key: str
 ) -> EffectView | None:
-    """Read the effect of a type and key, also after its readable key was erased."""
+    """Return an effect by type and key, or ``None``. This works even after the key was erased."""
     return view_by_identity(
         db.conn,
         idempotency_key(installation(db), recipient, effect_type, effect_key),
@@ -150,14 +148,14 @@ def view_by_key(
 
 
 def is_not_terminal(state: ColumnElement[str]) -> ColumnElement[bool]:
-    """An effect that is not settled: in the words and the order of the index, or no planner uses it."""
+    """Return a condition that an effect has not ended, written to match the partial index."""
     return state.not_in(sql_literals(*(one.value for one in EffectState if one in TERMINAL)))
 
 
 def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:
-    """Write one move, guarded by the state and the attempt that were read.
+    """Update an effect's state and columns, unless it has changed since it was read.
 
-    Returns False if it has moved meanwhile: read again, then apply the late rules or drop the work.
+    Return ``False`` if it has changed. The caller must then read it again or drop the work.
     """
     result = conn.execute(
         update(effects)
@@ -173,7 +171,10 @@ def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[st
 
 
 def view_by_identity(conn: Connection, identity: UUID) -> EffectView | None:
-    """Read the effect of an identity; after a refusal the newest one that a person had done in its place."""
+    """Return an effect by idempotency key.
+
+    If it was rejected and retried, return the latest retry.
+    """
     row = _BY_IDENTITY.execute(conn, identity=identity).first()
     if row is None:
         return None
@@ -201,12 +202,12 @@ _BY_IDENTITY: Final = Prepared(
 )
 
 
-# --- Order heads: the versions of an order key, given out under the head's lock.
+# --- Order versions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrderedEffect:
-    """An effect's position in its order; ``version`` None takes the next one of the order head."""
+    """An effect's requested position. If ``version`` is ``None``, it gets the next one."""
 
     domain: str
     key: str
@@ -215,17 +216,17 @@ class OrderedEffect:
 
 
 class OrderPosition(NamedTuple):
-    """A version, and whether a newer one was recorded before it."""
+    """An effect's version, and whether a newer one was stored before it."""
 
     version: int
     is_behind_head: bool
 
 
 def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
-    """Lock the order head and judge the version; writes nothing that a reader would see.
+    """Lock the order key and return the effect's position, without assigning the version yet.
 
     Raises:
-        OrderConflictError: another effect has this version.
+        OrderConflictError: Another effect has this version.
     """
     statement = insert_into(conn, order_heads).values(
         order_domain=order.domain, order_key=order.key, last_seq=0
@@ -250,7 +251,8 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
     taken = classify_version(version, head_version=head, is_version_taken=is_taken)
     if isinstance(taken, SameVersion):
         raise OrderConflictError(
-            f"version {version} of {order.domain}/{order.key} belongs to another effect"
+            f"Version {version} of {order.domain}/{order.key} belongs to another effect. Use "
+            "a new version."
         )
     return OrderPosition(version, taken.is_behind_head)
 
@@ -258,7 +260,7 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
 def record_version(
     conn: Connection, order: OrderedEffect, version: int, effect_id: UUID, *, is_newest: bool
 ) -> None:
-    """Give a version to an effect; the newest one moves the head."""
+    """Assign a version to an effect. If it is the newest, advance the order key's head."""
     conn.execute(
         insert(order_versions).values(
             order_domain=order.domain, order_key=order.key, version=version, effect_id=effect_id
@@ -272,25 +274,25 @@ def record_version(
         )
 
 
-# --- One effect row per meaning: found or created in the caller's own transaction.
+# --- Enqueuing
 
 Ordered = OrderedEffect
 EFFECT = "effect"
-"""The schedule's word for an effect as a subject."""
+"""The subject kind of an effect in the queue and in incidents."""
 
 
 def effect_queue(recipient: str) -> str:
-    """Where effects of a recipient wait for their next attempt."""
+    """Return the name of the queue for a recipient's attempts."""
     return f"effect:{recipient}"
 
 
 def reconcile_queue(recipient: str) -> str:
-    """Where effects of a recipient wait for their next question."""
+    """Return the name of the queue for checks of a recipient's unresolved effects."""
     return f"reconcile:{recipient}"
 
 
 class EffectRequest(Struct, frozen=True, kw_only=True):
-    """What is asked for. The payload bytes are what will be sent, for ever."""
+    """An effect to enqueue. Every attempt uses exactly this payload."""
 
     recipient: str
     effect_type: str
@@ -301,37 +303,35 @@ class EffectRequest(Struct, frozen=True, kw_only=True):
     cause: Cause
     order: Ordered | None = None
     after_us: int | None = None
-    """How long from now on it must not be begun."""
+    """The delay before the first attempt."""
     not_after_us: int | None = None
     correlation: str = "{}"
     after: EffectView | None = None
-    """The refused one that this is done again for."""
+    """The rejected effect that this one retries."""
 
 
 class EffectRef(NamedTuple):
-    """One effect. Provisional until your commit; it has no method that sends."""
+    """A reference to an enqueued effect. It exists only if your transaction commits."""
 
     effect_id: UUID
     key: str
     idempotency_key: UUID
     state: EffectState
     is_created: bool
-    """False: it was there already, and is shared."""
+    """``False`` if an effect with this key already existed."""
 
 
 def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
-    """Find or create the one effect of a type and key, before any call can exist.
-
-    Transaction: effect, cause, order head and schedule row, or nothing; inside the caller's.
+    """Enqueue an effect in the caller's transaction, or return the existing one with its key.
 
     Raises:
-        PayloadMismatchError: the key is known with another payload; nothing was written.
-        OrderConflictError: another effect has this version; nothing was written.
-        CeilingReachedError: of the run that this is part of; roll the item back.
+        PayloadMismatchError: The key is in use with another payload. Nothing was written.
+        OrderConflictError: Another effect has this version. Nothing was written.
+        CeilingReachedError: The current replay has reached its limit. The caller must roll back.
     """
     identity = _identity(db, intent)
     if intent.order is not None:
-        # An ordered effect takes the head's lock, so look before, lest a repeat waits for it.
+        # Look for a duplicate first, so that it does not wait for the lock on the order key.
         found = view_by_identity(db.conn, identity)
         if found is not None:
             return _found(db, intent, found)
@@ -361,9 +361,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
     }
     if not _insert_once(db, values):
         found = view_by_identity(db.conn, identity)
-        assert found is not None, (
-            "a row that hindered an insert can be read in the same transaction"
-        )
+        assert found is not None, "the conflicting row is visible in the same transaction"
         return _found(db, intent, found)
     if placed is not None and intent.order is not None and version is not None:
         record_version(
@@ -385,19 +383,20 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
 
 
 def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRef:
-    """Record a changed intention as an effect of its own, linked to the one before.
+    """Enqueue an effect that replaces an earlier one, and link the two.
 
     Raises:
-        EffectInProgressError: the one before may still act.
+        ActionRejectedError: The earlier effect does not exist.
+        EffectInProgressError: The earlier effect may still be executed.
     """
     before = view(db.conn, previous)
     if before is None:
-        raise ActionRejectedError(f"there is no effect {previous} to revise")
+        raise ActionRejectedError(f"Effect {previous} does not exist, so it cannot be replaced.")
     never_begun = before.state is EffectState.PENDING and before.attempt_no == 0
     if before.state not in TERMINAL and not never_begun:
         raise EffectInProgressError(
-            f"effect {before.effect_key!r} is {before.state}: it may still act; settle, seal or "
-            "cancel it first"
+            f"Effect {before.effect_key!r} is {before.state} and may still be executed. "
+            "Resolve or cancel it first."
         )
     requested = request(db, intent)
     db.conn.execute(
@@ -413,33 +412,37 @@ def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRe
     return requested
 
 
-def repeat(db: AppConnection, refused: EffectView, cause: Cause) -> EffectRef:
-    """Do again what its recipient refused: an effect of its own, which everybody who asks for the key gets.
+def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
+    """Enqueue a rejected effect again as a new effect. Its key then refers to the new one.
 
-    It has a new idempotency key, since under the old one the recipient may give its old answer again.
+    The new effect has a new idempotency key, because the provider may replay the rejection for the
+    old one.
 
     Raises:
-        ActionRejectedError: it was not refused, or cannot be done again as it was.
+        ActionRejectedError: The effect was not rejected, was already retried, was erased, or is
+            ordered.
     """
-    if refused.state is not EffectState.REJECTED or refused.superseded_by is not None:
-        raise ActionRejectedError("only what was refused, and not done again since, is done again")
-    if refused.payload is None or refused.effect_key is None or refused.order_key is not None:
+    if rejected.state is not EffectState.REJECTED or rejected.superseded_by is not None:
         raise ActionRejectedError(
-            "its content is erased, or what came after it in its order went on: ask for it anew, under "
-            "another key"
+            "Only a rejected effect that has not been retried yet can be retried."
         )
-    mine = effects.c.effect_id == refused.effect_id
+    if rejected.payload is None or rejected.effect_key is None or rejected.order_key is not None:
+        raise ActionRejectedError(
+            "The effect cannot be retried, because its arguments were erased or it has an "
+            "order key. Enqueue it again with a new key."
+        )
+    mine = effects.c.effect_id == rejected.effect_id
     form = db.conn.execute(select(effects.c.payload_form).where(mine)).scalar_one()
     intent = EffectRequest(
-        recipient=refused.recipient,
-        effect_type=refused.effect_type,
-        effect_key=refused.effect_key,
-        payload=refused.payload,
-        fingerprint=Fingerprint(form, refused.fingerprint),
-        contract_digest=refused.contract_digest,
+        recipient=rejected.recipient,
+        effect_type=rejected.effect_type,
+        effect_key=rejected.effect_key,
+        payload=rejected.payload,
+        fingerprint=Fingerprint(form, rejected.fingerprint),
+        contract_digest=rejected.contract_digest,
         cause=cause,
-        correlation=refused.correlation,
-        after=refused,
+        correlation=rejected.correlation,
+        after=rejected,
     )
     requested = request(db, intent)
     db.conn.execute(update(effects).where(mine).values(superseded_by=requested.effect_id))
@@ -454,7 +457,7 @@ def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
 
 
 def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
-    """What the payload is compared by; of one that is done again it is known."""
+    """Return the digest of the payload. A retry of a rejected effect reuses the stored one."""
     if intent.after is not None:
         return intent.after.fingerprint
     return db.context.content_digest(intent.fingerprint.digest)
@@ -545,17 +548,17 @@ def _add_causes(db: AppConnection, added: Sequence[tuple[UUID, Cause]]) -> None:
 
 
 def _group(order: Ordered | None) -> str | None:
-    """Only strictly ordered effects wait for each other on the schedule."""
+    """Return the queue group. Only strictly ordered effects wait for each other."""
     if order is None or order.policy is not OrderPolicy.STRICT:
         return None
     return f"{order.domain}/{order.key}"
 
 
-# --- Contracts as they were when effects were bound to them: by digest, never changed.
+# --- Stored contracts
 
 
 def register(db: AppConnection, recipient: str, contract: Contract) -> bytes:
-    """Remember a contract, once; returns its digest."""
+    """Store a contract unless it is already stored, and return its digest."""
     digest = contract.digest()
     db.conn.execute(
         insert_into(db.conn, contracts)
@@ -571,7 +574,7 @@ def register(db: AppConnection, recipient: str, contract: Contract) -> bytes:
 
 
 def load(conn: Connection, digest: bytes) -> Contract | None:
-    """The contract with a digest, if it was ever registered here."""
+    """Return the stored contract with a digest, or ``None``."""
     declaration = conn.execute(
         select(contracts.c.declaration).where(contracts.c.digest == digest)
     ).scalar()
@@ -579,7 +582,7 @@ def load(conn: Connection, digest: bytes) -> Contract | None:
 
 
 def load_all(conn: Connection) -> dict[bytes, Contract]:
-    """Every contract that an effect may still be bound to, by digest."""
+    """Return all stored contracts, by digest."""
     rows = conn.execute(select(contracts.c.digest, contracts.c.declaration))
     return {row.digest: contract_of(row.declaration) for row in rows}
 

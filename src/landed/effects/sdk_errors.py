@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
-from landed.effects.api import READ_METHODS, Api, Smtp, told
+from landed.effects.api import READ_METHODS, Api, Smtp, format_error
 from landed.effects.contracts import Contract
 from landed.effects.models import Ambiguous, EffectReason, NotExecuted, NotSent, RejectedByRecipient
 from landed.effects.outcomes import EXECUTED, NOT_EXECUTED, UNKNOWN, Send
@@ -52,10 +52,10 @@ def classify_status(
     if len(body) > RESULT_BYTES_MAX:
         body = omit_result(f"the response has {len(body)} bytes")
     headers = {name.lower(): value for name, value in headers.items()}
-    answer = contract.classify_status(
+    outcome = contract.classify_status(
         str(status), result=body, retry_after_s=parse_retry_after(headers)
     )
-    return Send(answer, is_replay=headers.get("idempotent-replayed", "").lower() == "true")
+    return Send(outcome, is_replay=headers.get("idempotent-replayed", "").lower() == "true")
 
 
 def classify_response(contract: Contract, response: Any) -> Send | None:
@@ -73,7 +73,7 @@ def classify_response(contract: Contract, response: Any) -> Send | None:
     except Exception:  # noqa: BLE001  # a streamed response, or one of another library
         method, headers, body = "POST", {}, b""
     send = classify_status(contract, status, headers, body)
-    if method in READ_METHODS and not isinstance(send.answer, EXECUTED):
+    if method in READ_METHODS and not isinstance(send.outcome, EXECUTED):
         return _classify_failed_read(send, f"a read returned {status}")
     return send
 
@@ -101,8 +101,8 @@ def classify_error(api: Api | None, contract: Contract, error: BaseException) ->
     for one in iter_causes(error):
         send = _classify_one(api, contract, one)
         if send is None and found is None and _may_be_lost_response(one):
-            send = Send(Ambiguous(told(one)))
-        if send is not None and isinstance(send.answer, UNKNOWN):
+            send = Send(Ambiguous(format_error(one)))
+        if send is not None and isinstance(send.outcome, UNKNOWN):
             return send
         found = found or send
     return found
@@ -141,21 +141,21 @@ def _classify_one(api: Api | None, contract: Contract, error: Any) -> Send | Non
         return None
     # An error of another protocol than the declared provider's is not about the declared write.
     is_other_protocol = api is not None and isinstance(api, Smtp) != is_smtp
-    return Send(Ambiguous(told(error))) if send is None or is_other_protocol else send
+    return Send(Ambiguous(format_error(error))) if send is None or is_other_protocol else send
 
 
 def _classify_failed_read(send: Send, detail: str) -> Send:
     """Return unknown, because the read may have followed the write. A rejection would only recur."""
-    is_rejected = isinstance(send.answer, RejectedByRecipient)
+    is_rejected = isinstance(send.outcome, RejectedByRecipient)
     halt = EffectReason.UNRECORDED_ERROR if is_rejected else None
-    code = getattr(send.answer, "code", "")
+    code = getattr(send.outcome, "code", "")
     return Send(Ambiguous(detail, "" if code.startswith("3") else code, halt=halt))
 
 
 def _classify_http(contract: Contract, error: Any) -> Send | None:
     if getattr(error, "response", None) is not None:
         send = classify_response(contract, error.response)
-        return None if send is None or isinstance(send.answer, EXECUTED) else send
+        return None if send is None or isinstance(send.outcome, EXECUTED) else send
     # requests wraps urllib3's error; a refused connection is a subclass of its connect timeout.
     reason = getattr(error.args[0], "reason", None) if error.args else None
     is_unsent = isinstance(error, NOT_SENT) or any(
@@ -165,7 +165,7 @@ def _classify_http(contract: Contract, error: Any) -> Send | None:
         is_write = error.request.method not in READ_METHODS
     except (AttributeError, RuntimeError):  # httpx raises if the error has no request
         return None
-    return Send(NotSent(told(error))) if is_unsent and is_write else None
+    return Send(NotSent(format_error(error))) if is_unsent and is_write else None
 
 
 def _classify_stripe(contract: Contract, error: Any) -> Send | None:
@@ -174,17 +174,17 @@ def _classify_stripe(contract: Contract, error: Any) -> Send | None:
         return None
     send = classify_status(contract, status, error.headers or {}, str(error.http_body).encode())
     if status == 404:  # the error does not tell a read from a write
-        return _classify_failed_read(send, told(error))
-    if status == 409 or isinstance(send.answer, NOT_EXECUTED):  # the SDK retries by default
-        wait_s = getattr(send.answer, "retry_after_s", None)
-        return Send(Ambiguous(told(error), str(status), retry_after_s=wait_s))
-    return None if isinstance(send.answer, EXECUTED) else send
+        return _classify_failed_read(send, format_error(error))
+    if status == 409 or isinstance(send.outcome, NOT_EXECUTED):  # the SDK retries by default
+        wait_s = getattr(send.outcome, "retry_after_s", None)
+        return Send(Ambiguous(format_error(error), str(status), retry_after_s=wait_s))
+    return None if isinstance(send.outcome, EXECUTED) else send
 
 
 def _classify_aws(contract: Contract, error: Any) -> Send | None:
     response = getattr(error, "response", None)
     if not isinstance(response, dict):
-        return Send(NotSent(told(error))) if type(error).__name__ in _AWS_NOT_SENT else None
+        return Send(NotSent(format_error(error))) if type(error).__name__ in _AWS_NOT_SENT else None
     metadata = response.get("ResponseMetadata", {})
     code = str(response.get("Error", {}).get("Code"))
     if metadata.get("RetryAttempts") or "HTTPStatusCode" not in metadata:
@@ -193,18 +193,18 @@ def _classify_aws(contract: Contract, error: Any) -> Send | None:
     if any(part in code for part in _AWS_RETRYABLE):
         send = Send(NotExecuted(code=code))
     if str(getattr(error, "operation_name", "")).startswith(_AWS_READS):
-        return _classify_failed_read(send, told(error))
-    return None if isinstance(send.answer, EXECUTED) else send
+        return _classify_failed_read(send, format_error(error))
+    return None if isinstance(send.outcome, EXECUTED) else send
 
 
 def _classify_smtp(error: Any, calls: set[str]) -> Send | None:
     if calls & _SMTP_BEFORE_DATA or type(error).__name__ in ("SMTPConnectError", "SMTPHeloError"):
-        return Send(NotSent(told(error)))
+        return Send(NotSent(format_error(error)))
     if type(error).__name__ not in _SMTP_REJECTIONS:
         return None  # for example a 421 in reply to QUIT, after the message was accepted
     recipients = getattr(error, "recipients", None)
     codes = [code for code, _ in recipients.values()] if recipients else []
     code = min(codes, default=getattr(error, "smtp_code", 0))
     if 400 <= code < 500 or code == 530:  # 530: authentication required
-        return Send(NotSent(told(error)))
+        return Send(NotSent(format_error(error)))
     return Send(RejectedByRecipient(str(error).encode(), str(code))) if 500 <= code < 600 else None

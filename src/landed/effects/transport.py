@@ -1,4 +1,4 @@
-"""The HTTP transport of effects and outboxes."""
+"""The HTTP transport of effects and outboxes, and the check for user-supplied URLs."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ import httpx
 from landed._internal.clock import SystemClock
 from landed._internal.process import on_thread
 
-# --- The check for URLs that an application's users supply: they must not point into its network.
+# --- Public addresses
 
 
 def pin_public_address(request: httpx.Request) -> httpx.Request:
@@ -53,7 +53,7 @@ def pin_public_address(request: httpx.Request) -> httpx.Request:
 
 
 def is_public(address: str) -> bool:
-    """Say whether an address lies outside: no private, loopback, link-local or reserved one."""
+    """Return whether an IP address is public: not private, loopback, link-local or reserved."""
     try:
         ip = ipaddress.ip_address(address.partition("%")[0])
     except ValueError:
@@ -63,7 +63,7 @@ def is_public(address: str) -> bool:
     return ip.is_global and not ip.is_multicast
 
 
-# --- The HTTP transport of effects and outboxes, and the errors that prove that a request was not sent.
+# --- Transport
 
 NOT_SENT: Final = (
     httpx.ConnectError,  # DNS, a refused connection or the TLS handshake

@@ -85,7 +85,7 @@ class Publisher:
         self._database = database
         self._sink = sink
         self._owner = owner
-        self._chance = rng
+        self._rng = rng
         self._note = note
         self._limits = limits = limits or Limits()
         defaults = settings or PublishingSettings()
@@ -243,9 +243,9 @@ class Publisher:
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings
-        delay = self._limits.retry_delay_us(tries, self._chance)
+        delay = self._limits.retry_delay_us(tries, self._rng)
         if delay is None:
-            delay = jittered_us(settings.backoff_us, tries, settings.backoff_max_us, self._chance)
+            delay = jittered_us(settings.backoff_us, tries, settings.backoff_max_us, self._rng)
         return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
 
     def _park(self, db: AppConnection, row: tasks.OutboxRow, error: str) -> None:

@@ -31,7 +31,7 @@ from landed.effects.transport import (
     parse_retry_after,
 )
 
-# --- The interface between the publisher and a destination.
+# --- The sink interface
 
 CLOUDEVENT: Final = "application/cloudevents+json"
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -60,9 +60,9 @@ class OutgoingMessage:
     order_seq: int | None = None
 
     def cloudevent(self) -> bytes:
-        """The message as a structured CloudEvent, so that its id and type are signed with it.
+        """Return the message as a structured CloudEvent, so that its id and type are signed.
 
-        ``sequence`` lets the next consumer measure gaps.
+        The ``sequence`` attribute lets a consumer detect gaps.
         """
         envelope: dict[str, Json] = {
             "specversion": "1.0",
@@ -132,16 +132,18 @@ class Sink(Protocol):
 class AsyncSink(Protocol):
     """A sink as the publisher calls it."""
 
-    async def send(self, message: OutgoingMessage, /) -> SendResult: ...
+    async def send(self, message: OutgoingMessage, /) -> SendResult:
+        """Send one message and return the result."""
 
-    async def close(self) -> None: ...
+    async def close(self) -> None:
+        """Release the sink's resources."""
 
 
-# --- Adapts an application's sink, synchronous or asynchronous, to the publisher.
+# --- Application sinks
 
 
 class CustomSink:
-    """Validates a sink's results, and runs a synchronous sink on ``threads`` threads of its own."""
+    """An adapter that validates a sink's results and runs a synchronous sink on its own threads."""
 
     def __init__(self, sink: Sink, *, threads: int) -> None:
         self._sink = sink
@@ -150,9 +152,11 @@ class CustomSink:
 
     @property
     def dedup_window_s(self) -> float | None:
+        """The wrapped sink's deduplication window in seconds, if it has one."""
         return getattr(self._sink, "dedup_window_s", None)
 
     async def send(self, message: OutgoingMessage) -> SendResult:
+        """Send one message. An invalid return value counts as ``NotDelivered``."""
         result = await self._call(self._sink.send, message)
         if not isinstance(result, SendResult):
             return NotDelivered(
@@ -165,6 +169,7 @@ class CustomSink:
         return result
 
     async def close(self) -> None:
+        """Close the wrapped sink and shut down the threads."""
         try:
             if (close := getattr(self._sink, "close", None)) is not None:
                 await self._call(close)
@@ -182,7 +187,7 @@ class CustomSink:
         return await result if inspect.isawaitable(result) else result
 
 
-# --- Outgoing Standard Webhooks. Each attempt has the same message id and a new signature.
+# --- HTTP endpoints
 
 _RESPONSE_BYTES_MAX: Final = 16 * 1024
 """The body is read only so that the connection can be reused."""
@@ -192,14 +197,15 @@ _THROTTLE_S: Final = 5.0
 
 
 class HttpSink:
-    """An HTTP endpoint. A 2xx response confirms delivery, and 410 pauses the outbox.
+    """A sink that posts signed Standard Webhooks to a URL.
 
-    Redirects are not followed.
+    A 2xx response confirms delivery, and 410 pauses the outbox. Each attempt has the same message
+    id and a new signature. Redirects are not followed.
 
     Args:
         url: The endpoint's ``https://`` or ``http://`` URL.
-        keys: Signing keys. Every valid key signs, so keys can be rotated. Without keys, messages are
-            not signed.
+        keys: Signing keys. Every valid key signs, so keys can be rotated. Without keys, messages
+            are not signed.
         timeout_s: The time limit in seconds for connecting, and for each read and write.
         clock: The source of timestamps, which also determines the valid keys.
     """
@@ -274,38 +280,40 @@ class HttpSink:
             if key.is_valid_at(now_ms * 1000)
         ]
         if self._keys and not signatures:
-            raise ConfigurationError(f"no signing key for {redacted(self._url)} is valid now")
+            raise ConfigurationError(
+                f"No signing key for {redacted(self._url)} is currently valid. Add a new key."
+            )
         if signatures:
             headers["webhook-signature"] = " ".join(signatures)
         return headers
 
 
-# --- A sink that writes to the process's log. It receives alerts if no incident hook is registered.
+# --- Alerts
 
 _LOG: Final = logging.getLogger("landed.alerts")
 
 
 class LogSink:
-    """Writes each message to the logger ``landed.alerts``."""
+    """A sink that writes to the logger ``landed.alerts``. It is the default for alerts."""
 
     async def send(self, message: OutgoingMessage) -> SendResult:
+        """Log the message as a warning."""
         _LOG.warning("%s %s", message.type, message.data.decode())
         return Delivered({"log": _LOG.name})
 
     async def close(self) -> None:
+        """Do nothing."""
         return
 
-
-# --- Alerts go to every sink that was declared for them.
 
 _REMEMBERED_MAX: Final = 10_000
 
 
 class AllSinks:
-    """Hands a message to several sinks; it is done when all of them have it.
+    """A sink that sends each message to several sinks, and succeeds when all have accepted it.
 
-    Which of them have it is remembered in this process, so that one that is down does not make the
-    others repeat themselves for ever.
+    This process remembers which sinks have accepted a message, so that an outage of one does not
+    cause duplicates at the others.
     """
 
     def __init__(self, sinks: Sequence[AsyncSink]) -> None:
@@ -313,20 +321,22 @@ class AllSinks:
         self._taken: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        handed = await asyncio.gather(
+        """Send the message to each sink that has not accepted it yet."""
+        results = await asyncio.gather(
             *(self._one(message, index, sink) for index, sink in enumerate(self._sinks))
         )
         proofs: list[Json] = []
-        for answer in handed:
-            if not isinstance(answer, Delivered):
-                # One that says "never" must not keep the others from repeats of other alerts.
-                return answer if isinstance(answer, NotDelivered) else NotDelivered(answer.error)
-            proofs.append(answer.proof)
+        for result in results:
+            if not isinstance(result, Delivered):
+                # A permanent failure of one sink must not stop the alerts to the others.
+                return result if isinstance(result, NotDelivered) else NotDelivered(result.error)
+            proofs.append(result.proof)
         for index in range(len(self._sinks)):
             self._taken.pop((message.message_id, index), None)
         return Delivered({"sinks": proofs})
 
     async def close(self) -> None:
+        """Close all sinks."""
         for sink in self._sinks:
             await sink.close()
 
@@ -335,11 +345,11 @@ class AllSinks:
         if taken_by in self._taken:
             return Delivered(self._taken[taken_by])
         try:
-            answer = await sink.send(message)
-        except Exception as e:  # noqa: BLE001  # one sink's failure is that sink's
+            result = await sink.send(message)
+        except Exception as e:  # noqa: BLE001  # must not affect the other sinks
             return NotDelivered(f"{type(e).__name__}: {e}")
-        if isinstance(answer, Delivered):
-            self._taken[taken_by] = answer.proof
+        if isinstance(result, Delivered):
+            self._taken[taken_by] = result.proof
             while len(self._taken) > _REMEMBERED_MAX:
                 self._taken.popitem(last=False)
-        return answer
+        return result

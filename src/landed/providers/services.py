@@ -17,11 +17,11 @@ from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, form
 from landed.inbox.signatures import Authentication, HmacScheme
 from landed.providers.stripe import StripeApi
 
-# --- Payments and shops.
+# --- Payments and shops
 
 
 class Stripe(Provider):
-    """Events are known by their ``id``."""
+    """Stripe webhooks. Events are deduplicated by their ``id``."""
 
     name = "stripe"
     object_path = ("data", "object")
@@ -45,10 +45,10 @@ class Stripe(Provider):
 
 
 class Square(Provider):
-    """Events are known by their ``event_id``. The secret is the subscription's signature key.
+    """Square webhooks. The secret is the subscription's signature key.
 
-    Square signs the address that it sends to and no time: a captured delivery can come again, and is
-    known again by its id.
+    Square signs the URL and the body, but no timestamp. A replayed delivery is therefore accepted,
+    and deduplicated by its ``event_id``.
     """
 
     name = "square"
@@ -72,10 +72,10 @@ class Square(Provider):
 
 
 class Paystack(Provider):
-    """The secret is the one of its API, ``sk_live_…``.
+    """Paystack webhooks. The secret is your API secret key, ``sk_live_…``.
 
-    Paystack signs no time and gives events no id: the body identifies an event, so two deliveries of
-    the same bytes are one.
+    Paystack signs no timestamp, and its events have no id. Deliveries with identical bodies are
+    therefore treated as one event.
     """
 
     name = "paystack"
@@ -95,7 +95,10 @@ class Paystack(Provider):
 
 
 class Shopify(Provider):
-    """Shopify signs the body only: a captured delivery can be sent again under another id."""
+    """Shopify webhooks. The secret is the app's client secret.
+
+    Shopify signs only the body, so a captured delivery can be replayed with another event id.
+    """
 
     name = "shopify"
     id_headers = ("x-shopify-event-id", "x-shopify-webhook-id")
@@ -127,11 +130,14 @@ class Shopify(Provider):
         )
 
 
-# --- Messages, support and code.
+# --- Messaging, support and code hosting
 
 
 class GitHub(Provider):
-    """GitHub signs the body only: a captured delivery can be sent again under another id."""
+    """GitHub webhooks. Events are deduplicated by the ``X-GitHub-Delivery`` header.
+
+    GitHub signs only the body, so a captured delivery can be replayed with another id.
+    """
 
     name = "github"
     id_headers = ("x-github-delivery",)
@@ -163,10 +169,11 @@ class GitHub(Provider):
 
 
 class Slack(Provider):
-    """Events, clicks and commands; all may have one address. The secret is the application's signing secret.
+    """Slack events, interactions and slash commands. The secret is the app's signing secret.
 
-    Types are Slack's: ``app_mention``, ``block_actions``; of a command its name, ``/deploy``. Clicks and
-    commands have no id: their bytes identify them.
+    All three may use the same URL. The event type is Slack's, such as ``app_mention`` or
+    ``block_actions``, or the name of a command, such as ``/deploy``. Interactions and commands have
+    no id, so they are deduplicated by their body.
     """
 
     name = "slack"
@@ -175,7 +182,7 @@ class Slack(Provider):
     challenge_type = "url_verification"
 
     def document(self, data: bytes) -> Any:
-        """An event; of a click what Slack calls its payload, of a command its fields."""
+        """Parse the body into an event, an interaction's ``payload``, or a command's form fields."""
         try:
             return json.loads(data)
         except ValueError:
@@ -195,7 +202,7 @@ class Slack(Provider):
     def _event(self, data: bytes, document: Any) -> ProviderEvent:
         if "event_id" in document:
             return ProviderEvent(text(document["event_id"]), text(document["event"]["type"]))
-        # Also a notice of Slack's own, such as app_rate_limited.
+        # This includes Slack's own notices, such as app_rate_limited.
         return ProviderEvent(
             digest(data), text(document["command" if "command" in document else "type"])
         )
@@ -211,11 +218,12 @@ class Slack(Provider):
 
 
 class Twilio(Provider):
-    """Messages and calls; the secret is the account's auth token.
+    """Twilio webhooks for messages and calls. The secret is the account's auth token.
 
-    Types are made of the status: ``message.received``, ``message.delivered``, ``call.completed``. Twilio
-    signs the address that it sends to and no time, and gives events no id: what they say identifies
-    them, so two that say the same are one. It hears ``<Response/>``: answer a message by an effect.
+    The event type is derived from the status, such as ``message.received``, ``message.delivered``
+    or ``call.completed``. Twilio signs the URL but no timestamp, and its events have no id.
+    Deliveries with the same query and fields are therefore treated as one event. The response is
+    always an empty ``<Response/>``, so use an effect to reply to a message.
     """
 
     name = "twilio"
@@ -224,7 +232,7 @@ class Twilio(Provider):
     reply = ("text/xml", b"<Response/>")
 
     def document(self, data: bytes) -> Any:
-        """The fields; of Event Streams, which are JSON, the event."""
+        """Parse the body into its form fields, or as JSON for Event Streams."""
         return json.loads(data) if _is_json(data) else form(data)
 
     def verify(
@@ -232,7 +240,7 @@ class Twilio(Provider):
     ) -> Verified | RejectedDelivery:
         """Check the signature over the configured URL with the request's query string, as Twilio's SDK does."""
         scheme = self.authentication
-        assert isinstance(scheme, HmacScheme), "made by _scheme"
+        assert isinstance(scheme, HmacScheme), "created by _scheme"
         url, signed = urlsplit(self.url), self._signed(body)
         for query in headers.get(QUERY, ())[:1]:
             url = url._replace(query=query)
@@ -272,15 +280,15 @@ class Twilio(Provider):
         try:
             fields = parse_qsl(body.decode(), keep_blank_values=True)
         except ValueError:
-            return body  # no form, so no signature fits
+            return body  # not a form, so the signature will not match
         return "".join(name + value for name, value in sorted(set(fields))).encode()
 
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         if _is_json(data):
             return ProviderEvent(text(document["id"]), text(document["type"]))
         if not document:
-            raise ValueError("a form has fields")
-        # What the signature covers, not the bytes: those can be put in another order by anybody.
+            raise ValueError("the form has no fields")
+        # Hash the signed content, not the body, whose fields an attacker could reorder.
         id = digest("".join(headers.get(QUERY, ())[:1]).encode() + self._signed(data))
         for field, subject in _TWILIO_STATUS.items():
             if field in document:
@@ -301,14 +309,15 @@ _TWILIO_STATUS: Final = {
     "TranscriptionStatus": "transcription",
     "CallStatus": "call",
 }
-"""Which field says what happened, the more special one first."""
+"""The fields that hold a status, most specific first, and their event type prefixes."""
 
 
 class Zendesk(Provider):
-    """Events are known by their ``id``; types begin with ``zen:event-type:``.
+    """Zendesk webhooks. Events are deduplicated by their ``id``.
 
-    What a trigger or an automation sends is written in Zendesk: give its JSON an ``id``, such as
-    ``{{ticket.id}}/{{ticket.updated_at_with_timestamp}}``, and a ``type``.
+    Event types start with ``zen:event-type:``. For a trigger or an automation, you define the JSON
+    body in Zendesk. Include a ``type`` and an ``id``, such as
+    ``{{ticket.id}}/{{ticket.updated_at_with_timestamp}}``.
     """
 
     name = "zendesk"
@@ -328,10 +337,11 @@ class Zendesk(Provider):
 
 
 class SendGrid(Provider):
-    """Many events in one delivery, each known by its ``sg_event_id``: each is handled on its own.
+    """SendGrid's Event Webhook. The secret is its verification key.
 
-    The secret is the verification key of the signed event webhook. It is a public one, so a test that
-    signs deliveries takes the key of ``with_test_secret``.
+    A delivery contains many events. Each is deduplicated by its ``sg_event_id`` and handled
+    separately. The verification key is a public key and cannot sign, so use ``with_test_secret`` in
+    tests.
     """
 
     name = "sendgrid"
@@ -350,7 +360,7 @@ class SendGrid(Provider):
             joiner=b"",
             encoding="base64",
             public_key=_Ecdsa(),
-            # It repeats a delivery for a day, and does not say whether it signs it anew.
+            # SendGrid retries for a day, and does not document whether it signs each retry again.
             tolerance_s=86_400,
         )
 
@@ -371,7 +381,7 @@ class SendGrid(Provider):
 
 
 class _Ecdsa:
-    """ECDSA with SHA-256. A private key, as tests have, stands for both halves."""
+    """ECDSA with SHA-256. A private key, as used in tests, can both sign and verify."""
 
     def sign(self, secret: bytes, message: bytes) -> bytes:
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
@@ -380,7 +390,8 @@ class _Ecdsa:
         private = _private_key(secret)
         if private is None:
             raise ConfigurationError(
-                "sendgrid: its verification key cannot sign: a test takes SendGrid().with_test_secret()"
+                "sendgrid: a verification key cannot sign deliveries. In a test, use "
+                "SendGrid().with_test_secret()."
             )
         made: bytes = private.sign(message, ec.ECDSA(hashes.SHA256()))
         return made
@@ -416,7 +427,8 @@ def _public_key(key: bytes) -> Any:
         return serialization.load_der_public_key(base64.b64decode(key))
     except ValueError:
         raise ConfigurationError(
-            "sendgrid: this is no verification key; copy it from Settings, Mail Settings, Event Webhooks"
+            "sendgrid: the secret is not a valid verification key. Copy it from Settings > "
+            "Mail Settings > Event Webhooks."
         ) from None
 
 

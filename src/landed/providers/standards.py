@@ -1,4 +1,4 @@
-"""Standards that many senders follow, and a sender of your own."""
+"""Providers for Standard Webhooks and CloudEvents, and for senders with a custom scheme."""
 
 from __future__ import annotations
 
@@ -50,6 +50,7 @@ class StandardWebhooks(Provider):
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
+        """Verify the signature, using either the ``webhook-`` or the ``svix-`` headers."""
         return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
@@ -113,6 +114,7 @@ class CloudEvents(StandardWebhooks):
         self.origins = frozenset([origins] if isinstance(origins, str) else origins)
 
     def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
+        """Return the events in a delivery, which may be in structured, batch or binary mode."""
         if not cloudevents.is_binary(headers):
             return super().read(headers, body)
         try:
@@ -190,7 +192,7 @@ class Webhook(Provider):
         self._verify, self._read = verify, read
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Do nothing: the functions have their own secrets."""
+        """Do nothing, because the ``verify`` function manages its own secrets."""
 
     def verify(
         self,
@@ -200,6 +202,7 @@ class Webhook(Provider):
         *,
         is_stale_approved: bool = False,  # noqa: ARG002
     ) -> Verified | RejectedDelivery:
+        """Authenticate a delivery with the application's ``verify`` function."""
         if self._verify(_joined(headers), body) is True:
             return Verified(namespace=self.name, key_id="own", method="own")
         return RejectedDelivery(
@@ -230,7 +233,7 @@ class Webhook(Provider):
 
 
 def _standard(headers: Headers) -> Headers:
-    """Svix' names for the three headers, as the standard has them; never a mixture of both."""
+    """Rename Svix's three headers to the standard names. The two sets are never mixed."""
     if "svix-id" not in headers:
         return headers
     return {f"webhook-{name}": headers.get(f"svix-{name}", ()) for name in _SIGNED}

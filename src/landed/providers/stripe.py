@@ -59,21 +59,34 @@ class StripeApi(Api):
         self._key = key
 
     def load(self, environ: Mapping[str, str]) -> None:
+        """Read the API key and URL at startup.
+
+        Raises:
+            ConfigurationError: No API key is set.
+        """
         key = self._key or environ.get("STRIPE_API_KEY")
         if not key:
-            raise ConfigurationError("stripe: no key for its API; set STRIPE_API_KEY")
+            raise ConfigurationError(
+                "stripe: no API key is configured. Set STRIPE_API_KEY, or pass Stripe.api(key)."
+            )
         self.headers = {"authorization": f"Bearer {key}"}
         self.url = environ.get("STRIPE_API_URL") or self.url
 
     def serves(self, url: httpx.URL) -> bool:
+        """Return whether a URL belongs to Stripe or to the configured API URL."""
         return url.host.endswith(".stripe.com") or super().serves(url)
 
     def check_function(self, name: str, function: Callable[..., Any]) -> None:
+        """Raise ``ConfigurationError`` if the function uses the Stripe SDK and it is not installed."""
         code = getattr(inspect.unwrap(function), "__code__", None)
         if code is not None and "stripe" in code.co_names and find_spec("stripe") is None:
-            raise ConfigurationError(f"effect {name} uses the Stripe SDK: pip install stripe")
+            raise ConfigurationError(
+                f"effect {name} uses the Stripe SDK, which is not installed. Run: pip install "
+                "stripe"
+            )
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
+        """Return a ``stripe.StripeClient`` that sends through ``client`` and does not retry."""
         import stripe  # noqa: PLC0415  # the application's dependency
 
         return stripe.StripeClient(

@@ -1,6 +1,6 @@
-"""For your own tests: a faulty recipient, crashes at every point, a clock, simulated runs.
+"""Test utilities: an in-process harness, crash tests, a faulty recipient and simulated runs.
 
-Everything is loaded when it is asked for, since pytest reads plugin.py in every run.
+The names are imported lazily, because pytest loads plugin.py in every run.
 """
 
 from importlib import import_module

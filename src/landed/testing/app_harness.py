@@ -1,4 +1,8 @@
-"""``harness``: the real worker on one test connection, with a simulated clock and no network."""
+"""Utilities that run an application in a test.
+
+``harness`` runs the real worker on one test connection, with a simulated clock and no network.
+``deliver`` and ``settle`` drive an application on its real database.
+"""
 
 from __future__ import annotations
 
@@ -45,10 +49,10 @@ from landed.worker import tasks
 from landed.worker.incidents import ALERT_QUEUE
 from landed.worker.loops import Loop, shielded
 
-# --- ``harness``: the real worker on one test connection, with a simulated clock and no network.
+# --- The harness
 
 R = TypeVar("R")
-Answer = httpx.Response | Exception | Callable[[httpx.Request], httpx.Response]
+FakeResponse = httpx.Response | Exception | Callable[[httpx.Request], httpx.Response]
 
 _MICROSECOND: Final = timedelta(microseconds=1)
 _STEP_US: Final = 1_000_000
@@ -117,7 +121,7 @@ class Harness:
         }
         self._sent: list[tuple[str, Mapping[str, Any]]] = []
         self._sinks = {name: _RecordingSink() for name in self._landed._topics}
-        self._answers: dict[str, Answer] = {}
+        self._responses: dict[str, FakeResponse] = {}
         self._errors: list[BaseException] = []
         self._working = asyncio.Lock()
         self.requests: list[httpx.Request] = []
@@ -136,14 +140,14 @@ class Harness:
         """Return the messages that an outbox has sent, oldest first."""
         return list(self._sinks[topic.name].messages)
 
-    def respond(self, effect: Effect[Any], response: Answer) -> None:
+    def respond(self, effect: Effect[Any], response: FakeResponse) -> None:
         """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
         if _is_stubbed(effect):
             raise ConfigurationError(
                 f"Effect {effect.name} has no HTTP API, so the harness does not call it. To test its "
                 "function, call it directly."
             )
-        self._answers[effect.name] = response
+        self._responses[effect.name] = response
 
     async def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
         """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
@@ -222,7 +226,7 @@ class Harness:
         records.register_all(db, self._registry)
         tasks.register(db.conn, self._registry.subscriptions)
 
-    # --- Working ----------------------------------------------------------------------------------
+    # --- Running the worker
 
     async def _run_queue(self, queue: str) -> None:
         await self._work([agent for agent in self._agents if agent.name == queue])
@@ -287,10 +291,10 @@ class Harness:
     def _respond(self, request: httpx.Request) -> httpx.Response:
         self.requests.append(request)
         default = httpx.Response(200, json={"id": "offline"})
-        answer = self._answers.get(_running_effect.get() or "", default)
-        if isinstance(answer, Exception):
-            raise answer
-        return answer if isinstance(answer, httpx.Response) else answer(request)
+        response = self._responses.get(_running_effect.get() or "", default)
+        if isinstance(response, Exception):
+            raise response
+        return response if isinstance(response, httpx.Response) else response(request)
 
 
 class _RecordingSink:
@@ -375,16 +379,16 @@ async def _run(conn: AsyncConnection | Connection, work: Callable[[Connection], 
     return work(conn) if isinstance(conn, Connection) else await conn.run_sync(work)
 
 
-# --- A clock that a test turns by hand.
+# --- A manual clock
 
 
 class ManualClock:
-    """Stands still until it is turned; both of its times then move together.
+    """A clock that moves only when you call :meth:`advance`.
 
     Pass it wherever a ``Clock`` is accepted. PostgreSQL still uses its own clock.
 
     Args:
-        wall_ms: where it starts, milliseconds since 1970; None: now.
+        wall_ms: The start time in milliseconds since the Unix epoch. Defaults to the current time.
     """
 
     def __init__(self, wall_ms: int | None = None) -> None:
@@ -392,19 +396,21 @@ class ManualClock:
         self._passed_ms = 0.0
 
     def wall_ms(self) -> WallMs:
+        """Return the simulated time, in milliseconds since the Unix epoch."""
         return WallMs(int(self._start_ms + self._passed_ms))
 
     def monotonic_ms(self) -> MonotonicMs:
+        """Return the milliseconds by which the clock has been advanced."""
         return MonotonicMs(self._passed_ms)
 
     def advance(self, seconds: float) -> None:
-        """Let time pass."""
+        """Move the wall time and the monotonic time forward. ``seconds`` must not be negative."""
         if seconds < 0:
-            raise ValueError("time does not go back")
+            raise ValueError(f"A clock cannot go back. Pass 0 or more seconds, not {seconds!r}.")
         self._passed_ms += seconds * 1000
 
 
-# --- Drives an application on its real database: delivers a webhook, and works until nothing is left.
+# --- Driving an application on its real database
 
 _ROUNDS: Final = 6
 _DELAYS_MAX: Final = 20

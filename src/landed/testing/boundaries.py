@@ -1,7 +1,8 @@
-"""A crash at every boundary of a program's own code: before and after each commit, and at each await.
+"""Crash tests, which crash an application at every boundary and check that it recovers.
 
-What is in the database changes at commits, and what is outside changes while the program's own code
-runs or waits. So a program that survives a crash at each of these survives one anywhere.
+The boundaries are before and after each commit, and each await in the application's code. The
+database changes only at commits, and external systems change only while that code runs or waits. An
+application that survives a crash at each boundary therefore survives one anywhere.
 """
 
 from __future__ import annotations
@@ -38,11 +39,14 @@ from landed.ops.invariants import check as broken_invariants
 from landed.testing.app_harness import is_time_passing, settle
 from landed.testing.checks import is_database_port, watch_network
 
-# --- Crashing at a point of docs/reference/crash-points.md, as a machine would or as a test can catch.
+# --- Named crash points (see docs/reference/crash-points.md)
 
 
-class Crash(BaseException):  # no error: the end of a process, in a process that goes on
-    """What ``crash_at(..., kill=False)`` raises. No ``except Exception`` catches it."""
+class Crash(BaseException):  # simulates the end of the process
+    """A simulated crash, raised by ``crash_at(..., kill=False)``.
+
+    ``except Exception`` misses it.
+    """
 
     def __init__(self, point: str) -> None:
         super().__init__(point)
@@ -50,16 +54,21 @@ class Crash(BaseException):  # no error: the end of a process, in a process that
 
 
 def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback:
-    """Return a listener for log events that ends the process at a crash point.
+    """Return an event callback that crashes the process at a named crash point.
 
     Args:
-        point: ``crash-n``.
-        passes: how often the point is passed unharmed first.
-        kill: send SIGKILL to this process, as only a child process can be tested; False: raise
-            ``Crash`` instead, after which connections still roll back by themselves.
+        point: The crash point, such as ``"crash-15"``.
+        passes: How many times the point is passed before the crash.
+        kill: Whether to send SIGKILL to this process, which is useful only in a child process. If
+            false, ``Crash`` is raised instead, and open transactions are rolled back normally.
+
+    Raises:
+        ConfigurationError: ``point`` does not have the form ``crash-n``.
     """
     if not re.fullmatch(r"crash-[1-9]\d?", point):
-        raise ConfigurationError(f"a crash point is called crash-n, not {point!r}")
+        raise ConfigurationError(
+            f"Crash point {point!r} is invalid. Use the form crash-n, such as crash-15."
+        )
     left = passes
 
     def _note(name: str, fields: Mapping[str, object]) -> None:
@@ -76,7 +85,7 @@ def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback
     return _note
 
 
-# --- A crash at every boundary of a program's own code: before and after each commit, and at each await.
+# --- crash_test
 
 App = TypeVar("App")
 Step = Callable[[App], Awaitable[object] | object]
@@ -86,7 +95,7 @@ _WRITES: Final = re.compile(
     re.IGNORECASE,
 )
 _BOOKKEEPING: Final = frozenset({"meta", "ingest_clock", "fingerprint_schemes"})
-"""Commits to only these tables are no steps of the application's work."""
+"""Commits that change only these tables are not boundaries."""
 _NOT_THE_USERS: Final = tuple(
     str(Path(folder).resolve())
     for folder in (
@@ -98,31 +107,37 @@ _NOT_THE_USERS: Final = tuple(
 _ENDS_WITHIN_S: Final = 10.0
 """How long the tasks of a crashed run may take to end."""
 
-_current_run: contextvars.ContextVar[_ProgramRun | None] = contextvars.ContextVar(
+_current_run: contextvars.ContextVar[_AppRun | None] = contextvars.ContextVar(
     "landed_run", default=None
 )
-_runs: Final[dict[int, _ProgramRun]] = {}
-"""By the dialects of the application's engines: a commit there belongs to this run, on every thread."""
+_runs: Final[dict[int, _AppRun]] = {}
+"""The active runs by the id of their engines' dialects, to attribute commits on any thread."""
 _handler: contextvars.ContextVar[str | None] = contextvars.ContextVar(
     "landed_handler", default=None
 )
 
 
 class Boundary(NamedTuple):
-    """One point at which a program can crash. ``number`` counts from 1, in the order of passing."""
+    """A point at which an application can crash. ``number`` counts from 1 in execution order."""
 
     number: int
     description: str
-    """``before the commit of bills, effects``, for example, or ``awaiting in send``."""
+    """For example, ``before the commit of bills, effects`` or ``awaiting in send``."""
     location: str
-    """The line of the program's own code; empty where none of it was running."""
+    """The line of the application's code, or an empty string if none was running."""
 
     def __str__(self) -> str:
         return f"{self.description}, {self.location}" if self.location else self.description
 
 
 class BoundaryError(AssertionError):
-    """The first crash that a program does not survive: where, what broke, and what was seen."""
+    """The first failure of a crash test.
+
+    Attributes:
+        boundary: Where the crash happened, or ``None`` if the run without a crash failed.
+        invariant: The rule that was violated.
+        seen: The state that violates it.
+    """
 
     def __init__(self, boundary: Boundary | None, of: int, invariant: str, seen: str) -> None:
         what = "without any crash" if boundary is None else str(boundary)
@@ -138,15 +153,15 @@ class BoundaryError(AssertionError):
         self.seen = seen
 
 
-def _keep_quiet_about_crashes() -> None:
-    """Have the loop report no ``Crash``: the tasks of a crashed run end with it, and none is awaited.
+def _suppress_crash_logs() -> None:
+    """Stop the event loop from logging ``Crash``, with which the tasks of a crashed run end.
 
-    It stays so for this loop, since tasks are collected at any time, also after the last run.
+    The handler stays installed, because those tasks may be garbage collected after the last run.
     """
     loop = asyncio.get_running_loop()
     usual = loop.get_exception_handler()
 
-    def tell(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    def handle(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         if isinstance(context.get("exception"), Crash):
             return
         if usual is None:
@@ -154,7 +169,7 @@ def _keep_quiet_about_crashes() -> None:
         else:
             usual(loop, context)
 
-    loop.set_exception_handler(tell)
+    loop.set_exception_handler(handle)
 
 
 async def crash_test(
@@ -181,21 +196,21 @@ async def crash_test(
     Raises:
         BoundaryError: At the first crash after which something did not hold.
     """
-    _keep_quiet_about_crashes()
+    _suppress_crash_logs()
     with _watched():
-        whole = await _run_program(make_app, 0, scenario, crashes_at=None)
+        whole = await _run_app(make_app, 0, scenario, crashes_at=None)
         passed = whole.passed
-        await _examine(whole, None, len(passed), check)
+        await _verify(whole, None, len(passed), check)
         survived = []
         for boundary in passed:
             number = boundary.number
-            run = await _run_program(make_app, number, scenario, crashes_at=number)
-            if not run.has_crashed:  # this time it was not passed
+            run = await _run_app(make_app, number, scenario, crashes_at=number)
+            if not run.has_crashed:  # this run passed fewer boundaries
                 await _close(run.landed)
                 continue
             retry = None if run.has_begun else scenario
-            again = await _run_program(make_app, number, retry, crashes_at=None)
-            await _examine(again, boundary, len(passed), check)
+            again = await _run_app(make_app, number, retry, crashes_at=None)
+            await _verify(again, boundary, len(passed), check)
             survived.append(boundary)
         return survived
 
@@ -205,11 +220,11 @@ async def _call(function: Callable[[Any], Any], argument: Any) -> Any:
     return await result if isawaitable(result) else result
 
 
-# --- A run --------------------------------------------------------------------------------------
+# --- Runs
 
 
-class _ProgramRun:
-    """One run of the program, until its end or its crash. After a crash none of its commits succeeds."""
+class _AppRun:
+    """One run of the application, until it finishes or crashes. After a crash, all commits fail."""
 
     def __init__(self, app: Any, *, crashes_at: int | None) -> None:
         self.app = app
@@ -227,10 +242,10 @@ class _ProgramRun:
         self._changes: dict[int, tuple[object, int]] = {}
 
     def passes(self, what: str, where: str) -> None:
-        """Pass a boundary, or crash there.
+        """Record a boundary, and crash if it is the selected one.
 
         Raises:
-            Crash: here, or because the run has crashed already.
+            Crash: This is the selected boundary, or the run has already crashed.
         """
         with self._lock:
             if self.has_crashed:
@@ -246,12 +261,12 @@ class _ProgramRun:
         self._written.setdefault(id(connection), set()).add(table)
 
     def written(self, connection: object) -> list[str]:
-        """What the transaction that ends here wrote to; it is forgotten."""
+        """Return and reset the tables that a connection's transaction has written to."""
         tables = self._written.pop(id(connection), set())
         return sorted(table.removeprefix("landed_") for table in tables)
 
     def has_changed(self, connection: Any, dialect: str) -> bool:
-        """Whether a transaction changed a row; a search for work that finds none does not."""
+        """Return whether a transaction changed a row. A poll that finds no work does not."""
         is_sqlite = dialect == "sqlite"
         cursor = connection.cursor()
         cursor.execute(
@@ -266,19 +281,19 @@ class _ProgramRun:
         return bool(value != before)
 
 
-async def _run_program(
+async def _run_app(
     make_app: Callable[[int], Any],
     number: int,
     scenario: Step[Any] | None,
     *,
     crashes_at: int | None,
-) -> _ProgramRun:
+) -> _AppRun:
     """Start the application and run it to its end, or to the crash, which ends all its tasks."""
     _runs.clear()
-    run = _ProgramRun(await _call(make_app, number), crashes_at=crashes_at)
+    run = _AppRun(await _call(make_app, number), crashes_at=crashes_at)
     landed = run.landed
 
-    async def _program() -> None:
+    async def _run() -> None:
         if scenario is not None:
             await _stepping(partial(_call, scenario), "scenario")(run.app)
             run.has_begun = True
@@ -291,25 +306,25 @@ async def _run_program(
     others = asyncio.all_tasks()
     token = _current_run.set(run)
     try:
-        program = asyncio.ensure_future(_program())
+        running = asyncio.ensure_future(_run())
     finally:
         _current_run.reset(token)
     crashed = asyncio.ensure_future(run.crashed.wait())
-    await asyncio.wait({program, crashed}, return_when="FIRST_COMPLETED")
+    await asyncio.wait({running, crashed}, return_when="FIRST_COMPLETED")
     if run.has_crashed:
-        left = asyncio.all_tasks() - others | {program, crashed}
+        left = asyncio.all_tasks() - others | {running, crashed}
         for task in left:
             task.cancel()
         await asyncio.wait(left, timeout=_ENDS_WITHIN_S)
         for task in left:
             if task.done() and not task.cancelled():
-                task.exception()  # the crash, in whatever it met
+                task.exception()  # mark the exception as retrieved
         with suppress(Crash, asyncio.CancelledError):
             await _close(landed)
         return run
     crashed.cancel()
     try:
-        await program
+        await running
     except BaseException:
         await _close(landed)
         raise
@@ -339,7 +354,7 @@ def _unfinished(db: AppConnection) -> str | None:
     return None if row is None else f"{row.destination}: {row.last_error or 'it did not run'}"
 
 
-async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: Step[Any]) -> None:
+async def _verify(run: _AppRun, boundary: Boundary | None, of: int, check: Step[Any]) -> None:
     """Check the state after a run, and close the application."""
     _runs.clear()  # what `check` commits is no boundary
     runtime = run.landed.runtime
@@ -368,7 +383,7 @@ async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: 
         await _close(run.landed)
 
 
-# --- Where it can crash -------------------------------------------------------------------------
+# --- Instrumentation
 
 
 def _instrument(landed: Landed) -> None:
@@ -407,12 +422,12 @@ def _stepping(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..
 
 
 class _Steps:
-    """Runs an awaitable step by step, as the event loop does, and can crash between two of them.
+    """A wrapper that runs an awaitable step by step, and can crash between two steps.
 
-    A crash unwinds the awaitable, so that nothing stays open. What it commits meanwhile is refused.
+    A crash unwinds the awaitable, so that nothing stays open. Commits during the unwinding fail.
     """
 
-    def __init__(self, awaited: Awaitable[Any], run: _ProgramRun, name: str) -> None:
+    def __init__(self, awaited: Awaitable[Any], run: _AppRun, name: str) -> None:
         self._awaited, self._run, self._name = awaited, run, name
 
     def __await__(self) -> Generator[Any, Any, Any]:
@@ -432,7 +447,7 @@ class _Steps:
                     previous = line
                     self._run.passes(f"awaiting in {self._name}", line)
                 value, send = (yield waits_for), steps.send
-            except BaseException as thrown:  # noqa: BLE001  # the program's own to handle
+            except BaseException as thrown:  # noqa: BLE001  # rethrown into the awaitable
                 value, send = thrown, steps.throw
 
     def _line(self) -> str:
@@ -449,7 +464,7 @@ class _Steps:
 
 @contextmanager
 def _watched() -> Iterator[None]:
-    """See every commit, every table written, and every connection opened within the block."""
+    """Intercept every commit, table write and network connection within the block."""
     commit: Callable[..., None] = DefaultDialect.do_commit
     traced = Job.traced
 
@@ -475,8 +490,8 @@ def _watched() -> Iterator[None]:
     def _in_handler(job: Job) -> Iterator[Any]:
         token = _handler.set(job.handler.name)
         try:
-            with traced(job) as tell:
-                yield tell
+            with traced(job) as handle:
+                yield handle
         finally:
             _handler.reset(token)
 
@@ -512,13 +527,13 @@ def _check_network(host: str, port: int, is_open: bool) -> None:
         raise PermissionError(problem)
 
 
-def _run_on(dialect: object) -> _ProgramRun | None:
-    """The run that a commit belongs to: the one of this task, or the one of this database."""
+def _run_on(dialect: object) -> _AppRun | None:
+    """Return the run that a commit belongs to, by the current task or else by the engine."""
     return None if is_time_passing.get() else _current_run.get() or _runs.get(id(dialect))
 
 
 def _users_line() -> str:
-    """The line of the program's own code that runs now; empty if there is none."""
+    """Return the current line of the application's code, or an empty string."""
     frame: FrameType | None = sys._getframe(1)
     while frame is not None:
         if not frame.f_code.co_filename.startswith(_NOT_THE_USERS):

@@ -1,4 +1,4 @@
-"""What must hold after anything: Landed's invariants, and that a piece of code sends nothing."""
+"""Assertions for tests: consistency of Landed's records, and absence of network access."""
 
 from __future__ import annotations
 
@@ -15,8 +15,6 @@ from sqlalchemy import URL
 from landed.app import Landed
 from landed.ops.invariants import check
 
-# --- What must hold after anything: Landed's invariants, and that a piece of code sends nothing.
-
 
 def invariants(landed: Landed) -> None:
     """Check that Landed's records are consistent. This only reads.
@@ -32,9 +30,10 @@ def invariants(landed: Landed) -> None:
 
 @contextmanager
 def no_sockets() -> Iterator[None]:
-    """Within the block, connecting anywhere but to a local socket file raises ``AssertionError``.
+    """Raise ``AssertionError`` for any IPv4 or IPv6 connection that is opened within the block.
 
-    A handler that calls the network from its transaction is found by it.
+    Use it to detect a handler that calls the network inside its transaction. Unix sockets are
+    allowed.
     """
     connect, connect_ex = socket.socket.connect, socket.socket.connect_ex
 
@@ -55,10 +54,10 @@ def no_sockets() -> Iterator[None]:
 
 def _check(opened: socket.socket, address: object) -> None:
     if opened.family in (socket.AF_INET, socket.AF_INET6):
-        raise AssertionError(f"a connection to {address} was opened where none may be")
+        raise AssertionError(f"A connection to {address} was opened inside no_sockets().")
 
 
-# --- Detects network access through Python's sockets, whichever client library makes it.
+# --- Detection of network access
 
 Check = Callable[[str, int, bool], None]
 """Called with the host, the port, and whether the connection is already open. It raises to block access."""

@@ -1,8 +1,8 @@
-"""``explore``: your deciding functions under lost answers, late copies and crashes, each run from a seed.
+"""Simulation tests for aggregate functions, with lost responses, late duplicates and crashes.
 
-A run is the production code of two replicas, a server and its log on an event loop whose time and
-network follow from the seed. Callers send each request until there is an answer, and some of them
-several times at once.
+Each run executes the production code of two replicas and a log server, on an event loop whose time
+and network are determined by a seed. Clients retry each request until they get a response, and send
+some requests several times concurrently.
 """
 
 from __future__ import annotations
@@ -51,19 +51,19 @@ from landed.log.storage.memory import MemoryStore
 from landed.log.testing import SimLoop, on_host, sim_loop
 from landed.log.testing.faults import DuplicatedWrites, draw_faults, draw_probability
 
-# --- Random arguments for a function, from its annotations.
+# --- Random arguments
 
 Draw = Callable[[Random], Any]
 
 _STEPS: Final = (0, 1, 2, 5, 10, 50)
-"""Small numbers, so that requests meet each other's limits."""
+"""Small numbers, so that requests often reach the same limits."""
 
 
 def draw_for(parameter: inspect.Parameter) -> Draw:
-    """How to make an argument: a number within its bounds, a text, one of a few values, or its default.
+    """Return a generator of values for a parameter, based on its default or its annotation.
 
     Raises:
-        ConfigurationError: the annotation does not say enough.
+        ConfigurationError: Values cannot be generated from the annotation.
     """
     if parameter.default is not parameter.empty:
         return lambda _rng: parameter.default
@@ -71,7 +71,9 @@ def draw_for(parameter: inspect.Parameter) -> Draw:
     if draw is None:
         name = parameter.name
         raise ConfigurationError(
-            f"say how {name} is made: explore(..., draw={{{name!r}: lambda rng: ...}})"
+            f"Cannot generate values for the parameter {name} from its annotation. Pass "
+            "explore(..., "
+            f"draw={{{name!r}: lambda rng: ...}})"
         )
     return draw
 
@@ -95,15 +97,15 @@ def _of_type(annotation: Any) -> Draw | None:
     return None
 
 
-def _number(said: tuple[Any, ...]) -> Draw:
-    """Within bounds as pydantic, FastAPI and msgspec write them."""
-    bounds = [*said, *[one for each in said for one in getattr(each, "metadata", ())]]
+def _number(metadata: tuple[Any, ...]) -> Draw:
+    """Return a generator of integers within the bounds of pydantic, FastAPI or msgspec metadata."""
+    bounds = [*metadata, *[one for each in metadata for one in getattr(each, "metadata", ())]]
 
-    def told(name: str) -> list[int]:
+    def values(name: str) -> list[int]:
         return [getattr(one, name) for one in bounds if getattr(one, name, None) is not None]
 
-    lowest = max([*told("ge"), *[one + 1 for one in told("gt")]], default=0)
-    highest = min([*told("le"), *[one - 1 for one in told("lt")]], default=math.inf)
+    lowest = max([*values("ge"), *[one + 1 for one in values("gt")]], default=0)
+    highest = min([*values("le"), *[one - 1 for one in values("lt")]], default=math.inf)
     return _one_of(tuple([lowest + step for step in _STEPS if lowest + step <= highest]))
 
 
@@ -111,14 +113,14 @@ def _one_of(values: tuple[Any, ...]) -> Draw:
     return lambda rng: rng.choice(values)
 
 
-# --- ``explore``: your deciding functions under lost answers, late copies and crashes, each run from a seed.
+# --- Simulation
 
-PROGRAM: Final = "explored"
+APP_NAME: Final = "explored"
 IDS: Final = ("a", "b", "c")
 REQUESTS: Final = 12
 HORIZON_S: Final = 7_200.0
 DISTURBANCES_MAX: Final = 100
-"""Of one run. More of them only keep the same requests from getting anywhere."""
+"""The most faults injected per run. More would only keep the same requests from finishing."""
 SERVER: Final = "server"
 
 
@@ -129,22 +131,23 @@ def explore(
     runs: int = 100,
     seed: int | None = None,
 ) -> None:
-    """Send random requests to functions that decide on aggregates, while everything fails around them.
+    """Test aggregate functions with random requests under simulated network and storage faults.
 
-    Each request must act once, all of it or nothing, on a state that was true when it landed, and
-    every copy of it must get the same answer.
+    Each request must take effect atomically and at most once, based on the state that was current
+    when it was written. All of its duplicates must get the same response.
 
     Args:
-        functions: with or without ``@landed.once``. Give all that change the same aggregates.
-        check: is called with every state that an aggregate has had; it fails, or returns False, where one
-            must never be.
-        draw: how to make an argument, by its name: ``{"cents": lambda rng: rng.randint(1, 50)}``. Others
-            follow from their annotations.
-        runs: how many; one takes about a tenth of a second.
-        seed: only this run, once more.
+        functions: The functions, with or without ``@landed.once``. Pass all functions that change
+            the same aggregates.
+        check: Called with every state that each aggregate has had. It raises ``AssertionError`` or
+            returns ``False`` for an invalid state.
+        draw: Generators for arguments, by name, such as ``{"cents": lambda rng: rng.randint(1,
+            50)}``. Other arguments are generated from their annotations.
+        runs: The number of runs. Each takes about a tenth of a second.
+        seed: Repeat only the run with this seed.
 
     Raises:
-        AssertionError: what was wrong, and the seed that repeats it.
+        AssertionError: A run failed. The message includes the violations and the seed.
     """
     for one in range(runs) if seed is None else (seed,):
         again = f"explore(..., seed={one}) repeats it"
@@ -175,35 +178,35 @@ class Call(NamedTuple):
     arguments: dict[str, Any]
 
     def __str__(self) -> str:
-        told = ", ".join(f"{name}={value!r}" for name, value in self.arguments.items())
-        return f"request {self.number}, {self.function.function.__name__}({told}),"
+        values = ", ".join(f"{name}={value!r}" for name, value in self.arguments.items())
+        return f"request {self.number}, {self.function.function.__name__}({values}),"
 
 
-class Kept(msgspec.Struct, frozen=True):
-    """What the log keeps as the answer to a request, with what the decision rested on."""
+class Recorded(msgspec.Struct, frozen=True):
+    """A stored response, together with the state that its decision was based on."""
 
-    answer: bytes
+    response: bytes
     seen: dict[str, int]
-    """The version of each aggregate that it took."""
+    """The version of each aggregate that the function read."""
     changed: tuple[str, ...]
-    """Those to which something happened."""
+    """The aggregates that got new events."""
 
 
 @dataclass
 class Run:
-    """What is left of a run."""
+    """The observations and violations of one run."""
 
     wrong: list[str] = field(default_factory=list)
     obstacles: int = 0
-    """Writes that the log refused, or did not answer."""
-    answers: dict[int, set[bytes]] = field(default_factory=dict)
+    """The number of writes that were rejected or got no response."""
+    responses: dict[int, set[bytes]] = field(default_factory=dict)
     known: dict[int, dict[str, int]] = field(default_factory=dict)
-    """Versions that had been answered before a request was first made."""
+    """For each request, the versions that responses had reported before it was first sent."""
     versions: Counter[str] = field(default_factory=Counter)
 
 
-class _Noting:
-    """A store that keeps with each answer what its decision rested on."""
+class _RecordingStore:
+    """A store wrapper that records the state on which each response was based."""
 
     def __init__(self, store: AggregateStore, number: int, run: Run) -> None:
         self._store = store
@@ -211,26 +214,26 @@ class _Noting:
         self._run = run
 
     async def decide_once(self, request: Request, decide: Decide) -> Outcome:
-        async def noted(states: Mapping[str, Any]) -> Decision:
+        async def decide_and_record(states: Mapping[str, Any]) -> Decision:
             before = {_name(state): state.version for state in states.values()}
             decision = await decide(states)
             is_changing = not decision.is_rejection
             changed = [
                 _name(one) for one in states.values() if is_changing and get_pending_events(one)
             ]
-            kept = Kept(decision.response, before, tuple(changed))
-            return decision._replace(response=msgspec.msgpack.encode(kept))
+            recorded = Recorded(decision.response, before, tuple(changed))
+            return decision._replace(response=msgspec.msgpack.encode(recorded))
 
-        answer, is_replayed = await self._store.decide_once(request, noted)
-        self._run.answers.setdefault(self._number, set()).add(answer)
-        kept = msgspec.msgpack.decode(answer, type=Kept)
-        for name, version in kept.seen.items():
+        response, is_replayed = await self._store.decide_once(request, decide_and_record)
+        self._run.responses.setdefault(self._number, set()).add(response)
+        recorded = msgspec.msgpack.decode(response, type=Recorded)
+        for name, version in recorded.seen.items():
             self._run.versions[name] = max(self._run.versions[name], version)
-        return Outcome(kept.answer, is_replayed)
+        return Outcome(recorded.response, is_replayed)
 
 
 class _FaultyLog(Log):
-    """A pool whose writes are sometimes delivered once more, much later."""
+    """A connection pool that sometimes delivers a write again, much later."""
 
     def __init__(self, pool: Pool, plan: _Plan, rng: Random, run: Run) -> None:
         self._pool = pool
@@ -266,7 +269,7 @@ def simulate(
     check: Callable[[Any], object] | None = None,
     draw: Mapping[str, Draw] | None = None,
 ) -> Run:
-    """Simulate one run to its end, and look at what it left."""
+    """Run one simulation, check the log, and return the results."""
     run, rng = Run(), Random(f"{seed}/deciding")  # noqa: S311  # repeatable on purpose
     calls = _calls(functions, draw or {}, rng)
     plan = _Plan(
@@ -279,7 +282,7 @@ def simulate(
     )
     loop = SimLoop(seed, faults=draw_faults(rng, plan.slow_s), horizon_s=HORIZON_S)
     try:
-        loop.run(_live(plan, calls, check, rng, run))
+        loop.run(_run_cluster(plan, calls, check, rng, run))
     finally:
         loop.close()
     return run
@@ -288,7 +291,7 @@ def simulate(
 def _calls(
     functions: Sequence[Callable[..., Any]], draw: Mapping[str, Draw], rng: Random
 ) -> list[Call]:
-    keys, log = KeyStore(PROGRAM, None), ApplicationLog(PROGRAM, "memory:")
+    keys, log = KeyStore(APP_NAME, None), ApplicationLog(APP_NAME, "memory:")
     declared = [build_aggregate_function(keys, log, unwrap(one), {}) for one in functions]
     calls = []
     for number in range(REQUESTS):
@@ -303,7 +306,7 @@ def _calls(
     return calls
 
 
-async def _live(
+async def _run_cluster(
     plan: _Plan, calls: list[Call], check: Callable[[Any], object] | None, rng: Random, run: Run
 ) -> None:
     with on_host(SERVER):
@@ -324,35 +327,37 @@ async def _live(
                 PoolOptions(addresses=(f"{SERVER}:10000",)), jitter=stream, on_event=ignore_event
             )
         logs.append(_FaultyLog(pool, plan, stream, run))
-        stores.append(AggregateStore(PROGRAM, logs[-1], rng=stream))
-    disturbing = asyncio.create_task(_disturb(engine, stores, logs, plan.disturb_every_s, rng))
+        stores.append(AggregateStore(APP_NAME, logs[-1], rng=stream))
+    disturbing = asyncio.create_task(
+        _inject_faults(engine, stores, logs, plan.disturb_every_s, rng)
+    )
     async with asyncio.TaskGroup() as callers:
         for call in calls:
-            callers.create_task(_pursue(call, stores, plan, Random(rng.random()), run))  # noqa: S311
+            callers.create_task(_send_with_retries(call, stores, plan, Random(rng.random()), run))  # noqa: S311
     disturbing.cancel()
     await asyncio.wait([disturbing])
     sim_loop().calm()
     engine.gate.slow_s, engine.gate.fails_next = 0.0, None
     for log in logs:
         await log.settle()
-    await asyncio.sleep(60)  # whatever is late has arrived
+    await asyncio.sleep(60)  # let all delayed writes arrive
     for call in calls:
-        await _ask(call, rng.choice(stores), run)
+        await _send(call, rng.choice(stores), run)
     for log in logs:
         await log.close()
     await server.close()
-    await _judge(EmbeddedLog(engine), calls, check, run)
+    await _verify(EmbeddedLog(engine), calls, check, run)
     await engine.close()
 
 
-async def _pursue(
+async def _send_with_retries(
     call: Call, stores: list[AggregateStore], plan: _Plan, rng: Random, run: Run
 ) -> None:
-    """Send it, and copies of it, until there is an answer; sometimes hang up before."""
+    """Retry a request until it gets a response, sometimes with duplicates or a short timeout."""
     await asyncio.sleep(plan.pause_s * rng.random())
     run.known[call.number] = dict(run.versions)
     for _ in range(20):
-        copies = [_ask(call, rng.choice(stores), run) for _ in range(rng.choice((1, 1, 3)))]
+        copies = [_send(call, rng.choice(stores), run) for _ in range(rng.choice((1, 1, 3)))]
         patience_s = rng.choice((None, None, 0.05, 1.0))
         with suppress(TimeoutError):
             async with asyncio.timeout(patience_s):
@@ -361,22 +366,22 @@ async def _pursue(
         await asyncio.sleep(plan.pause_s * rng.random())
 
 
-async def _ask(call: Call, store: AggregateStore, run: Run) -> bool:
-    async def refusal_of(error: Exception) -> Any:
+async def _send(call: Call, store: AggregateStore, run: Run) -> bool:
+    async def rejection_of(error: Exception) -> Any:
         return rejection_response(error)
 
-    asked = call.function.direct_request(str(call.number), call.arguments)
-    noting: Any = _Noting(store, call.number, run)
+    request = call.function.direct_request(str(call.number), call.arguments)
+    recording: Any = _RecordingStore(store, call.number, run)
     try:
-        await call.function.execute(noting, asked, call.arguments, json_response, refusal_of)
-    except Rejected as refused:
-        if refused.code != "temporarily_unavailable":
+        await call.function.execute(recording, request, call.arguments, json_response, rejection_of)
+    except Rejected as rejected:
+        if rejected.code != "temporarily_unavailable":
             raise
         return False
     return True
 
 
-async def _disturb(
+async def _inject_faults(
     engine: Any, stores: list[AggregateStore], logs: list[Any], every_s: float, rng: Random
 ) -> None:
     for _ in range(DISTURBANCES_MAX if every_s else 0):
@@ -385,20 +390,21 @@ async def _disturb(
             case "reset":
                 sim_loop().network.reset_host(rng.choice((SERVER, "replica-0", "replica-1")))
             case "fail_flush":
-                engine.gate.fails_next = StorageError("the seed says so")
+                engine.gate.fails_next = StorageError("injected failure")
             case "slow_flush":
                 engine.gate.slow_s = rng.choice((0.0, 0.3, 6.0))
-            case "restart":  # a process that knows nothing, beside what is left of the old one
+            # a new process with empty caches, while the old one's writes are in flight
+            case "restart":
                 at = rng.randrange(len(stores))
-                stores[at] = AggregateStore(PROGRAM, logs[at], rng=rng)
+                stores[at] = AggregateStore(APP_NAME, logs[at], rng=rng)
     engine.gate.slow_s = 0.0
 
 
-async def _judge(
+async def _verify(
     log: EmbeddedLog, calls: list[Call], check: Callable[[Any], object] | None, run: Run
 ) -> None:
-    """Compare what was answered with what is in the log."""
-    reader = AggregateStore(PROGRAM, log)
+    """Check the responses against the contents of the log."""
+    reader = AggregateStore(APP_NAME, log)
     names = reader._names
     kinds = {kind for call in calls for kind in call.function.aggregates.values()}
     states = {names.aggregate(kind._name, id): kind(id) for kind in kinds for id in IDS}
@@ -413,7 +419,7 @@ async def _judge(
         for entry in page.entries:
             state, batch = states.get(entry.key), entry.batch
             if state is None or batch is None:
-                continue  # the record of a key
+                continue  # an idempotency record
             for event in batch.events:
                 fold(state, event.value)
             number = numbers[EventId(batch.events[0].event_id or UUID(int=0))]
@@ -423,24 +429,27 @@ async def _judge(
             run.wrong += _failing(check, state)
         after, is_at_end = page.next_after, page.is_at_end
     for call in calls:
-        run.wrong += _wrong_with(call, run, changed[call.number], landed.get(call.number))
+        run.wrong += _find_violations(call, run, changed[call.number], landed.get(call.number))
 
 
-def _wrong_with(
+def _find_violations(
     call: Call, run: Run, changed: list[str], landed: Counter[str] | None
 ) -> Iterator[str]:
-    """One answer a request; what it says has happened, once; and no decision on an old state."""
-    answers = run.answers[call.number]
-    if len(answers) > 1:
-        yield f"{call} has {len(answers)} answers: {answers}"
-    kept = msgspec.msgpack.decode(min(answers), type=Kept)
-    if sorted(changed) != sorted(kept.changed):
-        yield f"{call} changed {changed} and was answered as if that were {[*kept.changed]}"
-    for name, version in kept.seen.items():
+    """Yield violations: differing responses, missing or repeated changes, or a stale read."""
+    responses = run.responses[call.number]
+    if len(responses) > 1:
+        yield f"{call} got {len(responses)} different responses: {responses}"
+    recorded = msgspec.msgpack.decode(min(responses), type=Recorded)
+    if sorted(changed) != sorted(recorded.changed):
+        yield f"{call} changed {changed}, but its response reported changes to {[*recorded.changed]}"
+    for name, version in recorded.seen.items():
         if version < run.known[call.number].get(name, 0):
-            yield f"{call} rests on version {version} of {name}, and a newer one was known before"
+            yield f"{call} read version {version} of {name}, but a newer one was already known"
         if landed is not None and landed[name] != version:
-            yield f"{call} rests on version {version} of {name}, which was at {landed[name]}"
+            yield (
+                f"{call} read version {version} of {name}, which was at {landed[name]} when it "
+                "wrote"
+            )
 
 
 def _failing(check: Callable[[Any], object] | None, state: Aggregate) -> Iterator[str]:

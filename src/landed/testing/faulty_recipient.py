@@ -1,7 +1,8 @@
-"""A recipient on a real port that counts what it did, and misbehaves exactly as told.
+"""A fake provider on a real port, which counts executions and fails on request.
 
-``POST /effects`` acts once per key; ``GET /effects/KEY`` looks up; ``POST /effects/KEY/tombstone``
-seals. It records what it did in a SQLite file, so that its count survives restarts.
+``POST /effects`` executes once per key, ``GET /effects/KEY`` is the lookup, and ``POST
+/effects/KEY/tombstone`` writes a tombstone. Executions are stored in a SQLite file, so the counts
+survive a restart.
 """
 
 from __future__ import annotations
@@ -66,30 +67,30 @@ _effects = Table(
 
 
 class RecipientFault(StrEnum):
-    """The faults of one request to act."""
+    """A fault that :meth:`FaultyRecipient.next` injects into one request."""
 
     DROP = "drop"
-    """Read whole, then the connection is reset; it does not act."""
+    """Read the request, then reset the connection without executing it."""
     LOSE = "lose"
-    """It acts, and the connection is reset before any answer."""
+    """Execute the request, then reset the connection without responding."""
     CUT = "cut"
-    """It acts, and the connection is reset after ``n`` bytes of the answer."""
+    """Execute the request, then reset the connection after ``n`` bytes of the response."""
     HANG = "hang"
-    """It waits until ``release``, then acts and answers."""
+    """Wait for ``release``, then execute the request and respond."""
     EXECUTE_AND_HANG = "execute-and-hang"
-    """It acts, and waits until ``release`` before it answers."""
+    """Execute the request, then wait for ``release`` before responding."""
     STATUS = "status"
-    """It does not act, and answers the status ``n``."""
+    """Respond with status ``n`` without executing the request."""
     EXECUTE_AND_STATUS = "execute-and-status"
-    """It acts, and answers the status ``n`` all the same."""
+    """Execute the request, but respond with status ``n``."""
     TWICE = "twice"
-    """The request arrives a second time right after, as a network may repeat it."""
+    """Process the request twice, as if the network had duplicated it."""
     FORGET = "forget"
-    """Every key it knows is forgotten first."""
+    """Delete all stored idempotency keys before processing the request."""
 
 
 class RecordedRequest(NamedTuple):
-    """One request to act, as it arrived."""
+    """A received request to ``POST /effects``: its key header, fence header and body."""
 
     key: str
     fence: str
@@ -97,20 +98,20 @@ class RecordedRequest(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class _Told:
+class _QueuedFault:
     fault: RecipientFault
     n: int
 
 
 class FaultyRecipient:
-    """Use it as a context manager: it listens within the block.
+    """An HTTP server that acts as a provider in tests. It listens within a ``with`` block.
 
     Args:
-        path: of its database; None: a temporary one.
-        has_keys: a repeat under a key does not act again. False: every request acts.
-        has_fence: it refuses older versions of an order key.
-        has_tombstone: keys can be sealed.
-        has_lookup: it can be asked what became of a key.
+        path: The SQLite file for its records. Defaults to a temporary file.
+        has_keys: Whether it deduplicates by ``Idempotency-Key``. If not, every request is executed.
+        has_fence: Whether it rejects older versions of an order key.
+        has_tombstone: Whether it supports tombstones.
+        has_lookup: Whether it supports looking up a key.
     """
 
     def __init__(
@@ -131,33 +132,34 @@ class FaultyRecipient:
             has_lookup=has_lookup,
         )
         self.requests: list[RecordedRequest] = []
-        """Every request to act, in order of arrival."""
+        """Every request to ``POST /effects``, in order of arrival."""
         self.port = 0
-        self._told: deque[_Told] = deque()
+        self._faults: deque[_QueuedFault] = deque()
         self._released = threading.Event()
         self._lock = threading.Lock()
         self._path = path
 
-    # --- What it did ----------------------------------------------------------------------------
+    # --- Observations
 
     @property
     def url(self) -> str:
+        """The server's base URL."""
         return f"http://127.0.0.1:{self.port}"
 
     @property
     def executions(self) -> Counter[str]:
-        """Effects by key: the numbers that must be what was intended."""
+        """The number of executions for each idempotency key."""
         with self._engine.connect() as conn:
             counted = conn.execute(select(_effects.c.key, func.count()).group_by(_effects.c.key))
             return Counter({row[0]: row[1] for row in counted})
 
     @property
     def effects(self) -> int:
-        """How many effects there were, all told."""
+        """The total number of executions."""
         return sum(self.executions.values())
 
     def newest(self, order_key: str) -> tuple[int, bytes] | None:
-        """Version and body of what acted last within an order key: where its state stands now."""
+        """Return the version and body of the last execution for an order key, or ``None``."""
         with self._engine.connect() as conn:
             row = conn.execute(
                 select(_effects.c.version, _effects.c.body)
@@ -168,25 +170,28 @@ class FaultyRecipient:
         return None if row is None else (row.version, bytes(row.body))
 
     def contract(self) -> Contract:
-        """What it promises, as a sender's contract made of its own document."""
+        """Return the contract that describes this server, for use with ``Api(contract=...)``."""
         return contract_from(describe(self.capabilities), source="landed.testing.FaultyRecipient")
 
-    # --- What befalls it ------------------------------------------------------------------------
+    # --- Fault injection
 
     def next(self, fault: RecipientFault | str, *, n: int = 0, times: int = 1) -> None:
-        """Let the next request to act have this fault; calls queue up, later requests are sound."""
+        """Inject a fault into the next ``times`` requests, after any queued faults.
+
+        ``n`` is the status code or the number of bytes, for the faults that need one.
+        """
         with self._lock:
-            self._told.extend([_Told(RecipientFault(fault), n)] * times)
+            self._faults.extend([_QueuedFault(RecipientFault(fault), n)] * times)
 
     def release(self) -> None:
-        """Let go of everything that hangs."""
+        """Let all hanging requests continue. Later requests no longer hang."""
         self._released.set()
 
     def forget(self) -> None:
-        """Forget every key, as a recipient does after its retention; what it did stays done."""
+        """Delete all idempotency keys, as if they had expired. The executions are still counted."""
         self._transact(lambda conn: conn.execute(delete(keys)))
 
-    # --- Lifecycle -----------------------------------------------------------------------------------
+    # --- Lifecycle
 
     def __enter__(self) -> Self:
         self._folder = tempfile.TemporaryDirectory(prefix="landed-faulty-")
@@ -194,7 +199,7 @@ class FaultyRecipient:
         self._engine = open_engine(f"sqlite:///{path}", pool_size=20)
         self._transact(create_tables)
         self._transact(_own.create_all)
-        self._server = _Server(("127.0.0.1", 0), type("Handler", (_Handler,), {"far": self}))
+        self._server = _Server(("127.0.0.1", 0), type("Handler", (_Handler,), {"recipient": self}))
         self.port = self._server.server_address[1]
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.02,))
         self._thread.start()
@@ -208,57 +213,57 @@ class FaultyRecipient:
         self._engine.dispose()
         self._folder.cleanup()
 
-    # --- Inside ---------------------------------------------------------------------------------
+    # --- Request handling
 
-    def _take(self, seen: RecordedRequest) -> _Told | None:
+    def _take(self, seen: RecordedRequest) -> _QueuedFault | None:
         with self._lock:
             self.requests.append(seen)
-            return self._told.popleft() if self._told else None
+            return self._faults.popleft() if self._faults else None
 
-    def _act(self, asked: KeyedRequest) -> StoredResponse:
-        """One request, guarded as its promises say."""
+    def _handle(self, request: KeyedRequest) -> StoredResponse:
+        """Execute a request, subject to the configured deduplication and fence."""
 
         def _work(conn: Connection) -> StoredResponse:
             if not self.has_keys:
-                return self._do(conn, asked)
+                return self._execute(conn, request)
             with guard(
                 conn,
                 scope=SCOPE,
-                key=asked.key,
-                fingerprint=asked.fingerprint,
-                fence=asked.fence if self.capabilities.has_fence else None,
-                expires_us=asked.expires_us,
+                key=request.key,
+                fingerprint=request.fingerprint,
+                fence=request.fence if self.capabilities.has_fence else None,
+                expires_us=request.expires_us,
             ) as op:
                 if not op.replayed:
-                    op.response = self._do(conn, asked)
-            assert op.response is not None, "the guard saw to it"
+                    op.response = self._execute(conn, request)
+            assert op.response is not None, "set above, or replayed by the guard"
             return op.response
 
         return self._transact(_work)
 
     @staticmethod
-    def _do(conn: Connection, asked: KeyedRequest) -> StoredResponse:
+    def _execute(conn: Connection, request: KeyedRequest) -> StoredResponse:
         conn.execute(
             insert(_effects).values(
-                key=asked.key,
-                order_key=None if asked.fence is None else asked.fence.key,
-                version=None if asked.fence is None else asked.fence.version,
-                body=asked.body,
+                key=request.key,
+                order_key=None if request.fence is None else request.fence.key,
+                version=None if request.fence is None else request.fence.version,
+                body=request.body,
             )
         )
-        return StoredResponse(200, b'{"acted":"%b"}' % asked.key.encode())
+        return StoredResponse(200, b'{"acted":"%b"}' % request.key.encode())
 
-    def _ask(self, key: str) -> KeyStatus:
+    def _look_up(self, key: str) -> KeyStatus:
         def _work(conn: Connection) -> KeyStatus:
             if self.has_keys:
                 return key_status(conn, scope=SCOPE, key=key)
-            # Without keys it still keeps the sender's reference, and can be asked by it.
-            acted = conn.execute(select(_effects.c.id).where(_effects.c.key == key)).first()
-            return KeyStatus(KeyState.ABSENT if acted is None else KeyState.COMPLETED)
+            # Without deduplication, the key is still stored and can be looked up.
+            executed = conn.execute(select(_effects.c.id).where(_effects.c.key == key)).first()
+            return KeyStatus(KeyState.ABSENT if executed is None else KeyState.COMPLETED)
 
         return self._transact(_work)
 
-    def _seal(self, key: str) -> KeyStatus:
+    def _tombstone(self, key: str) -> KeyStatus:
         return self._transact(lambda conn: tombstone(conn, scope=SCOPE, key=key))
 
     def _transact(self, work: Callable[[Connection], T]) -> T:
@@ -267,70 +272,72 @@ class FaultyRecipient:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    far: FaultyRecipient
+    recipient: FaultyRecipient
     protocol_version = "HTTP/1.1"
 
-    def do_POST(self) -> None:  # the standard library calls it so
+    def do_POST(self) -> None:
         length = int(self.headers.get("content-length", 0))
         body = self.rfile.read(length)
-        if len(body) < length:  # the sender died within its request
+        if len(body) < length:  # the client disconnected during the request
             self._reset()
         elif self.path.endswith("/tombstone"):
-            self._seal()
+            self._tombstone()
         else:
             self._effect(body)
 
-    def do_GET(self) -> None:  # the standard library calls it so
-        if not self.far.capabilities.has_lookup:
-            self._answer(501)
+    def do_GET(self) -> None:
+        if not self.recipient.capabilities.has_lookup:
+            self._respond(501)
             return
-        found = self.far._ask(self._key())
-        self._answer(404 if found.state is KeyState.ABSENT else 200, found)
+        found = self.recipient._look_up(self._key())
+        self._respond(404 if found.state is KeyState.ABSENT else 200, found)
 
-    def _seal(self) -> None:
-        if not self.far.capabilities.has_tombstone:
-            self._answer(501)
+    def _tombstone(self) -> None:
+        if not self.recipient.capabilities.has_tombstone:
+            self._respond(501)
             return
-        found = self.far._seal(self._key())
-        self._answer(200 if found.state is KeyState.TOMBSTONED else 409, found)
+        found = self.recipient._tombstone(self._key())
+        self._respond(200 if found.state is KeyState.TOMBSTONED else 409, found)
 
     def _key(self) -> str:
         return asked_key(unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone")))
 
     def _effect(self, body: bytes) -> None:
-        far, fence = self.far, self.headers.get("landed-fence", "")
-        told = far._take(RecordedRequest(self.headers.get("idempotency-key", ""), fence, body))
-        fault = None if told is None else told.fault
+        recipient, fence = self.recipient, self.headers.get("landed-fence", "")
+        queued = recipient._take(
+            RecordedRequest(self.headers.get("idempotency-key", ""), fence, body)
+        )
+        fault = None if queued is None else queued.fault
         if fault is RecipientFault.DROP:
             self._reset()
             return
-        if told is not None and fault is RecipientFault.STATUS:
-            self._answer(told.n)
+        if queued is not None and fault is RecipientFault.STATUS:
+            self._respond(queued.n)
             return
         if fault is RecipientFault.HANG:
-            far._released.wait(60)
+            recipient._released.wait(60)
         if fault is RecipientFault.FORGET:
-            far.forget()
+            recipient.forget()
         try:
-            asked = keyed_request("POST", self.path, "", self.headers.items(), body)
-            answer = far._act(asked)
+            request = keyed_request("POST", self.path, "", self.headers.items(), body)
+            response = recipient._handle(request)
             if fault is RecipientFault.TWICE:
-                far._act(asked)
-        except IdempotencyError as refused:
-            answer = StoredResponse(refused.status, refused.reason.encode())
+                recipient._handle(request)
+        except IdempotencyError as rejected:
+            response = StoredResponse(rejected.status, rejected.reason.encode())
         if fault is RecipientFault.EXECUTE_AND_HANG:
-            far._released.wait(60)
+            recipient._released.wait(60)
         if fault is RecipientFault.LOSE:
             self._reset()
-        elif told is not None and fault is RecipientFault.CUT:
-            self.wfile.write(self._head(answer.status, answer.body)[: told.n])
+        elif queued is not None and fault is RecipientFault.CUT:
+            self.wfile.write(self._head(response.status, response.body)[: queued.n])
             self._reset()
-        elif told is not None and fault is RecipientFault.EXECUTE_AND_STATUS:
-            self._answer(told.n)
+        elif queued is not None and fault is RecipientFault.EXECUTE_AND_STATUS:
+            self._respond(queued.n)
         else:
-            self._answer(answer.status, None, answer.body)
+            self._respond(response.status, None, response.body)
 
-    def _answer(self, status_code: int, found: KeyStatus | None = None, body: bytes = b"") -> None:
+    def _respond(self, status_code: int, found: KeyStatus | None = None, body: bytes = b"") -> None:
         if found is not None:
             body = found.state.encode() if found.response is None else found.response.body
         self.close_connection = True
@@ -353,7 +360,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.connection.close()
 
     def log_message(self, *_args: Any) -> None:
-        """Facts are not printed."""
+        """Suppress the access log."""
 
 
 class _Server(ThreadingHTTPServer):
@@ -361,4 +368,4 @@ class _Server(ThreadingHTTPServer):
     request_queue_size = 128
 
     def handle_error(self, *_args: Any) -> None:
-        """A connection that broke is what this is about."""
+        """Ignore broken connections, which are expected."""

@@ -19,9 +19,17 @@ from landed._internal.clock import SystemClock
 from landed.db.tables import effects as effect_rows
 from landed.effects import attempts as ending
 from landed.effects import records as effects
-from landed.effects.context import WorkerContext, WorkerSettings
+from landed.effects.context import WorkerContext
 from landed.effects.executor import Executor
-from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, NotSent, Success
+from landed.effects.models import (
+    Ambiguous,
+    EffectState,
+    InFlight,
+    NotExecuted,
+    NotSent,
+    Success,
+    WorkerSettings,
+)
 from landed.effects.records import effect_queue
 from landed.ops.worker import create_loops
 from landed.worker import queue as schedule

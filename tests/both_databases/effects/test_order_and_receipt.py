@@ -182,7 +182,7 @@ def test_a_payload_that_is_not_what_was_asked_for_is_noticed(ledger_db):
         if ledger_db.is_postgres:
             conn.exec_driver_sql("ALTER TABLE landed.landed_effects DISABLE TRIGGER ALL")
         else:
-            conn.exec_driver_sql("DROP TRIGGER landed_effects_stands")
+            conn.exec_driver_sql("DROP TRIGGER landed_effects_immutable")
         conn.execute(
             update(effect_rows)
             .where(effect_rows.c.effect_id == asked.effect_id)

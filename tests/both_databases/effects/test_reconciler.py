@@ -12,9 +12,15 @@ from sqlalchemy import select, update
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import queue as queue_rows
 from landed.effects import attempts as ending
-from landed.effects.context import WorkerSettings
 from landed.effects.contracts import Ambiguity, EvidenceEvent, Expiry, Lookup
-from landed.effects.models import EffectState, Finality, Inconclusive, Present, Success
+from landed.effects.models import (
+    EffectState,
+    Finality,
+    Inconclusive,
+    Present,
+    Success,
+    WorkerSettings,
+)
 from landed.effects.records import effect_queue
 from landed.effects.transitions import OrderPolicy
 from landed.inbox import receipts

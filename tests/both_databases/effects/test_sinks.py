@@ -244,6 +244,6 @@ def test_a_webhook_needs_an_http_address():
 async def test_a_sink_without_a_valid_key_sends_nothing_unsigned():
     expired = SigningKey(id="gone", secret=b"x" * 24, not_after_us=1)
     async with serving(lambda _n: status(204)) as server:
-        with pytest.raises(ConfigurationError, match="no signing key"):
+        with pytest.raises(ConfigurationError, match="No signing key"):
             await HttpSink(server.url, keys=(expired,)).send(MESSAGE)
         assert server.requests == []

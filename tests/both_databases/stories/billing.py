@@ -46,7 +46,8 @@ from landed import (
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.db.tables import effects, queue, receipts
 from landed.db.tables import incidents as incident_rows
-from landed.effects.context import WorkerContext, WorkerSettings
+from landed.effects.context import WorkerContext
+from landed.effects.models import WorkerSettings
 from landed.ops.worker import Worker, create_loops
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents

@@ -150,7 +150,7 @@ def test_broken_invariants_are_told_in_words(ledger_db, monkeypatch):
 
 def test_a_connection_where_none_may_be_is_found(far, client):
     with socket.socket() as opened:
-        with no_sockets(), pytest.raises(AssertionError, match="where none may be"):
+        with no_sockets(), pytest.raises(AssertionError, match="inside no_sockets"):
             opened.connect(("127.0.0.1", far.port))
         opened.connect(("127.0.0.1", far.port))
 
@@ -160,5 +160,5 @@ def test_a_clock_moves_only_when_it_is_turned():
     assert (clock.wall_ms(), clock.monotonic_ms()) == (1_000, 0)
     clock.advance(1.5)
     assert (clock.wall_ms(), clock.monotonic_ms()) == (2_500, 1_500)
-    with pytest.raises(ValueError, match="does not go back"):
+    with pytest.raises(ValueError, match="cannot go back"):
         clock.advance(-1)

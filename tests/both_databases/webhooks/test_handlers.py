@@ -643,7 +643,7 @@ def test_a_handler_that_opens_a_connection_is_found_and_set_aside(ledger_db: Led
                 for _ in range(QUICK.tries_max):
                     work(made)
             row = row_of(made)
-            assert (row.state, "where none may be" in row.last_error) == ("parked", True)
+            assert (row.state, "inside no_sockets" in row.last_error) == ("parked", True)
             assert open_kinds(made) == ["handler_poison"]
         bank.setblocking(False)
         with pytest.raises(BlockingIOError):

@@ -124,7 +124,7 @@ async def test_an_effect_is_asked_for_from_any_session_once_for_its_key(
             await charge.later(db, 7, cents=5)
             await db.rollback()
             assert (await charge.later(db, 7, cents=5)).created
-            with pytest.raises(PayloadMismatchError, match="charge '7' was asked for before"):
+            with pytest.raises(PayloadMismatchError, match="charge '7' was already enqueued"):
                 await charge.later(db, 7, cents=6)
             with pytest.raises(TypeError, match="cents"):
                 await charge.later(db, 8, cents="many")  # type: ignore[arg-type]
@@ -214,7 +214,7 @@ async def test_a_job_is_done_once_in_the_programs_database_or_cancelled_for_good
             assert not expire.later(db, 1).created
             expire.later(db, 2, why="sold", after=timedelta(hours=1))
             expire.later(db, 3, after=timedelta(hours=1))
-            with pytest.raises(PayloadMismatchError, match="expire '1' was asked for before"):
+            with pytest.raises(PayloadMismatchError, match="expire '1' was already enqueued"):
                 expire.later(db, 1, "sold")
             with pytest.raises(TypeError, match="timedelta"):
                 expire.later(db, 5, after=600)  # type: ignore[call-overload]

@@ -21,8 +21,8 @@ from landed._internal.instrumentation import ignore_event
 from landed._internal.retention_periods import DAY_S, InstallationDelays, RetentionLimits
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import queue as queue_rows
-from landed.effects.context import WorkerContext, WorkerSettings
-from landed.effects.models import EffectState
+from landed.effects.context import WorkerContext
+from landed.effects.models import EffectState, WorkerSettings
 from landed.effects.rate_limit import RateLimiter
 from landed.inbox.classification import SourceConfig
 from landed.inbox.retention import RetentionPolicy
@@ -396,23 +396,23 @@ def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on
         NotExecuted(),
     ):
         assert rate_limiter.take_some(1)
-        rate_limiter.answered(answer)
+        rate_limiter.record_outcome(answer)
     assert not rate_limiter.is_open, "an answer in between shows that it lives"
     for _ in range(3):
         assert rate_limiter.take_some(1)
-        rate_limiter.answered(NotSent())
+        rate_limiter.record_outcome(NotSent())
     assert rate_limiter.is_open
     assert rate_limiter.room(8) == 0
     clock.advance(11)
     assert rate_limiter.room(8) == 1
     assert rate_limiter.take_some(1)
     assert not rate_limiter.take_some(1), "one probe at a time"
-    rate_limiter.answered(NotSent())
+    rate_limiter.record_outcome(NotSent())
     clock.advance(9)
     assert rate_limiter.room(8) == 0, "the pause grows"
     clock.advance(12)
     assert rate_limiter.take_some(1)
-    rate_limiter.answered(RejectedByRecipient())
+    rate_limiter.record_outcome(RejectedByRecipient())
     assert rate_limiter.room(8) == 8
 
 
@@ -421,7 +421,7 @@ def test_sends_and_resends_together_take_no_more_places_than_the_contract_has():
 
     rate_limiter = flow_of(workers.Turned())
     assert [rate_limiter.take_some(1) for _ in range(9)] == [True] * 8 + [False]
-    rate_limiter.answered(RejectedByRecipient())
+    rate_limiter.record_outcome(RejectedByRecipient())
     assert rate_limiter.room(8) == 1
 
 
@@ -489,7 +489,7 @@ def forgetful(
         ),
         (
             forgetful(RetentionLimits(receipts_s=90 * DAY_S), retry_s=None),
-            ["receipts of shop may not be forgotten after 90.00 days: nobody knows producer retry"],
+            ["receipts of shop may not be forgotten after 90.00 days: nobody knows source retry"],
         ),
         (
             forgetful(RetentionLimits(payloads_s=DAY_S), retry_s=DAY_S),

@@ -27,13 +27,13 @@ MUTATIONS = {
         lambda c: c.is_recorded and c.faults,
     ),
     "row 1: a returned response is ignored": Mutation(
-        "(seen is None or isinstance(seen.answer, EXECUTED))",
+        "(seen is None or isinstance(seen.outcome, EXECUTED))",
         "True",
         lambda c: not c.is_recorded and c.errors == "return response" and c.faults,
     ),
     "row 2: not executed is unknown": Mutation(
-        "    return _limit_retries(attempt, answer)",
-        "    return _limit_retries(attempt, Ambiguous() if isinstance(answer, NOT_EXECUTED) else answer)",
+        "    return _limit_retries(attempt, outcome)",
+        "    return _limit_retries(attempt, Ambiguous() if isinstance(outcome, NOT_EXECUTED) else outcome)",
         lambda c: c.is_plain and c.faults[:1] == ("429",),
     ),
     "row 2: a read outage is unknown": Mutation(
@@ -42,8 +42,8 @@ MUTATIONS = {
         lambda c: c.before == "token outage",
     ),
     "row 3: a rejection is retried": Mutation(
-        "answer = _refine_rejection(answer, attempt.claim)",
-        "answer = NotExecuted()",
+        "outcome = _refine_rejection(outcome, attempt.claim)",
+        "outcome = NotExecuted()",
         lambda c: c.is_plain and c.faults[:1] == ("402",),
     ),
     "row 3: an error inside a 200 is an incident": Mutation(
@@ -82,12 +82,12 @@ MUTATIONS = {
         lambda c: c.deduplicates and set(c.faults) & set(REDIRECTS),
     ),
     "row 5: an exception after a 2xx is ignored": Mutation(
-        "if not attempt.error or not isinstance(send.answer, EXECUTED):",
+        "if not attempt.error or not isinstance(send.outcome, EXECUTED):",
         "if True:",
         lambda c: c.is_recorded and c.after == "bug",
     ),
     "row 6: unknown is retried without a key": Mutation(
-        "        return answer  # the contract allows no retry",
+        "        return outcome  # the contract allows no retry",
         "        return NotSent()",
         lambda c: c.is_recorded and not c.deduplicates and "lost" in c.faults,
     ),
@@ -102,17 +102,17 @@ MUTATIONS = {
         lambda c: c.is_plain and c.retry_unknown and c.faults,
     ),
     "row 7: every rejection is final": Mutation(
-        'attempt.is_keyed and (answer.code == "402" or send.is_replay)',
+        'attempt.is_keyed and (outcome.code == "402" or send.is_replay)',
         "True",
         lambda c: c.is_plain and c.faults == ("lost", "400"),
     ),
     "row 7: no rejection is final": Mutation(
-        'attempt.is_keyed and (answer.code == "402" or send.is_replay)',
+        'attempt.is_keyed and (outcome.code == "402" or send.is_replay)',
         "False",
         lambda c: c.is_plain and c.deduplicates and "402" in c.faults[1:],
     ),
     "row 7: a 409 is not retried": Mutation(
-        'attempt.is_keyed and answer.code == "409"',
+        'attempt.is_keyed and outcome.code == "409"',
         "False",
         lambda c: c.is_plain and c.client == "api" and c.deduplicates and "409" in c.faults,
     ),

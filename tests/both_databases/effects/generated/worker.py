@@ -26,7 +26,7 @@ from landed import Api, Landed
 from landed.db.tables import effects as rows
 from landed.effects import attempts as ending
 from landed.effects import executor
-from landed.effects.context import WorkerSettings
+from landed.effects.models import WorkerSettings
 from landed.providers import Smtp, Stripe
 from tests.both_databases.effects.generated.mutations import apply_mutation
 

@@ -54,13 +54,13 @@ def test_a_contract_without_weakness_has_no_warning():
 @pytest.mark.parametrize(
     ("contract", "sentence"),
     [
-        (Contract(), "the same key is not safe"),
+        (Contract(), "the provider does not deduplicate"),
         (replace(FINE, ambiguity=Ambiguity.DUPLICATES_TOLERATED), "without a reason"),
         (replace(FINE, statuses=StatusMap(success=("200",))), "success is not durable"),
-        (replace(FINE, retry_window_s=8 * 86_400.0), "forgets the key"),
+        (replace(FINE, retry_window_s=8 * 86_400.0), "the idempotency key expires"),
         (
             replace(FINE, lookup=Lookup(lag_s=None, absence=Finality.EXPIRY)),
-            "without a lag bound",
+            "without a bound on its lag",
         ),
         (replace(FINE, lookup=Lookup(absence=Finality.QUIESCENCE)), "quiescence_s"),
         (replace(FINE, lookup=Lookup(absence=Finality.TOMBSTONE)), "rely on a tombstone"),
@@ -192,7 +192,7 @@ def test_a_contract_comes_back_from_its_declaration_as_it_was(contract):
 
 
 def test_a_contract_of_another_version_is_not_guessed_at():
-    with pytest.raises(ValueError, match="does not know"):
+    with pytest.raises(ValueError, match="unsupported field"):
         contract_of(FINE.declaration().replace(b'"source"', b'"sauce"'))
 
 
