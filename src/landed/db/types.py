@@ -43,6 +43,7 @@ class Id(Uuid[UUID]):
     """SQLAlchemy's ``Uuid`` type, with faster decoding for databases that store it as text."""
 
     def result_processor(self, dialect: Dialect, _coltype: object) -> Callable[[Any], Any] | None:
+        """Return the decoder, or ``None`` if the driver returns UUIDs itself."""
         return None if dialect.supports_native_uuid else _id_of
 
 
@@ -78,9 +79,11 @@ class Payload(TypeDecorator[StoredPayload]):
     cache_ok = True
 
     def process_bind_param(self, value: StoredPayload | None, dialect: Dialect) -> bytes | None:  # noqa: ARG002
+        """Encrypt a value before it is stored."""
         return None if value is None else get_encryption_keys().protect(value)
 
     def process_result_value(self, value: bytes | None, dialect: Dialect) -> StoredPayload | None:  # noqa: ARG002
+        """Decrypt a stored value."""
         return None if value is None else get_encryption_keys().read(value)
 
 
@@ -94,9 +97,11 @@ class PayloadText(TypeDecorator[str]):
     cache_ok = True
 
     def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:  # noqa: ARG002
+        """Encrypt a value before it is stored."""
         return None if value is None else get_encryption_keys().protect_text(value)
 
     def process_result_value(self, value: str | None, dialect: Dialect) -> str | None:  # noqa: ARG002
+        """Decrypt a stored value."""
         return None if value is None else get_encryption_keys().read_text(value)
 
 

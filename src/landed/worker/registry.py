@@ -103,9 +103,9 @@ else:
 
 
 class TransportRef(str):
-    """A broker's offset, tag or sequence: evidence, and never an identity.
+    """A broker's offset, delivery tag or sequence number, for diagnostics.
 
-    A type of its own, so that it can be refused as an effect key.
+    It can change when an event is redelivered, so do not use it as the key of an effect.
     """
 
     __slots__ = ()
