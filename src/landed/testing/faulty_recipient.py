@@ -49,7 +49,7 @@ from landed.idempotency import (
     key_status,
     tombstone,
 )
-from landed.idempotency.models import KeyedRequest, asked_key, keyed_request, keys
+from landed.idempotency.models import KeyedRequest, keyed_request, keys, parse_path_key
 
 T = TypeVar("T")
 
@@ -300,7 +300,9 @@ class _Handler(BaseHTTPRequestHandler):
         self._respond(200 if found.state is KeyState.TOMBSTONED else 409, found)
 
     def _key(self) -> str:
-        return asked_key(unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone")))
+        return parse_path_key(
+            unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone"))
+        )
 
     def _effect(self, body: bytes) -> None:
         recipient, fence = self.recipient, self.headers.get("landed-fence", "")
