@@ -1,4 +1,4 @@
-"""Alembic in a service's own project, beside the tables that Landed makes."""
+"""Alembic in an application whose database also has Landed's tables."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ with create_engine(context.config.get_main_option("sqlalchemy.url")).connect() a
 """
 
 
-def test_alembic_finds_nothing_to_drop_of_the_tables_that_are_ours(ledger_db, tmp_path):
+def test_alembic_does_not_drop_landeds_tables(ledger_db, tmp_path):
     """Guards against a service's next migration removing every receipt and effect."""
     orders = MetaData()
     Table("orders", orders, Column("id", Integer, primary_key=True))

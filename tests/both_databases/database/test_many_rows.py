@@ -35,7 +35,7 @@ def test_every_value_comes_back_as_it_was(ledger_db, rows):
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_a_text_is_not_cut_short_at_a_nul(ledger_db):
+def test_a_string_is_not_truncated_at_a_nul(ledger_db):
     rows = [NOTHING, (UUID(int=2), "order\x0077", *EMPTY[2:])]
     assert stored(ledger_db, rows) == rows
 

@@ -1,4 +1,4 @@
-"""``landed migrate``: what it applies, what it says, and its exit codes."""
+"""``landed migrate``: its migrations, output and exit codes."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def count(db: Session) -> int:
     return db.execute(text("SELECT 7")).scalar_one()
 
 
-def test_a_program_that_must_not_migrate_says_who_does(url, capsys):
+def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
     """Guards against a program that makes tables where only the deployment may."""
     engine = create_engine(url)
     shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)

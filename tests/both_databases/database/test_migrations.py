@@ -1,4 +1,4 @@
-"""Migrations: the tables they leave, four replicas at once, and databases that are not ours."""
+"""Migrations: the resulting tables, concurrent replicas, and incompatible databases."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_processes_that_start_together_all_become_ready_without_a_line_of_error(
     engine.dispose()
 
 
-def test_a_database_of_a_newer_version_is_refused(ledger_db):
+def test_a_database_of_a_newer_version_is_rejected(ledger_db):
     ledger_db.transact(
         lambda conn: conn.execute(insert(migrations.applied).values(tables="core", version=99))
     )
@@ -125,7 +125,7 @@ def _note(done, name, _conn):
     done.append(name)
 
 
-def test_a_database_without_tables_is_refused_where_nothing_may_be_migrated(empty_url):
+def test_a_database_without_tables_is_rejected_without_auto_migrate(empty_url):
     engine = open_engine(empty_url)
     with pytest.raises(IncompatibleStorageError, match="landed migrate"):
         meta.prepare(engine, CONTEXT, auto_migrate=False)
@@ -152,7 +152,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
-def test_a_missing_right_is_named_with_its_table_and_what_to_grant(ledger_db):
+def test_a_missing_privilege_is_reported_with_its_table_and_the_grant(ledger_db):
     """Guards against a mistake in the configuration that is taken for a busy database."""
     with ledger_db.engine.begin() as conn:
         conn.exec_driver_sql("DROP ROLE IF EXISTS may_only_read")
@@ -171,12 +171,12 @@ def test_a_missing_right_is_named_with_its_table_and_what_to_grant(ledger_db):
         conn.exec_driver_sql("DROP ROLE may_only_read")
 
 
-def test_another_ledger_name_refuses_to_start(ledger_db):
+def test_another_application_name_fails_at_startup(ledger_db):
     with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
         meta.prepare(ledger_db.engine, AppContext("renamed", ledger_db.app_context.digest_key))
 
 
-def test_another_digest_key_refuses_to_start(ledger_db):
+def test_another_digest_key_fails_at_startup(ledger_db):
     with pytest.raises(ConfigurationError, match="digest key"):
         meta.prepare(ledger_db.engine, AppContext("tests", b"lost and made anew"))
 
@@ -191,7 +191,7 @@ def test_another_digest_key_refuses_to_start(ledger_db):
         ("payload", b"other"),
     ],
 )
-def test_what_a_quarantine_recorded_cannot_be_changed_by_raw_sql(ledger_db, column, value):
+def test_quarantine_records_cannot_be_changed_by_raw_sql(ledger_db, column, value):
     receipt = ledger_db.app_context.new_id()
     ledger_db.transact(
         lambda conn: conn.execute(

@@ -418,13 +418,13 @@ def walks(db, rows, *, level="2"):
     }
 
 
-def test_timed_queries_never_walk_through_terminal_rows(ledger_db):
+def test_timed_queries_never_scan_terminal_rows(ledger_db):
     assert walks(ledger_db, 20_000) == {name: [] for name in _TIMED}
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("has_statistics", [False, True])
-def test_nor_do_they_take_a_step_for_each_row_of_an_index(ledger_db, has_statistics):
+def test_timed_queries_do_not_visit_every_row_of_an_index(ledger_db, has_statistics):
     """Guards against a worker that holds SQLite's one writer's place longer with every event there was."""
     rows, steps = 5_000, Counter()
     walks(ledger_db, rows, level="n % 2")  # not erased yet
@@ -443,7 +443,7 @@ def test_nor_do_they_take_a_step_for_each_row_of_an_index(ledger_db, has_statist
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("name", ["begin", "supersede"])
-def test_older_versions_are_looked_for_in_the_index_of_what_is_open(ledger_db, name):
+def test_older_versions_are_found_with_the_index_of_open_effects(ledger_db, name):
     walks(ledger_db, 10)
     found = "\n".join(plans(ledger_db, _TIMED[name](ledger_db.app_context)))
     assert "effects_open_order" in found, found
@@ -461,7 +461,7 @@ def test_effects_are_found_by_their_ids_though_the_statistics_are_of_a_young_dat
     ] == []
 
 
-def test_what_an_event_caused_is_found_among_many_messages_that_have_no_cause(ledger_db):
+def test_the_messages_of_an_event_are_found_among_many_without_a_cause(ledger_db):
     """Guards against a housekeeper that holds SQLite's one writer's place while it walks through them."""
     fill(ledger_db, 5_000)
     with ledger_db.engine.begin() as conn:
@@ -472,7 +472,7 @@ def test_what_an_event_caused_is_found_among_many_messages_that_have_no_cause(le
 
 
 @pytest.mark.long
-def test_timed_queries_never_walk_through_a_million_terminal_rows(ledger_db):
+def test_timed_queries_never_scan_a_million_terminal_rows(ledger_db):
     assert walks(ledger_db, 1_000_000) == {name: [] for name in _TIMED}
 
 
@@ -516,7 +516,7 @@ def _until(conn, setting, value):
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("weak", ["off", "local"])
-def test_a_weak_synchronous_commit_is_raised_for_our_transactions_alone(ledger_db, weak):
+def test_synchronous_commit_is_forced_only_for_landeds_transactions(ledger_db, weak):
     name = ledger_db.engine.url.database
     with ledger_db.engine.connect() as conn:
         conn.execution_options(isolation_level="AUTOCOMMIT")

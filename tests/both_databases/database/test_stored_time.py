@@ -1,4 +1,4 @@
-"""A SQLite ledger on a host whose clock was put back while nothing ran."""
+"""A SQLite database on a host whose clock was set back while the application was stopped."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def claim(runtime: Any, owner: str) -> int:
     )
 
 
-def test_a_claim_of_a_killed_worker_ends_in_time_although_the_clock_was_put_back(tmp_path: Path):
+def test_a_killed_workers_lease_expires_on_time_after_the_clock_is_set_back(tmp_path: Path):
     with life(tmp_path, Host()) as first:
         receive(first)
         assert claim(first, "killed") == 1
@@ -92,7 +92,7 @@ def test_a_claim_of_a_killed_worker_ends_in_time_although_the_clock_was_put_back
         assert claim(second, "next") == 1, "half a minute later, and not an hour"
 
 
-def test_what_is_due_a_second_later_is_so_although_the_clock_is_put_back_meanwhile(tmp_path: Path):
+def test_delayed_work_becomes_due_on_time_when_the_clock_is_set_back(tmp_path: Path):
     host = Host()
     with life(tmp_path, host) as runtime:
         receive(runtime)
@@ -103,7 +103,7 @@ def test_what_is_due_a_second_later_is_so_although_the_clock_is_put_back_meanwhi
 
 
 @pytest.mark.parametrize("by", ["receipt", "beat", "housekeeping"])
-def test_time_goes_on_from_the_newest_record_and_the_jump_is_told(tmp_path: Path, by: str):
+def test_time_continues_from_the_newest_record_and_the_jump_is_logged(tmp_path: Path, by: str):
     with life(tmp_path, Host()) as first:
         match by:
             case "receipt":
@@ -120,7 +120,7 @@ def test_time_goes_on_from_the_newest_record_and_the_jump_is_told(tmp_path: Path
         assert 3595 < behind["seconds"] < 3605
 
 
-async def test_workers_write_down_what_time_it_is(tmp_path: Path):
+async def test_workers_store_the_current_time(tmp_path: Path):
     host = Host(off_ms=HOUR_MS)
     with life(tmp_path, host) as first:
         await create_worker(first, queues=["housekeeping"]).run_until_idle()
@@ -130,7 +130,7 @@ async def test_workers_write_down_what_time_it_is(tmp_path: Path):
         assert second.app_context.now_us() >= before_us
 
 
-def test_nothing_is_told_of_a_clock_that_is_right(tmp_path: Path):
+def test_a_correct_clock_logs_nothing(tmp_path: Path):
     told: list[Any] = []
     for _ in range(2):
         with life(tmp_path, Host(), told) as runtime:
@@ -138,7 +138,7 @@ def test_nothing_is_told_of_a_clock_that_is_right(tmp_path: Path):
     assert [name for name, _ in told if name == "app.clock_behind"] == []
 
 
-async def test_a_signed_time_is_judged_by_the_hosts_clock_and_not_by_one_that_was_ahead(
+async def test_a_signed_timestamp_is_checked_against_the_hosts_unadjusted_clock(
     tmp_path: Path,
 ):
     """Else every delivery would be refused as stale from then on."""

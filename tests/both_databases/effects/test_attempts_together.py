@@ -1,4 +1,4 @@
-"""Attempts that are begun and ended together: one in trouble troubles no other, and a kill loses none."""
+"""Attempts that start and end in one transaction: failures are isolated, and a kill loses none."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def seen(acme, ids):
     return [acme.see(effect_id) for effect_id in ids]
 
 
-async def test_several_are_begun_and_ended_by_the_statements_of_one(ledger_db):
+async def test_several_attempts_use_the_same_statements_as_one(ledger_db):
     async def send(call):
         return call.answer("200", result=b"ok")
 
@@ -52,7 +52,7 @@ async def test_several_are_begun_and_ended_by_the_statements_of_one(ledger_db):
         assert words.count("DELETE") == 1
 
 
-async def test_one_that_may_not_be_begun_hinders_no_other(ledger_db):
+async def test_an_effect_that_cannot_start_blocks_no_other(ledger_db):
     async with workers.acme(
         ledger_db, contract=worker_lives.FENCED, policy=OrderPolicy.STRICT
     ) as acme:
@@ -84,7 +84,7 @@ async def test_one_that_may_not_be_begun_hinders_no_other(ledger_db):
         assert len(acme.attempts(newer)) == len(acme.attempts(held)) == 0
 
 
-async def test_each_of_several_is_ended_by_its_own_answer(ledger_db):
+async def test_each_attempt_in_a_group_gets_its_own_outcome(ledger_db):
     answers = {"k0": "200", "k1": "402", "k2": "429", "k3": None, "k4": "200"}
 
     async def send(call):
@@ -107,7 +107,7 @@ async def test_each_of_several_is_ended_by_its_own_answer(ledger_db):
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
-async def test_a_group_of_ends_that_fails_is_written_one_by_one(ledger_db, monkeypatch, is_kept):
+async def test_a_failed_group_commit_is_stored_one_by_one(ledger_db, monkeypatch, is_kept):
     real = WorkerContext.transact
 
     async def transact(worker_context, work, *, is_durable=True):
@@ -149,9 +149,7 @@ class Away:
         monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
 
 
-async def test_an_answer_counts_that_comes_after_the_rescuer_and_after_a_failed_write(
-    ledger_db, monkeypatch
-):
+async def test_an_outcome_is_applied_after_recovery_and_a_failed_write(ledger_db, monkeypatch):
     """Guards against the rescuer's end of the attempt that is taken for this answer's."""
 
     async def send(call):
@@ -171,7 +169,7 @@ async def test_an_answer_counts_that_comes_after_the_rescuer_and_after_a_failed_
         assert acme.attempts(ids[0])[0].late_outcome == "success"
 
 
-async def test_answers_in_hand_outlive_a_database_that_is_away(ledger_db, monkeypatch):
+async def test_pending_outcomes_survive_a_database_outage(ledger_db, monkeypatch):
     """Where nobody can be asked later, an answer that was given up would be a doubt for ever."""
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far, contract=worker_lives.NOTHING) as acme:
@@ -182,7 +180,7 @@ async def test_answers_in_hand_outlive_a_database_that_is_away(ledger_db, monkey
             assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
 
 
-async def test_a_worker_that_has_to_leave_waits_for_no_database(ledger_db, monkeypatch):
+async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(ledger_db, monkeypatch):
     monkeypatch.setattr(results, "SHUTDOWN_S", 0.0)
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
@@ -201,7 +199,7 @@ async def test_a_worker_that_has_to_leave_waits_for_no_database(ledger_db, monke
 @pytest.mark.parametrize(
     "point", ["crash-14", "crash-15", "crash-16", "crash-18", "crash-19", "crash-20"]
 )
-async def test_a_worker_killed_with_a_batch_in_hand_loses_none_of_it(ledger_db, point):
+async def test_a_worker_killed_during_a_batch_loses_no_effect(ledger_db, point):
     """Whatever was begun and not ended is unknown, sent or not; and each acts once in the end."""
     contract = replace(worker_lives.REPLAYS, timeout_s=5.0)
     with fake_recipients() as far:
@@ -236,9 +234,7 @@ async def test_a_worker_killed_with_a_batch_in_hand_loses_none_of_it(ledger_db, 
 
 
 @pytest.mark.parametrize("at", [0, 2])
-def test_a_row_that_may_not_be_written_is_an_error_of_the_database_wherever_it_stands(
-    ledger_db, at
-):
+def test_a_constraint_violation_in_any_row_is_a_database_error(ledger_db, at):
     taken = "m0"
     message = lambda name: outbox.OutboxMessage(  # noqa: E731
         kind="event",

@@ -1,4 +1,4 @@
-"""One effect for one meaning, however often it is asked for, and in whatever transaction."""
+"""Each key identifies one effect, however often and in whichever transaction it is enqueued."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
     return effects.Ordered(domain="invoice", key=key, version=version, policy=policy)
 
 
-def test_two_events_that_ask_for_one_effect_share_its_row(ledger_db):
+def test_two_events_that_enqueue_one_effect_share_its_row(ledger_db):
     first = ask(ledger_db, "k", cause=Cause(kind="receipt", id="r1"))
     second = ask(ledger_db, "k", cause=Cause(kind="receipt", id="r2"))
     third = ask(ledger_db, "k", cause=Cause(kind="receipt", id="r2"))
@@ -51,7 +51,7 @@ def test_two_events_that_ask_for_one_effect_share_its_row(ledger_db):
         assert sorted(conn.execute(select(effect_causes.c.cause_id)).scalars()) == ["r1", "r2"]
 
 
-def test_one_event_may_ask_for_three_effects_and_a_repeat_adds_none(ledger_db):
+def test_one_event_enqueues_three_effects_and_a_duplicate_adds_none(ledger_db):
     for _ in range(2):
         for key in ("a", "b", "c"):
             ask(ledger_db, key)
@@ -61,7 +61,7 @@ def test_one_event_may_ask_for_three_effects_and_a_repeat_adds_none(ledger_db):
 
 
 @pytest.mark.parametrize("state", ["pending", "unknown", "confirmed"])
-def test_another_payload_under_a_known_key_is_refused_before_any_write(ledger_db, state):
+def test_another_payload_under_a_known_key_is_rejected_before_any_write(ledger_db, state):
     make = {
         "pending": lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("k")),
         "unknown": lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"),
@@ -85,7 +85,7 @@ def test_spellings_of_one_payload_are_one_effect_and_large_integers_are_exact(le
         ask(ledger_db, "t", {"n": 2**53 + 1})
 
 
-def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):
+def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(ledger_db):
     app_context = ledger_db.app_context
     before = ledger_db.transact(lambda conn: worker_lives.doubted(app_context.on(conn), "rev/1"))
     revision = worker_lives.intent("rev/2", {"cents": 900})
@@ -113,7 +113,7 @@ def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):
     assert old.idempotency_key != new.idempotency_key
 
 
-def test_keys_come_from_the_meaning_and_the_database_alone(ledger_db):
+def test_idempotency_keys_depend_only_on_the_effect_and_the_database(ledger_db):
     ours = ask(ledger_db, "invoice/1")
     elsewhere = AppContext("another name", ledger_db.app_context.digest_key)
     again = ledger_db.transact(
@@ -152,7 +152,7 @@ def test_a_rolled_back_savepoint_takes_its_effects_and_numbers_with_it(ledger_db
     assert versions == [1, 2]
 
 
-def test_one_version_under_two_keys_is_refused_and_writes_nothing(ledger_db):
+def test_one_version_under_two_keys_is_rejected_and_writes_nothing(ledger_db):
     ask(ledger_db, "a", order=ordered(7))
     with ledger_db.engine.connect() as conn:
         before = worker_lives.counts(conn)
@@ -163,7 +163,7 @@ def test_one_version_under_two_keys_is_refused_and_writes_nothing(ledger_db):
         assert worker_lives.counts(conn) == before
 
 
-def test_an_old_decision_is_recorded_as_behind_the_head(ledger_db):
+def test_an_old_version_is_stored_as_behind_the_head(ledger_db):
     new = ask(ledger_db, "new", order=ordered(5, OrderPolicy.LATEST_WINS))
     old = ask(ledger_db, "old", order=ordered(3, OrderPolicy.LATEST_WINS))
     with ledger_db.engine.connect() as conn:
@@ -172,7 +172,7 @@ def test_an_old_decision_is_recorded_as_behind_the_head(ledger_db):
         assert conn.execute(select(order_heads.c.last_version)).scalar() == 5
 
 
-def test_a_newer_strict_effect_begins_only_after_the_older_is_settled(ledger_db):
+def test_a_newer_strict_effect_starts_only_after_the_older_has_ended(ledger_db):
     app_context = ledger_db.app_context
     old = ask(ledger_db, "old", order=ordered())
     new = ask(ledger_db, "new", order=ordered())
@@ -194,7 +194,7 @@ def test_a_newer_strict_effect_begins_only_after_the_older_is_settled(ledger_db)
     assert isinstance(ledger_db.transact(begin), beginning.BegunAttempt)
 
 
-def test_what_is_newest_at_one_recipient_says_nothing_at_another(ledger_db):
+def test_each_recipient_has_its_own_order(ledger_db):
     app_context = ledger_db.app_context
 
     def _asked(recipient, version):
@@ -213,7 +213,7 @@ def test_what_is_newest_at_one_recipient_says_nothing_at_another(ledger_db):
         assert deadlines.newer_confirmed_us(conn, worker_lives.seen(conn, older)) is None
 
 
-def test_latest_wins_cancels_older_ones_never_begun_and_asks_about_the_others(ledger_db):
+def test_latest_wins_cancels_unstarted_older_versions_and_checks_the_others(ledger_db):
     app_context = ledger_db.app_context
     asked = [
         ask(ledger_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)
@@ -245,7 +245,7 @@ def test_latest_wins_cancels_older_ones_never_begun_and_asks_about_the_others(le
     assert queues == {asked[1].effect_id: "reconcile:acme"}
 
 
-def test_many_transactions_that_ask_for_one_new_key_share_one_row(ledger_db):
+def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(ledger_db):
     writers, each = (10, 10) if ledger_db.is_postgres else (4, 5)
     engines = [ledger_db.open() for _ in range(writers)]
 
@@ -273,7 +273,7 @@ def test_many_transactions_that_ask_for_one_new_key_share_one_row(ledger_db):
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-def test_two_user_transactions_that_ask_for_one_key_at_once(ledger_db, level):
+def test_two_application_transactions_enqueue_one_key_concurrently(ledger_db, level):
     """The second waits for the first; under the stricter levels it must run again."""
     engine = ledger_db.open().execution_options(isolation_level=level)
     app_context = ledger_db.app_context
@@ -309,7 +309,7 @@ def test_two_user_transactions_that_ask_for_one_key_at_once(ledger_db, level):
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
-def test_who_asks_whether_it_is_overtaken_waits_for_a_newer_version_that_begins(ledger_db):
+def test_the_overtaken_check_waits_for_a_newer_version_that_is_starting(ledger_db):
     """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
 
     On SQLite there is one writer, so nobody asks meanwhile.
@@ -361,7 +361,7 @@ def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
     raise AssertionError("nobody waits for a lock")
 
 
-def test_of_two_workers_that_hold_one_effect_only_one_begins(ledger_db):
+def test_only_one_of_two_workers_starts_an_attempt(ledger_db):
     app_context = ledger_db.app_context
     asked = ask(ledger_db, "k")
     with ledger_db.engine.connect() as conn:

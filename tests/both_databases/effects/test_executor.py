@@ -1,4 +1,4 @@
-"""The executor over a real HTTP recipient: what an answer, a lost one, or none at all makes of an effect."""
+"""The executor against a real HTTP recipient, with normal, lost and missing responses."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ async def test_a_due_effect_is_sent_once_and_confirmed(ledger_db):
             assert await acme.executor.run_once() == 0
 
 
-async def test_the_bytes_and_the_key_are_those_on_record_in_every_attempt(ledger_db):
+async def test_every_attempt_sends_the_stored_bytes_and_key(ledger_db):
     with fake_recipients(faults=deque(["status:429", "status:429"])) as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -78,7 +78,7 @@ async def test_the_bytes_and_the_key_are_those_on_record_in_every_attempt(ledger
         (ValueError("\0\ud800"), EffectState.UNKNOWN),
     ],
 )
-async def test_an_answer_that_no_database_could_hold_is_kept_all_the_same(ledger_db, answer, state):
+async def test_a_response_with_unstorable_characters_is_still_stored(ledger_db, answer, state):
     async def send(_call):
         if isinstance(answer, ValueError):
             raise answer
@@ -107,7 +107,7 @@ async def test_an_answer_that_no_database_could_hold_is_kept_all_the_same(ledger
         ("status:202", EffectState.ACCEPTED, "accepted"),
     ],
 )
-async def test_what_comes_back_over_http_decides(ledger_db, fault, state, outcome):
+async def test_the_http_response_determines_the_state(ledger_db, fault, state, outcome):
     with fake_recipients(faults=deque([fault])) as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -117,7 +117,7 @@ async def test_what_comes_back_over_http_decides(ledger_db, fault, state, outcom
             assert len(far.requests) == 1, "nothing is sent again down below"
 
 
-async def test_a_refused_connection_is_no_doubt(ledger_db):
+async def test_a_refused_connection_is_not_an_unknown_outcome(ledger_db):
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # bound, and not listening
         far = SimpleNamespace(url=f"http://127.0.0.1:{taken.getsockname()[1]}")
@@ -148,7 +148,7 @@ async def _timeout(_call):
 
 
 @pytest.mark.parametrize("send", [_raise, _cancel_inside, _timeout])
-async def test_whatever_a_sender_does_that_is_no_answer_is_ambiguous(ledger_db, send):
+async def test_any_error_in_the_function_is_an_unknown_outcome(ledger_db, send):
     async with workers.acme(ledger_db, send=send) as acme:
         effect_id = acme.ask("k1")
         await acme.executor.run_once()
@@ -161,7 +161,7 @@ async def test_whatever_a_sender_does_that_is_no_answer_is_ambiguous(ledger_db, 
         assert workers.outcomes(acme.attempts(effect_id)) == ["ambiguous"]
 
 
-async def test_a_sender_that_hangs_is_cut_off_before_its_deadline(ledger_db):
+async def test_a_function_that_hangs_times_out_before_the_send_deadline(ledger_db):
     async with workers.acme(
         ledger_db, contract=replace(worker_lives.REPLAYS, timeout_s=1.0), send=workers.forever
     ) as acme:
@@ -172,7 +172,7 @@ async def test_a_sender_that_hangs_is_cut_off_before_its_deadline(ledger_db):
         assert acme.see(effect_id).state is EffectState.UNKNOWN
 
 
-async def test_a_resend_that_was_never_sent_leaves_the_older_doubt(ledger_db):
+async def test_an_unsent_retry_leaves_the_earlier_attempt_unknown(ledger_db):
     answers = deque(["hang up", NotSent("refused")])
 
     async def send(_call):
@@ -191,7 +191,7 @@ async def test_a_resend_that_was_never_sent_leaves_the_older_doubt(ledger_db):
         assert (effect.state, effect.first_unknown_attempt) == (EffectState.UNKNOWN, 1)
 
 
-async def test_a_worker_that_comes_to_itself_after_the_deadline_does_not_send(ledger_db):
+async def test_a_worker_that_resumes_after_the_deadline_does_not_send(ledger_db):
     """crash-16, crash-21: it was paused between the begin and the first byte."""
     clock = workers.Turned()
     sent = []
@@ -211,7 +211,7 @@ async def test_a_worker_that_comes_to_itself_after_the_deadline_does_not_send(le
         assert workers.outcomes(acme.attempts(effect_id)) == ["not_sent"]
 
 
-async def test_of_two_workers_that_hold_one_effect_one_sends(ledger_db):
+async def test_only_one_of_two_workers_sends_an_effect(ledger_db):
     with fake_recipients() as far:
         worker_settings = replace(workers.QUICK, lease_s=-1000.0)  # every lease has run out already
         async with workers.acme(ledger_db, far, worker_settings=worker_settings) as acme:
@@ -251,7 +251,7 @@ async def test_a_stop_lets_open_sends_finish_and_leaves_the_rest_open(ledger_db)
             assert set(far.executions.values()) == {1}
 
 
-async def test_an_answer_in_hand_is_written_although_the_worker_is_cancelled(ledger_db):
+async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(ledger_db):
     async def send(call):
         return call.answer("200", result=b"ok")
 
@@ -266,7 +266,7 @@ async def test_an_answer_in_hand_is_written_although_the_worker_is_cancelled(led
         assert acme.see(effect_id).state is EffectState.CONFIRMED
 
 
-async def test_a_send_that_is_cancelled_by_the_stop_stays_open_for_the_rescuer(ledger_db):
+async def test_an_attempt_cancelled_by_shutdown_stays_open_for_recovery(ledger_db):
     sending = asyncio.Event()
 
     async def send(_call):
@@ -285,7 +285,7 @@ async def test_a_send_that_is_cancelled_by_the_stop_stays_open_for_the_rescuer(l
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
-async def test_an_end_whose_commit_is_in_doubt_is_read_back_and_written_once(
+async def test_an_outcome_whose_commit_is_unknown_is_read_back_and_stored_once(
     ledger_db, monkeypatch, is_kept
 ):
     from landed._internal.errors import StorageError
@@ -316,7 +316,7 @@ async def test_an_end_whose_commit_is_in_doubt_is_read_back_and_written_once(
             assert far.effects == 1
 
 
-async def test_a_begin_whose_commit_is_in_doubt_sends_nothing(ledger_db, monkeypatch):
+async def test_an_attempt_whose_start_commit_is_unknown_sends_nothing(ledger_db, monkeypatch):
     from landed._internal.errors import StorageError
 
     real = WorkerContext.transact
@@ -439,7 +439,7 @@ def _sending(db) -> int:
         return conn.execute(query).scalar_one()
 
 
-async def test_a_recipient_that_is_down_is_left_alone_and_drained_when_it_is_back(ledger_db):
+async def test_an_unavailable_recipient_is_paused_and_drained_when_it_recovers(ledger_db):
     clock = workers.Turned()
     is_down = True
     sent: list[str] = []
@@ -471,7 +471,7 @@ async def test_a_recipient_that_is_down_is_left_alone_and_drained_when_it_is_bac
         assert sorted(sent) == sorted(f"k{n}" for n in range(20))
 
 
-async def test_a_rate_is_kept_and_what_exceeds_it_stays_due(ledger_db):
+async def test_effects_above_the_rate_limit_stay_due(ledger_db):
     clock = workers.Turned()
     sent = []
 
@@ -523,7 +523,7 @@ async def test_a_stopped_queue_is_not_worked_on(ledger_db):
             assert far.effects == 1
 
 
-async def test_the_rescuer_leaves_alone_what_is_not_overdue_or_was_closed_meanwhile(ledger_db):
+async def test_recovery_skips_attempts_that_are_not_overdue_or_already_closed(ledger_db):
     async with workers.acme(ledger_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")
         begun = ledger_db.transact(
@@ -558,7 +558,7 @@ async def test_the_rescuer_leaves_alone_what_is_not_overdue_or_was_closed_meanwh
         assert await acme.rescuer.run_once() == 0
 
 
-async def test_the_rescuer_looks_again_before_it_closes_an_attempt(ledger_db, monkeypatch):
+async def test_recovery_rereads_an_attempt_before_closing_it(ledger_db, monkeypatch):
     """What it found overdue was resent meanwhile: the newer attempt is in time."""
     async with workers.acme(ledger_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")

@@ -1,4 +1,4 @@
-"""Operators, housekeepers and replicas killed in the middle of what they do: all of it is there, or nothing."""
+"""Operator actions, retention and migrations are atomic when their process is killed."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_killed_at_any_statement_a_release_is_whole_or_absent(ledger_db: LedgerD
 
 
 @SQLITE_FIRST
-def test_killed_after_its_commit_an_act_is_repeated_and_is_one_act(ledger_db: LedgerDb):
+def test_an_action_repeated_after_a_kill_takes_effect_once(ledger_db: LedgerDb):
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
@@ -127,9 +127,7 @@ def test_killed_at_any_statement_an_erasure_took_the_whole_batch_or_nothing(ledg
 
 
 @SQLITE_FIRST
-def test_a_run_whose_process_is_killed_neither_skips_nor_recounts(
-    ledger_db: LedgerDb, tmp_path: Path
-):
+def test_a_killed_replay_neither_skips_nor_recounts(ledger_db: LedgerDb, tmp_path: Path):
     path = tmp_path / "stored.jsonl"
     path.write_text("\n".join(stored(f"i{n}") for n in range(20)))
     plan = runs.RunPlan(kind=runs.BACKFILL, label="old", namespace="shop", source=str(path))

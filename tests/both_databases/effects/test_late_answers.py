@@ -1,4 +1,4 @@
-"""A late answer that meets another worker's move of the same effect, on two connections."""
+"""A late outcome that races with another worker's update of the same effect."""
 
 from __future__ import annotations
 
@@ -15,9 +15,7 @@ pytestmark = pytest.mark.real_loop
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
-async def test_a_late_success_that_meets_the_begin_of_another_attempt_is_not_lost(
-    ledger_db, monkeypatch
-):
+async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(ledger_db, monkeypatch):
     async with workers.acme(ledger_db) as acme:
         app_context, contract = acme.worker_context.app_context, acme.contract
         effect_id = acme.ask("k")

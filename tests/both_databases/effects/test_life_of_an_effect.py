@@ -1,4 +1,4 @@
-"""The life of one effect in the records, answer by answer, on both databases."""
+"""The stored state of an effect after each kind of outcome, on both databases."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ from tests.both_databases import worker_lives
         (Abandoned(), EffectState.UNKNOWN, "abandoned", 1),
     ],
 )
-def test_the_answer_to_a_first_attempt_decides_the_state(ledger_db, answer, state, reason, doubt):
+def test_the_outcome_of_the_first_attempt_determines_the_state(
+    ledger_db, answer, state, reason, doubt
+):
     app_context = ledger_db.app_context
 
     def work(conn):

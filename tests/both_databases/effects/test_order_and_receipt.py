@@ -1,4 +1,4 @@
-"""The story of one id in order, and invariants that notice what is broken."""
+"""Timelines of effects and receipts, and the invariant checks that detect corruption."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def in_state(db, state):
         (EffectState.CANCELLED, "cancelled (operator)", ""),
     ],
 )
-def test_an_effect_says_why_it_stands_there_and_what_comes_next(ledger_db, state, why, waits):
+def test_an_effect_reports_the_reason_for_its_state_and_the_next_step(ledger_db, state, why, waits):
     effect = in_state(ledger_db, state)
     told = story(ledger_db, effect.effect_id)
     assert told.state == state.value
@@ -96,7 +96,7 @@ def test_an_effect_says_why_it_stands_there_and_what_comes_next(ledger_db, state
     assert story(ledger_db, effect.idempotency_key) == told
 
 
-def test_a_receipt_tells_of_its_quarantine_and_what_came_of_it(ledger_db):
+def test_a_receipt_reports_its_quarantine_and_its_consequences(ledger_db):
     app_context = ledger_db.app_context
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
@@ -155,7 +155,7 @@ def broken(db):
         ),
     ],
 )
-def test_each_breach_is_noticed(ledger_db, rule, damage):
+def test_each_invariant_violation_is_detected(ledger_db, rule, damage):
     app_context = ledger_db.app_context
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
@@ -174,7 +174,7 @@ def test_each_breach_is_noticed(ledger_db, rule, damage):
     assert rule in broken(ledger_db)
 
 
-def test_a_payload_that_is_not_what_was_asked_for_is_noticed(ledger_db):
+def test_a_modified_payload_is_detected(ledger_db):
     asked = ledger_db.transact(
         lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("k"))
     )
@@ -213,7 +213,7 @@ def test_an_effects_bytes_and_key_cannot_be_changed(ledger_db):
         conn.execute(update(effect_rows).values(payload=None, effect_key=None))
 
 
-def test_contracts_come_back_as_they_were(ledger_db):
+def test_stored_contracts_are_loaded_unchanged(ledger_db):
     everything = [
         worker_lives.REPLAYS,
         worker_lives.FENCED,

@@ -204,7 +204,7 @@ async def test_the_response_limit_applies_to_the_decoded_body(
         ({"public_only": True}, 0, "retry"),
     ],
 )
-async def test_connections_are_reused_only_with_deduplication_and_private_ones_can_be_refused(
+async def test_connections_are_reused_only_with_deduplication_and_private_ones_can_be_blocked(
     program: Program, is_async: bool, options: dict[str, Any], connections: int, state: str
 ) -> None:
     peers = set()

@@ -1,4 +1,4 @@
-"""Publications on their way out: once it is proven, in order, and never forgotten."""
+"""The publisher delivers messages in order and retries each until it is acknowledged."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ def make_due(made: Shop) -> None:
 # --- Proof ---------------------------------------------------------------------------------------
 
 
-def test_a_message_is_done_only_with_its_proof(ledger_db: LedgerDb):
+def test_a_message_is_done_only_when_it_is_acknowledged(ledger_db: LedgerDb):
     bus = Bus(lambda message: None if len(bus.reached) > 2 else NotDelivered("no"))
     with shop(ledger_db) as made:
         publish(made, ("a", None))
@@ -150,7 +150,7 @@ def test_a_message_is_done_only_with_its_proof(ledger_db: LedgerDb):
             assert conn.execute(select(queue_rows)).all() == []
 
 
-def test_a_sink_that_raises_or_hangs_has_not_taken_anything(ledger_db: LedgerDb):
+def test_a_sink_that_raises_or_hangs_has_not_delivered(ledger_db: LedgerDb):
     class Broken(Bus):
         async def send(self, message):
             self.reached.append(message)
@@ -168,7 +168,9 @@ def test_a_sink_that_raises_or_hangs_has_not_taken_anything(ledger_db: LedgerDb)
         assert made.outbox()[0].state == "queued"
 
 
-def test_a_message_goes_out_again_the_same_after_a_crash_before_its_record(ledger_db: LedgerDb):
+def test_a_message_is_resent_unchanged_after_a_crash_before_its_result_is_stored(
+    ledger_db: LedgerDb,
+):
     with shop(ledger_db) as made:
         publish(made, ("a", "k"))
         bus = Bus()
@@ -207,7 +209,7 @@ def test_a_message_is_a_cloudevent_that_lets_gaps_be_measured(ledger_db: LedgerD
         assert [events[type].get("sequence") for type in "abc"] == ["1", "2", None]
 
 
-def test_a_repeat_after_the_destinations_window_is_noted(ledger_db: LedgerDb):
+def test_a_retry_after_the_deduplication_window_is_logged(ledger_db: LedgerDb):
     facts: list[str] = []
     with shop(ledger_db) as made:
         publish(made, ("a", None))
@@ -250,7 +252,7 @@ def test_a_message_waits_for_the_one_before_it_and_for_no_other_key(ledger_db: L
         assert bus.types.count("r2") == bus.types.count("r3") == 1
 
 
-def test_a_message_held_by_a_publisher_that_stands_still_goes_out_with_the_same_identity(
+def test_a_message_claimed_by_a_stalled_publisher_is_sent_with_the_same_id(
     ledger_db: LedgerDb,
 ):
     with shop(ledger_db) as made:
@@ -282,7 +284,7 @@ def test_a_message_held_by_a_publisher_that_stands_still_goes_out_with_the_same_
         assert states(made) == {"r1": "done", "r2": "done"}
 
 
-def test_a_message_set_aside_blocks_its_key_until_a_person_decides(ledger_db: LedgerDb):
+def test_a_parked_message_blocks_its_key_until_an_operator_resolves_it(ledger_db: LedgerDb):
     bus = Bus(lambda message: Undeliverable("no route") if message.type == "r1" else None)
     with shop(ledger_db) as made:
         publish(made, ("r1", "k"), ("r2", "k"), ("r3", "other"))
@@ -424,7 +426,7 @@ def test_a_destination_that_is_gone_stops_its_queue_and_keeps_its_messages(ledge
         assert sorted(well.types) == ["a", "b"]
 
 
-def test_what_a_destination_asks_to_wait_is_waited_for_all_its_messages(ledger_db: LedgerDb):
+def test_retry_after_pauses_all_messages_to_a_destination(ledger_db: LedgerDb):
     class Hand:
         """A clock that only the test moves."""
 
@@ -481,7 +483,7 @@ def raise_alert(made: Shop) -> None:
     pump(publisher(made, Bus(lambda _message: Undeliverable("no route"))))
 
 
-def test_an_alert_reaches_every_place_and_one_that_is_down_repeats_for_nobody_else(
+def test_an_alert_reaches_every_sink_and_one_outage_causes_no_duplicates(
     ledger_db: LedgerDb,
 ):
     well, ill = [], []
@@ -504,7 +506,7 @@ def test_an_alert_reaches_every_place_and_one_that_is_down_repeats_for_nobody_el
     assert "no route" in json.dumps(well[0])
 
 
-def test_an_alert_goes_to_the_log_if_nothing_else_was_declared(ledger_db: LedgerDb, caplog):
+def test_an_alert_is_logged_if_no_sink_is_registered(ledger_db: LedgerDb, caplog):
     with shop(ledger_db) as made:
         agent = agent_of(made.process(), "alert")
         raise_alert(made)

@@ -1,4 +1,4 @@
-"""Doubt is asked about until evidence ends it; nothing else does, and no second effect comes of it."""
+"""Only evidence resolves an unknown outcome, and resolving it never executes the effect twice."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def finality(absence: Finality, **more):
     return replace(worker_lives.LOOKUP_ONLY, lookup=Lookup(lag_s=0.0, absence=absence, **more))
 
 
-async def test_a_lost_answer_is_found_by_a_lookup(ledger_db):
+async def test_a_lookup_resolves_a_lost_response_and_confirms_the_effect(ledger_db):
     with fake_recipients(faults=deque(["lose"])) as far:
         async with workers.acme(ledger_db, far, contract=worker_lives.LOOKUP_ONLY) as acme:
             effect_id = acme.ask("k1")
@@ -56,7 +56,9 @@ async def test_a_lost_answer_is_found_by_a_lookup(ledger_db):
 
 
 @pytest.mark.parametrize("fault", ["drop", "lose", "half", "status:503"])
-async def test_the_same_key_again_settles_a_doubt_with_one_effect(ledger_db, fault):
+async def test_a_retry_with_the_same_key_resolves_an_unknown_outcome_with_one_execution(
+    ledger_db, fault
+):
     with fake_recipients(faults=deque([fault])) as far:
         async with workers.acme(ledger_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
@@ -85,7 +87,9 @@ async def test_without_a_key_nothing_is_sent_again_before_an_absence_is_final(le
 
 
 @pytest.mark.parametrize("fault", ["drop", "lose"])
-async def test_with_neither_key_nor_lookup_it_stays_unknown_and_a_person_is_asked(ledger_db, fault):
+async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incident(
+    ledger_db, fault
+):
     with fake_recipients(has_keys=False, faults=deque([fault])) as far:
         async with workers.acme(ledger_db, far, contract=worker_lives.NOTHING) as acme:
             effect_id = acme.ask("k1")
@@ -110,7 +114,7 @@ async def test_with_neither_key_nor_lookup_it_stays_unknown_and_a_person_is_aske
             assert far.effects == (1 if fault == "lose" else 0)
 
 
-async def test_a_stored_error_is_not_looped_and_gets_a_review(ledger_db):
+async def test_a_replayed_error_is_not_retried_forever_and_opens_an_incident(ledger_db):
     worker_settings = WorkerSettings(lookup_us=1_000_000, lookup_max_us=60_000_000)
     with fake_recipients(fault="status:500") as far:
         clock = workers.Turned()
@@ -131,7 +135,7 @@ async def test_a_stored_error_is_not_looped_and_gets_a_review(ledger_db):
             assert await acme.reconciler.run_once() == 0, "it comes again only after its delay"
 
 
-async def test_a_key_in_flight_is_asked_for_again_under_the_same_key(ledger_db):
+async def test_a_request_in_flight_is_retried_with_the_same_key(ledger_db):
     with fake_recipients(faults=deque(["status:409"])) as far:
         async with workers.acme(ledger_db, far, contract=RESEND_ONLY) as acme:
             effect = await acme.settle(acme.ask("k1"))
@@ -153,7 +157,7 @@ async def test_a_key_known_with_another_payload_is_never_sent_again(ledger_db):
             assert len(far.requests) == 1
 
 
-async def test_an_absence_that_is_never_final_settles_nothing_until_it_is_found(ledger_db):
+async def test_an_absence_that_is_never_final_resolves_nothing(ledger_db):
     worker_settings = WorkerSettings(lookup_us=1_000_000, lookup_max_us=900_000_000)
     with fake_recipients(faults=deque(["lose"]), hides=True) as far:
         async with workers.acme(
@@ -198,7 +202,7 @@ async def test_an_absence_within_the_lag_after_the_last_possible_send_is_not_use
             assert [row.finality for row in acme.questions(effect_id)] == ["none", "quiescence"]
 
 
-async def test_past_an_enforced_expiry_an_absence_is_final_and_the_old_request_is_refused(
+async def test_after_an_enforced_expiry_absence_is_final_and_the_old_request_is_rejected(
     ledger_db,
 ):
     contract = replace(
@@ -228,7 +232,7 @@ async def test_past_an_enforced_expiry_an_absence_is_final_and_the_old_request_i
             assert (status, far.effects) == (410, 1)
 
 
-async def test_past_the_recipients_memory_nothing_is_sent_and_a_lookup_may_still_settle_it(
+async def test_after_the_key_expires_nothing_is_sent_but_a_lookup_can_resolve_it(
     ledger_db,
 ):
     with fake_recipients(faults=deque(["lose"]), hides=True) as far:
@@ -248,7 +252,7 @@ async def test_past_the_recipients_memory_nothing_is_sent_and_a_lookup_may_still
             assert len(far.requests) == 1
 
 
-async def test_the_housekeeper_notices_a_key_that_is_forgotten_while_nothing_is_asked(ledger_db):
+async def test_housekeeping_detects_an_expired_key_between_checks(ledger_db):
     with fake_recipients(faults=deque(["lose"])) as far:
         async with workers.acme(ledger_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
@@ -261,7 +265,7 @@ async def test_the_housekeeper_notices_a_key_that_is_forgotten_while_nothing_is_
             assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_expired")
 
 
-async def test_a_late_success_confirms_what_was_rescued(ledger_db):
+async def test_a_late_success_confirms_a_recovered_attempt(ledger_db):
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -362,7 +366,7 @@ async def test_an_event_proves_only_the_type_of_effect_that_it_is_about(ledger_d
     ],
     ids=["the same values", "another part", "values of different things"],
 )
-async def test_an_event_about_one_refund_does_not_settle_another_of_the_order(
+async def test_an_event_about_one_refund_does_not_confirm_another_of_the_order(
     ledger_db, of_first, of_second, event
 ):
     """Guards against money that is said to be paid back, because another part of it was."""
@@ -391,7 +395,7 @@ async def test_an_event_about_one_refund_does_not_settle_another_of_the_order(
             assert (acme.see(first).state is EffectState.CONFIRMED) == is_told_apart
 
 
-async def test_an_event_settles_a_doubt_at_once_however_many_others_came(ledger_db):
+async def test_an_event_resolves_an_unknown_outcome_at_once_among_many_others(ledger_db):
     """Guards against money that is known to have moved, and is in doubt for another quarter of an hour."""
     proof = EvidenceEvent("charge.succeeded", proves="collect")
     contract = replace(worker_lives.LOOKUP_ONLY, evidence_events=(proof,))
@@ -425,7 +429,7 @@ async def test_an_event_settles_a_doubt_at_once_however_many_others_came(ledger_
             assert far.lookups == []
 
 
-async def test_an_event_of_the_recipient_settles_a_doubt_without_a_call(ledger_db):
+async def test_an_event_of_the_recipient_resolves_an_unknown_outcome_without_a_call(ledger_db):
     contract = replace(
         worker_lives.LOOKUP_ONLY,
         evidence_events=(EvidenceEvent("charge.succeeded", proves="collect"),),
@@ -466,7 +470,7 @@ async def test_an_event_of_the_recipient_settles_a_doubt_without_a_call(ledger_d
         (ValueError("\0\ud800"), EffectState.UNKNOWN),
     ],
 )
-async def test_what_a_lookup_says_is_kept_though_no_database_could_hold_it(ledger_db, found, state):
+async def test_a_lookup_result_with_unstorable_characters_is_still_stored(ledger_db, found, state):
     async def look(_effect, _contract):
         if isinstance(found, ValueError):
             raise found
@@ -482,7 +486,7 @@ async def test_what_a_lookup_says_is_kept_though_no_database_could_hold_it(ledge
             assert len(acme.questions(effect_id)) == 1
 
 
-async def test_what_was_accepted_is_confirmed_by_a_lookup(ledger_db):
+async def test_an_accepted_effect_is_confirmed_by_a_lookup(ledger_db):
     with fake_recipients(faults=deque(["act-status:202"])) as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -493,7 +497,7 @@ async def test_what_was_accepted_is_confirmed_by_a_lookup(ledger_db):
             assert len(far.requests) == far.effects == 1
 
 
-async def test_a_result_that_does_not_come_gets_a_review_by_its_age(ledger_db):
+async def test_an_accepted_effect_without_a_result_eventually_opens_an_incident(ledger_db):
     with fake_recipients(faults=deque(["status:202"])) as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -507,7 +511,9 @@ async def test_a_result_that_does_not_come_gets_a_review_by_its_age(ledger_db):
 
 
 @pytest.mark.parametrize(("fault", "state"), [("drop", "cancelled"), ("lose", "confirmed")])
-async def test_a_cancel_in_doubt_seals_and_the_seal_says_what_it_was(ledger_db, fault, state):
+async def test_cancelling_an_unknown_effect_uses_the_result_of_the_tombstone(
+    ledger_db, fault, state
+):
     with fake_recipients(faults=deque([fault])) as far:
         async with workers.acme(ledger_db, far, contract=worker_lives.TOMBSTONED) as acme:
             effect_id = acme.ask("k1")
@@ -532,7 +538,7 @@ async def test_a_cancel_in_doubt_seals_and_the_seal_says_what_it_was(ledger_db, 
             assert status == (410 if fault == "drop" else 200)
 
 
-async def test_a_cancel_in_doubt_that_nothing_can_seal_sends_nothing_and_asks_a_person(ledger_db):
+async def test_cancelling_an_unknown_effect_without_a_tombstone_opens_an_incident(ledger_db):
     with fake_recipients(faults=deque(["drop"])) as far:
         async with workers.acme(ledger_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
@@ -546,7 +552,7 @@ async def test_a_cancel_in_doubt_that_nothing_can_seal_sends_nothing_and_asks_a_
             assert len(far.requests) == 1
 
 
-async def test_a_stopped_recipient_is_asked_and_not_sent_to(ledger_db):
+async def test_a_paused_recipient_gets_lookups_but_no_attempts(ledger_db):
     from landed.worker import queue as stopped_queues
 
     with fake_recipients(faults=deque(["drop"])) as far:
@@ -565,7 +571,7 @@ async def test_a_stopped_recipient_is_asked_and_not_sent_to(ledger_db):
             assert acme.see(effect_id).state is EffectState.UNKNOWN
 
 
-async def test_duplicates_that_are_tolerated_by_name_are_sent_again(ledger_db):
+async def test_an_unknown_outcome_is_retried_if_duplicates_are_tolerated(ledger_db):
     contract = replace(
         worker_lives.NOTHING,
         ambiguity=Ambiguity.DUPLICATES_TOLERATED,
@@ -581,7 +587,7 @@ async def test_duplicates_that_are_tolerated_by_name_are_sent_again(ledger_db):
             assert far.effects == 2
 
 
-async def test_a_refusal_after_a_declared_quiet_time_is_contractual_and_a_success_is_proven(
+async def test_a_rejection_after_quiescence_is_contractual_and_a_success_is_proven(
     ledger_db,
 ):
     """Guards against a certainty that hides what the recipient only declared."""
@@ -601,7 +607,7 @@ async def test_a_refusal_after_a_declared_quiet_time_is_contractual_and_a_succes
 # --- Order ------------------------------------------------------------------------------------
 
 
-async def test_an_old_ordered_effect_is_refused_by_the_recipients_fence(ledger_db):
+async def test_an_old_ordered_effect_is_rejected_by_the_recipients_fence(ledger_db):
     with fake_recipients(has_fence=True) as far:
         async with workers.acme(
             ledger_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS
@@ -646,7 +652,7 @@ async def test_a_paused_older_version_cannot_win_once_a_newer_one_is_confirmed(l
 
 
 @pytest.mark.parametrize(("fault", "state"), [("lose", "confirmed"), ("drop", "fenced")])
-async def test_with_a_seal_only_the_newer_effect_waits_until_the_older_is_sealed(
+async def test_with_only_tombstones_a_newer_effect_waits_until_the_older_is_tombstoned(
     ledger_db, fault, state
 ):
     contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
@@ -671,7 +677,7 @@ async def test_with_a_seal_only_the_newer_effect_waits_until_the_older_is_sealed
                 assert far.act("old", "", "", payload)[0] == 410
 
 
-async def test_a_doubt_left_to_a_person_is_sealed_once_a_newer_effect_waits_for_it(ledger_db):
+async def test_an_effect_awaiting_review_is_tombstoned_once_a_newer_effect_waits_for_it(ledger_db):
     contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_recipients(faults=deque(["drop"])) as far:
         async with workers.acme(
@@ -692,7 +698,7 @@ async def test_a_doubt_left_to_a_person_is_sealed_once_a_newer_effect_waits_for_
 
 
 @pytest.mark.parametrize("faults", [[], ["drop"]], ids=["newer confirmed", "newer in doubt"])
-async def test_with_a_seal_only_an_old_decision_that_comes_after_a_newer_one_is_sealed_instead(
+async def test_with_only_tombstones_a_late_old_version_is_tombstoned_instead_of_sent(
     ledger_db, faults
 ):
     contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
@@ -713,7 +719,7 @@ async def test_with_a_seal_only_an_old_decision_that_comes_after_a_newer_one_is_
             )
 
 
-async def test_an_old_decision_is_sent_where_the_newer_one_is_known_not_to_have_acted(ledger_db):
+async def test_an_old_version_is_sent_if_the_newer_one_is_known_not_to_be_executed(ledger_db):
     contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_recipients(faults=deque(["status:429"])) as far:
         async with workers.acme(
@@ -744,7 +750,7 @@ async def test_of_five_queued_versions_only_the_newest_is_needed(ledger_db):
 
 
 @pytest.mark.parametrize(("fault", "state"), [("drop", "fenced"), ("lose", "confirmed")])
-async def test_behind_a_passed_fence_a_lookup_settles_the_older_effect_for_good(
+async def test_behind_a_passed_fence_a_lookup_resolves_the_older_effect_permanently(
     ledger_db, fault, state
 ):
     with fake_recipients(has_fence=True, faults=deque([fault])) as far:
@@ -767,7 +773,7 @@ async def test_behind_a_passed_fence_a_lookup_settles_the_older_effect_for_good(
 # --- Deadlines --------------------------------------------------------------------------------
 
 
-async def test_a_business_deadline_cancels_what_was_never_begun_and_no_doubt(ledger_db):
+async def test_a_deadline_cancels_an_unstarted_effect_but_not_an_unknown_one(ledger_db):
     with fake_recipients(faults=deque(["lose"]), hides=True) as far:
         async with workers.acme(ledger_db, far, contract=worker_lives.LOOKUP_ONLY) as acme:
             now_us = ledger_db.transact(lambda conn: ledger_db.on(conn).now_us())
@@ -788,7 +794,7 @@ async def test_a_business_deadline_cancels_what_was_never_begun_and_no_doubt(led
             assert len(far.requests) == 1
 
 
-async def test_the_housekeeper_tells_the_oldest_doubt_of_each_recipient(ledger_db):
+async def test_housekeeping_reports_the_oldest_unresolved_effect_of_each_recipient(ledger_db):
     with fake_recipients(faults=deque(["lose"])) as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -819,7 +825,7 @@ def _ready_at(db, acme) -> int:
         return ready_at - db.on(conn).now_us()
 
 
-async def test_a_review_of_a_doubt_that_is_closed_without_an_answer_is_opened_again(ledger_db):
+async def test_an_incident_closed_without_a_resolution_is_reopened(ledger_db):
     """Closing the review of a doubt settles nothing; only evidence does."""
     async with workers.acme(ledger_db) as acme:
         effect_id = ledger_db.transact(
@@ -842,7 +848,7 @@ async def test_a_review_of_a_doubt_that_is_closed_without_an_answer_is_opened_ag
             assert acme.reviews() == [("unknown_outcome", "warning")]
 
 
-async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
+async def test_an_open_circuit_breaker_pauses_replays(ledger_db):
     from landed.inbox import runs
 
     worker_settings = replace(workers.QUICK, breaker_after=2, breaker_s=60.0, breaker_max_s=60.0)

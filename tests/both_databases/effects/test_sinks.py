@@ -1,4 +1,4 @@
-"""Webhooks out, against real servers: what proves a hand-off, and what does not."""
+"""Outgoing webhooks against real servers, and the responses that count as delivery."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ async def serving(answer: Answer, *, reads: bool = True) -> AsyncIterator[Server
 # --- Webhooks ------------------------------------------------------------------------------------
 
 
-async def test_every_try_has_the_same_id_and_bytes_and_a_fresh_valid_signature():
+async def test_every_attempt_has_the_same_id_and_bytes_and_a_fresh_valid_signature():
     hand = Hand()
     async with serving(lambda n: status(204 if n == 4 else 500)) as server:
         sink = HttpSink(server.url, keys=(OLD, NEW), clock=hand)
@@ -169,7 +169,7 @@ async def test_redirects_are_not_followed_and_throttling_is_honoured():
     ]
 
 
-async def test_an_endpoint_that_answers_gone_is_disabled_with_a_review(ledger_db: LedgerDb):
+async def test_an_endpoint_that_responds_with_410_is_paused_with_an_incident(ledger_db: LedgerDb):
     async with serving(lambda _n: status(410)) as server:
         with shop(ledger_db) as made:
             await asyncio.to_thread(publish, made, ("a", None))
@@ -214,7 +214,7 @@ async def test_a_deliberate_repeat_carries_the_same_bytes_and_the_same_id(ledger
     assert len(server.requests[0].body) > 2222
 
 
-async def test_a_connection_that_is_refused_or_closed_unread_hands_nothing_on(ledger_db: LedgerDb):
+async def test_a_refused_or_closed_connection_is_not_a_delivery(ledger_db: LedgerDb):
     async with serving(lambda _n: status(204), reads=False) as server:
         with pytest.raises(Exception, match=r".*"):
             await HttpSink(server.url).send(MESSAGE)
@@ -228,7 +228,7 @@ async def test_a_connection_that_is_refused_or_closed_unread_hands_nothing_on(le
         assert "ConnectError" in made.outbox()[0].last_error
 
 
-async def test_an_answer_without_end_is_not_read_to_its_end():
+async def test_an_endless_response_is_not_read_to_its_end():
     endless = b"HTTP/1.1 200 X\r\ntransfer-encoding: chunked\r\n\r\n" + b"4000\r\n" + b"x" * 0x4000
     async with serving(lambda _n: endless + b"\r\n" + b"4000\r\n" + b"x" * 0x4000) as server:
         sink = HttpSink(server.url)

@@ -1,4 +1,4 @@
-"""Doubt in the records: late answers, questions, people, leases, and rescuers that come too late."""
+"""Unknown outcomes in storage: late responses, lookups, operator actions, leases and recovery."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def queues(db):
         return found.scalars().all()
 
 
-def test_a_second_attempt_that_was_not_sent_leaves_the_doubt_of_the_first(ledger_db):
+def test_an_unsent_second_attempt_leaves_the_first_unknown(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     again = end(ledger_db, begin(ledger_db, effect), NotSent("refused"))
     after = now(ledger_db, effect)
@@ -164,7 +164,7 @@ def test_behind_a_passed_fence_absence_is_final_and_presence_confirms(ledger_db)
     assert lookup(ledger_db, found, Present(b"")).state is EffectState.CONFIRMED
 
 
-def test_a_success_after_the_rescue_confirms_and_is_marked_late(ledger_db):
+def test_a_success_after_recovery_confirms_and_is_marked_late(ledger_db):
     begun = begin(ledger_db, ask(ledger_db))
     assert abandon(ledger_db, begun)
     assert now(ledger_db, begun.effect).reason == "abandoned"
@@ -187,7 +187,7 @@ def test_a_late_success_while_a_newer_attempt_is_open_decides_at_its_end(ledger_
 @pytest.mark.parametrize(
     "answer", [RejectedByRecipient(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
 )
-def test_late_answers_that_are_no_success_settle_nothing(ledger_db, answer):
+def test_late_outcomes_other_than_success_resolve_nothing(ledger_db, answer):
     begun = begin(ledger_db, ask(ledger_db))
     abandon(ledger_db, begun)
     ended = end(ledger_db, begun, answer)
@@ -195,7 +195,7 @@ def test_late_answers_that_are_no_success_settle_nothing(ledger_db, answer):
     assert now(ledger_db, begun.effect).first_unknown_attempt == 1
 
 
-def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger_db):
+def test_a_late_success_after_mark_failed_is_an_incident(ledger_db):
     begun = begin(ledger_db, ask(ledger_db))
     abandon(ledger_db, begun)
     ledger_db.transact(
@@ -231,7 +231,7 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
     assert lookup(ledger_db, begun.effect, Present(b"ok")).state is EffectState.CONFIRMED
 
 
-def test_a_proof_against_a_settled_effect_is_an_incident_and_the_state_stands(ledger_db):
+def test_evidence_against_a_terminal_state_opens_an_incident_and_changes_nothing(ledger_db):
     effect = ask(ledger_db)
     begun = begin(ledger_db, effect)
     end(ledger_db, begun, RejectedByRecipient(b"no", "402"))
@@ -243,7 +243,7 @@ def test_a_proof_against_a_settled_effect_is_an_incident_and_the_state_stands(le
         assert conn.execute(select(incidents.c.severity)).scalars().all() == ["warning", "critical"]
 
 
-def test_cancelling_what_was_never_begun_takes_place_at_once(ledger_db):
+def test_an_unstarted_effect_is_cancelled_at_once(ledger_db):
     asked = ask(ledger_db)
     delays = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
     done = ledger_db.transact(
@@ -263,7 +263,7 @@ def test_cancelling_what_was_never_begun_takes_place_at_once(ledger_db):
     ("answer", "state"),
     [(TombstoneWritten(), EffectState.CANCELLED), (AlreadyCompleted(b"ok"), EffectState.CONFIRMED)],
 )
-def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, answer, state):
+def test_cancelling_an_unknown_effect_requests_a_tombstone(ledger_db, answer, state):
     effect = ledger_db.transact(
         lambda conn: worker_lives.doubted(ledger_db.on(conn), "k", worker_lives.TOMBSTONED)
     )
@@ -286,7 +286,7 @@ def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, ans
     assert asked.state is now(ledger_db, effect).state is state
 
 
-def test_cancelling_in_doubt_without_a_seal_says_what_would_help(ledger_db):
+def test_cancelling_an_unknown_effect_without_a_tombstone_names_the_alternatives(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="decide by hand"):
         ledger_db.transact(
@@ -301,7 +301,7 @@ def test_cancelling_in_doubt_without_a_seal_says_what_would_help(ledger_db):
         (Success(b"", None, "200"), EffectState.CONFIRMED),
     ],
 )
-def test_cancelling_while_sending_only_flags_and_the_answer_decides(ledger_db, answer, state):
+def test_cancelling_during_an_attempt_sets_a_flag_and_the_outcome_decides(ledger_db, answer, state):
     begun = begin(ledger_db, ask(ledger_db))
     ledger_db.transact(
         lambda conn: effect_actions.cancel(ledger_db.on(conn), act(), case(begun.effect))
@@ -328,7 +328,7 @@ def test_a_held_effect_is_not_begun_until_it_is_released(ledger_db):
     assert isinstance(ledger_db.transact(try_begin), beginning.BegunAttempt)
 
 
-def test_a_spent_budget_parks_and_a_person_gives_a_fresh_one(ledger_db):
+def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(ledger_db):
     contract = replace(worker_lives.REPLAYS, failed_attempts_max=2)
     asked = ask(ledger_db, contract=contract)
     end(ledger_db, begin(ledger_db, asked, contract), NotSent("refused"), contract)
@@ -344,7 +344,7 @@ def test_a_spent_budget_parks_and_a_person_gives_a_fresh_one(ledger_db):
     assert now(ledger_db, asked).state is EffectState.RETRY
 
 
-def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
+def test_an_operators_resolution_is_recorded_as_manual(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="another one"):
         ledger_db.transact(
@@ -373,7 +373,7 @@ def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
 
 
 @pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile", "hold"])
-def test_nothing_is_done_to_a_settled_effect(ledger_db, verb):
+def test_operator_actions_are_rejected_for_a_terminal_effect(ledger_db, verb):
     effect = ledger_db.transact(lambda conn: worker_lives.confirmed(ledger_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="it is confirmed"):
         ledger_db.transact(
@@ -381,7 +381,7 @@ def test_nothing_is_done_to_a_settled_effect(ledger_db, verb):
         )
 
 
-def test_a_rescuer_that_read_before_the_answer_came_changes_nothing(ledger_db):
+def test_recovery_that_read_before_the_outcome_arrived_changes_nothing(ledger_db):
     begun = begin(ledger_db, ask(ledger_db))
     stale = now(ledger_db, begun.effect)
     end(ledger_db, begun, Success(b"ok", None, "200"))
@@ -394,7 +394,7 @@ def test_a_rescuer_that_read_before_the_answer_came_changes_nothing(ledger_db):
     assert now(ledger_db, begun.effect) == before
 
 
-def test_a_question_answered_after_the_effect_was_settled_changes_nothing(ledger_db):
+def test_a_lookup_result_after_the_effect_ended_changes_nothing(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     lookup(ledger_db, effect, Present(b"ok"))
     before = now(ledger_db, effect)
@@ -411,7 +411,7 @@ def test_a_question_answered_after_the_effect_was_settled_changes_nothing(ledger
     assert now(ledger_db, effect) == before
 
 
-def test_a_lease_that_ran_out_is_another_workers_and_its_old_holder_finishes_nothing(ledger_db):
+def test_an_expired_lease_is_taken_over_and_its_old_holder_finishes_nothing(ledger_db):
     app_context = ledger_db.app_context
     ask(ledger_db)
 
@@ -455,7 +455,7 @@ def test_claims_of_many_workers_never_overlap_and_keep_to_their_limit(ledger_db)
     assert sum(len(claims) for claims in results) >= 7
 
 
-def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
+def test_an_emptied_queue_is_rebuilt_from_effects_and_messages(ledger_db):
     app_context = ledger_db.app_context
 
     def fill(conn):
@@ -505,7 +505,7 @@ def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
     assert (again.removed, again.put) == (0, 0)
 
 
-def test_an_answer_about_an_earlier_attempt_does_not_move_a_later_one(ledger_db):
+def test_the_outcome_of_an_earlier_attempt_does_not_end_a_later_one(ledger_db):
     """Same state, other attempt: an absence found before the resend proves nothing after it."""
     stale = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     end(ledger_db, begin(ledger_db, stale), Ambiguous("reset again"))

@@ -1,4 +1,4 @@
-"""A program's own tests: everything in one transaction that is rolled back, without a worker or a network."""
+"""The harness: an application tested in one rolled back transaction, without a network."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 
 @pytest.mark.parametrize(("ledger_db", "driver"), ASYNC_DRIVERS, indirect=["ledger_db"])
-async def test_a_program_is_tested_in_one_transaction_that_leaves_nothing(
+async def test_an_application_is_tested_in_one_transaction_that_leaves_nothing(
     ledger_db: LedgerDb, driver: str
 ) -> None:
     """Guards against tests that need a worker, a network, a pause and a database to clean up."""
@@ -92,7 +92,7 @@ async def test_a_program_is_tested_in_one_transaction_that_leaves_nothing(
     await program.sessions.kw["bind"].dispose()
 
 
-async def test_a_plain_program_is_tested_likewise_and_a_handlers_error_is_the_tests_own(
+async def test_a_synchronous_application_is_tested_and_handler_errors_reach_the_test(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a failing handler that a test takes for one that was not called."""

@@ -1,4 +1,4 @@
-"""The pytest plugin: a user's own program, crashed at every commit and at every await of its own code."""
+"""The pytest plugin, which crashes an application at every commit and await."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ def told(result: pytest.RunResult) -> str:
     return "\n".join(lines[start : start + 5])
 
 
-def test_a_careful_program_survives_every_commit_and_await(pytester: pytest.Pytester):
+def test_a_correct_application_survives_every_commit_and_await(pytester: pytest.Pytester):
     result = run(
         pytester,
         """
@@ -149,7 +149,7 @@ def test_it(crash_test, tmp_path):
 
 
 @pytest.mark.long
-def test_a_webhook_that_was_not_answered_is_delivered_again(pytester: pytest.Pytester):
+def test_an_unacknowledged_webhook_is_delivered_again(pytester: pytest.Pytester):
     result = run(
         pytester,
         """
@@ -280,7 +280,7 @@ def test_it(crash_test, tmp_path):
     ],
     ids=["acts", "commits", "keyless", "ends", "calls", "fails", "writes"],
 )
-def test_the_first_crash_that_a_program_does_not_survive_is_told_in_five_lines(
+def test_the_first_failing_crash_is_reported_in_five_lines(
     pytester: pytest.Pytester, test: str, expected: list[str], webhook: bool
 ):
     result = run(pytester, test, webhook=webhook)
@@ -312,7 +312,7 @@ def test_the_plugin_is_installed_and_costs_an_unused_run_nothing(pytester: pytes
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_an_async_test_is_told_what_to_await(pytester: pytest.Pytester):
+def test_an_async_test_gets_a_message_that_names_the_call_to_await(pytester: pytest.Pytester):
     result = run(
         pytester,
         """

@@ -1,4 +1,4 @@
-"""What ``landed.testing`` gives to others does what it says."""
+"""The public utilities of ``landed.testing``."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def act(client, far, key="k", body=b"1", **headers):
     return client.post(f"{far.url}/effects", content=body, headers=sent)
 
 
-def test_it_acts_once_per_key_and_counts_it(far, client):
+def test_the_recipient_executes_once_per_key_and_counts_executions(far, client):
     first, again = act(client, far), act(client, far)
     assert (first.status_code, first.content) == (200, b'{"acted":"k"}')
     assert again.content == first.content
@@ -56,7 +56,7 @@ def test_it_acts_once_per_key_and_counts_it(far, client):
     ("fault", "n", "acted"),
     [("drop", 0, 0), ("lose", 0, 1), ("cut", 12, 1), ("cut", 60, 1)],
 )
-def test_a_connection_breaks_before_or_after_it_acted(far, client, fault, n, acted):
+def test_a_connection_breaks_before_or_after_the_execution(far, client, fault, n, acted):
     far.next(fault, n=n)
     with pytest.raises(httpx.TransportError):
         act(client, far)
@@ -66,14 +66,14 @@ def test_a_connection_breaks_before_or_after_it_acted(far, client, fault, n, act
 
 
 @pytest.mark.parametrize(("fault", "acted"), [("status", 0), ("execute-and-status", 1)])
-def test_an_answer_may_say_anything(far, client, fault, acted):
+def test_the_recipient_can_respond_with_any_status(far, client, fault, acted):
     far.next(fault, n=503)
     assert act(client, far).status_code == 503
     assert far.effects == acted
 
 
 @pytest.mark.parametrize(("fault", "acted"), [("hang", 0), ("execute-and-hang", 1)])
-def test_a_request_hangs_until_it_is_let_go(far, client, fault, acted):
+def test_a_request_hangs_until_it_is_released(far, client, fault, acted):
     far.next(fault)
     with pytest.raises(httpx.ReadTimeout):
         client.post(
@@ -84,7 +84,7 @@ def test_a_request_hangs_until_it_is_let_go(far, client, fault, acted):
     assert act(client, far).status_code == 200
 
 
-def test_a_repeat_by_the_network_acts_twice_only_without_keys(far, client):
+def test_a_duplicated_request_is_executed_twice_only_without_keys(far, client):
     far.next("twice")
     act(client, far)
     assert far.effects == 1
@@ -95,14 +95,14 @@ def test_a_repeat_by_the_network_acts_twice_only_without_keys(far, client):
         assert client.get(f"{careless.url}/effects/k").headers["landed-key-state"] == "completed"
 
 
-def test_forgotten_keys_act_again(far, client):
+def test_expired_keys_are_executed_again(far, client):
     act(client, far)
     far.next("forget")
     act(client, far)
     assert far.executions == {"k": 2}
 
 
-def test_it_can_be_asked_and_sealed_as_far_as_it_promises(far, client):
+def test_lookups_and_tombstones_follow_the_recipients_capabilities(far, client):
     def seal(at, key):
         return client.post(f"{at.url}/effects/{key}/tombstone").status_code
 
@@ -119,7 +119,7 @@ def test_it_can_be_asked_and_sealed_as_far_as_it_promises(far, client):
             assert act(client, plain, f"k{version}", **fence).status_code == 200
 
 
-def test_a_crash_is_raised_where_it_was_asked_for():
+def test_a_crash_is_raised_at_the_requested_point():
     note = crash_at("crash-16", passes=1, kill=False)
     for _ in range(2):
         note("crash_point", {"point": "crash-17"})
@@ -132,12 +132,12 @@ def test_a_crash_is_raised_where_it_was_asked_for():
         crash_at("16")
 
 
-def test_a_kill_is_a_kill():
+def test_crash_at_kills_the_process():
     code = "from landed.testing import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
     assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
 
 
-def test_broken_invariants_are_told_in_words(ledger_db, monkeypatch):
+def test_broken_invariants_are_described(ledger_db, monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     landed = Landed(LEDGER, sessionmaker(ledger_db.engine))
     ledger_db.transact(lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("k")))
@@ -148,14 +148,14 @@ def test_broken_invariants_are_told_in_words(ledger_db, monkeypatch):
     landed.runtime.close()
 
 
-def test_a_connection_where_none_may_be_is_found(far, client):
+def test_no_sockets_detects_a_connection(far, client):
     with socket.socket() as opened:
         with no_sockets(), pytest.raises(AssertionError, match="inside no_sockets"):
             opened.connect(("127.0.0.1", far.port))
         opened.connect(("127.0.0.1", far.port))
 
 
-def test_a_clock_moves_only_when_it_is_turned():
+def test_a_manual_clock_moves_only_when_it_is_advanced():
     clock = ManualClock(1_000)
     assert (clock.wall_ms(), clock.monotonic_ms()) == (1_000, 0)
     clock.advance(1.5)

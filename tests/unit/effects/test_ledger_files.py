@@ -1,4 +1,4 @@
-"""The files of a ledger on SQLite: private, and not taken away unnoticed."""
+"""SQLite database files are private, and their removal is detected."""
 
 import sqlite3
 from pathlib import Path
@@ -11,7 +11,7 @@ from landed.db import drivers as cancellable
 from landed.db.connection import open_engine, transact
 
 
-def test_a_commit_into_a_file_that_was_taken_away_is_not_acknowledged(tmp_path: Path) -> None:
+def test_a_commit_into_a_removed_file_is_not_acknowledged(tmp_path: Path) -> None:
     """Guards against receipts and effects that are gone when the process ends."""
     engine = open_engine(f"sqlite:///{tmp_path / 'ledger.db'}")
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
@@ -22,7 +22,7 @@ def test_a_commit_into_a_file_that_was_taken_away_is_not_acknowledged(tmp_path: 
     engine.dispose()
 
 
-def test_a_ledger_is_readable_by_its_user_alone(tmp_path: Path) -> None:
+def test_a_database_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     """Guards against payloads that every user of the machine can read."""
     engine = open_engine(f"sqlite:///{tmp_path / 'ledger.db'}")
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))

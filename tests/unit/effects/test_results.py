@@ -1,4 +1,4 @@
-"""Answers in hand, while they are written down."""
+"""Outcomes that are waiting to be stored."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 from landed.effects.sending import AttemptCompleter
 
 
-async def test_a_program_that_ends_waits_for_no_answer_that_is_written_no_more():
+async def test_a_closing_event_loop_does_not_wait_for_unstored_outcomes():
     """Guards against a process that hangs at its end: the loop cancels what writes, and what waits for it."""
     began = asyncio.Event()
 

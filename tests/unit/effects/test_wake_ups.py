@@ -1,4 +1,4 @@
-"""One queue's finished work is the next one's: it is told at once, unless more is about to come."""
+"""Finished work in one queue wakes the next queue without waiting for a timer."""
 
 from __future__ import annotations
 

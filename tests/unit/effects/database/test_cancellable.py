@@ -1,4 +1,4 @@
-"""A SQLite connection is taken away from a thread that uses it, and the process lives."""
+"""Cancelling a SQLite connection that another thread uses must not crash the process."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def can_be_written(path: Path) -> bool:
         return bool(rows == (3,))
 
 
-def test_taking_connections_away_while_statements_run_never_ends_the_process(tmp_path: Path):
+def test_cancelling_during_statements_never_crashes_the_process(tmp_path: Path):
     """With ``plain`` in place of ``cancelled``, which is how it was done, the child dies of SIGSEGV."""
     command = [sys.executable, "-c", _CHILD, str(tmp_path / "a.db"), "0.6", "cancelled"]
     child = forked.run(command, timeout=120)
@@ -101,15 +101,13 @@ def test_taking_connections_away_while_statements_run_never_ends_the_process(tmp
     assert int(child.stdout) > 5
 
 
-def test_one_that_its_thread_only_holds_is_rolled_back_at_once(
-    conn: CancellableConnection, path: Path
-):
+def test_an_idle_connection_is_rolled_back_at_once(conn: CancellableConnection, path: Path):
     assert not can_be_written(path)
     conn.cancel()
     assert can_be_written(path)
 
 
-def test_one_with_rows_left_to_fetch_is_rolled_back_too(conn: CancellableConnection, path: Path):
+def test_a_connection_with_unfetched_rows_is_rolled_back(conn: CancellableConnection, path: Path):
     cursor = conn.execute("SELECT a FROM t")
     assert cursor.fetchone() == (1,)
     conn.cancel()
@@ -189,7 +187,7 @@ def test_a_statement_that_does_not_end_is_left_to_its_own_thread(
         lambda conn, _cursor: conn.rollback(),
     ],
 )
-def test_what_is_called_later_is_refused_and_keeps_nothing(
+def test_calls_after_cancellation_fail_and_store_nothing(
     conn: CancellableConnection, path: Path, call: Any
 ) -> None:
     cursor = conn.execute("SELECT a FROM t")

@@ -1,4 +1,4 @@
-"""The ledger's time on one host, whatever is done to the host's clock."""
+"""The non-decreasing clock, when the host's clock is changed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def host() -> Host:
     return Host()
 
 
-def test_it_is_the_wall_clock_while_that_goes_on(host: Host):
+def test_time_follows_the_wall_clock_while_that_advances(host: Host):
     time = NonDecreasingClock(host)
     for ms in (0, 1, 1000, 86_400_000):
         host.passes(ms)
@@ -43,7 +43,7 @@ def test_it_is_the_wall_clock_while_that_goes_on(host: Host):
     assert time.now_us() == host.wall * 1000, "also where it was put forward, or the host slept"
 
 
-def test_it_goes_on_where_the_clock_is_put_back(host: Host):
+def test_time_keeps_advancing_when_the_clock_is_set_back(host: Host):
     time = NonDecreasingClock(host)
     before = time.now_us()
     host.wall -= 3_600_000
@@ -56,7 +56,7 @@ def test_it_goes_on_where_the_clock_is_put_back(host: Host):
     assert time.now_us() == host.wall * 1000
 
 
-def test_a_clock_that_was_put_back_while_nobody_asked_is_noticed(host: Host):
+def test_a_clock_set_back_between_readings_is_detected(host: Host):
     time = NonDecreasingClock(host)
     before = time.now_us()
     host.passes(3_600_000)
@@ -72,7 +72,7 @@ def test_a_clock_that_is_slower_than_the_monotonic_one_is_followed(host: Host):
         assert time.now_us() == host.wall * 1000
 
 
-def test_it_goes_on_from_what_was_stored(host: Host):
+def test_time_continues_from_a_stored_value(host: Host):
     stored = (T_MS + 60_000) * 1000
     time = NonDecreasingClock(host)
     assert time.not_below(stored) == 60_000_000
@@ -82,7 +82,7 @@ def test_it_goes_on_from_what_was_stored(host: Host):
     assert time.now_us() == stored + 10_000
 
 
-def test_threads_that_share_it_see_no_time_twice_backwards():
+def test_time_never_decreases_across_threads():
     """A wall clock that trembles, as many threads ask."""
     host = Host()
     time = NonDecreasingClock(host)

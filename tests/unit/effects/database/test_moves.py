@@ -1,4 +1,4 @@
-"""Only the table of moves names a state that an effect moves to."""
+"""Only the transition table determines the next state of an effect."""
 
 from __future__ import annotations
 

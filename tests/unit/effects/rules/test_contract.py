@@ -1,4 +1,4 @@
-"""Contracts: what cannot be kept is refused, what is not declared is the worst, and values return."""
+"""Contracts: validation, worst-case defaults and serialization."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_a_contract_without_weakness_has_no_warning():
         (replace(FINE, lookup=Lookup(absence=Finality.TOMBSTONE)), "rely on a tombstone"),
     ],
 )
-def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, sentence):
+def test_an_inconsistent_contract_is_rejected_with_an_explanation(contract, sentence):
     with pytest.raises(ConfigurationError, match=sentence) as raised:
         check(contract)
     assert str(raised.value).startswith("recipient acme: ")
@@ -81,11 +81,11 @@ def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, sentence):
         replace(FINE, retry_window_s=8 * 86_400.0, lookup=Lookup()),
     ],
 )
-def test_what_can_be_kept_passes(contract):
+def test_a_consistent_contract_is_accepted(contract):
     check(contract)
 
 
-def test_weak_promises_are_warned_of():
+def test_weak_guarantees_produce_warnings():
     warnings = " ".join(
         check(
             replace(
@@ -120,7 +120,7 @@ def test_a_resend_limit_is_rejected_if_nothing_is_resent():
 
 
 @given(st.text(max_size=5))
-def test_what_a_contract_does_not_list_is_ambiguous_whatever_its_number(code):
+def test_an_unlisted_status_is_an_unknown_outcome(code):
     assert isinstance(Contract().classify_status(code), answers.Ambiguous)
 
 
@@ -143,7 +143,7 @@ def test_no_status_is_safe_by_default(code):
         ("418", answers.Ambiguous),
     ],
 )
-def test_what_a_contract_lists_means_what_it_says(code, kind):
+def test_each_listed_status_has_its_declared_meaning(code, kind):
     contract = Contract(
         statuses=StatusMap(
             success=("200",),
@@ -185,13 +185,13 @@ CONTRACTS = st.builds(
 
 
 @given(CONTRACTS)
-def test_a_contract_comes_back_from_its_declaration_as_it_was(contract):
+def test_a_contract_is_parsed_from_its_declaration_unchanged(contract):
     again = contract_of(contract.declaration())
     assert again == contract
     assert again.digest() == contract.digest()
 
 
-def test_a_contract_of_another_version_is_not_guessed_at():
+def test_a_contract_of_another_version_is_rejected():
     with pytest.raises(ValueError, match="unsupported field"):
         contract_of(FINE.declaration().replace(b'"source"', b'"sauce"'))
 

@@ -1,4 +1,4 @@
-"""Doubt: raised by what is not definite, cleared only by what speaks for the attempts in doubt."""
+"""Unknown outcomes, and the responses and lookups that can resolve them."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def sending(attempt_no=2, first_unknown_attempt=1):
 
 
 @pytest.mark.parametrize("answer", ANSWERS)
-def test_only_what_is_not_definite_raises_doubt(answer):
+def test_only_indefinite_outcomes_are_unknown(answer):
     first = sending(attempt_no=1, first_unknown_attempt=None)
     expected = 1 if isinstance(answer, DOUBTFUL) else None
     assert is_unknown_outcome(answer) is isinstance(answer, DOUBTFUL)
@@ -101,7 +101,7 @@ def test_only_what_is_not_definite_raises_doubt(answer):
         (Ambiguous(), REPLAYS, 1, EffectState.UNKNOWN),
     ],
 )
-def test_a_later_answer_clears_doubt_only_if_it_speaks_for_the_earlier_attempt(
+def test_a_later_response_resolves_an_earlier_attempt_only_if_the_contract_allows(
     answer, contract, doubt, state
 ):
     assert first_unknown_after(sending(), contract, answer, 2) == doubt
@@ -115,7 +115,9 @@ def test_a_later_answer_clears_doubt_only_if_it_speaks_for_the_earlier_attempt(
     st.integers(1, 4),
     st.none() | st.integers(1, 4),
 )
-def test_doubt_and_terminal_states_never_meet(answer, contract, attempt_no, first_unknown_attempt):
+def test_a_terminal_state_never_has_an_unknown_attempt(
+    answer, contract, attempt_no, first_unknown_attempt
+):
     doubt = sending(attempt_no, first_unknown_attempt)
     after = first_unknown_after(doubt, contract, answer, attempt_no)
     verdict = decide(trigger_of(answer), situation_of(doubt, contract, attempt_no=attempt_no))
@@ -135,7 +137,7 @@ def unknown(key_known_since_us=0, is_final=False):
     )
 
 
-def test_a_resend_in_doubt_needs_a_safe_key_in_time_or_a_final_absence():
+def test_retrying_an_unknown_outcome_needs_a_valid_key_or_a_final_absence():
     until = int((86_400 - RESEND_MARGIN_S - 30) * S)
     assert resend_limit_us(unknown(), REPLAYS) == until
     assert may_resend(unknown(), REPLAYS, now_us=until - 1)
@@ -148,7 +150,7 @@ def test_a_resend_in_doubt_needs_a_safe_key_in_time_or_a_final_absence():
     assert may_resend(unknown(), tolerated, now_us=2**60)
 
 
-def test_a_memory_of_unknown_length_is_believed_for_one_series():
+def test_unknown_key_retention_is_limited_to_the_retry_window():
     contract = Contract(key=Key(same_key=SameKey.REPLAYS), retry_window_s=3600.0)
     assert resend_limit_us(unknown(key_known_since_us=5), contract) == 5 + 3600 * S
     assert resend_limit_us(unknown(key_known_since_us=None), contract) is None
@@ -191,7 +193,7 @@ def test_absence_is_final_by_expiry_fence_or_quiescence_and_never_by_time_alone(
     assert absence(eventual, asked_s=10**9) is Finality.NONE
 
 
-def test_what_a_lookup_that_lags_does_not_show_may_have_been_done_until_the_last_moment():
+def test_the_lookup_lag_is_added_after_the_last_possible_execution():
     lagging = Lookup(lag_s=20.0)
     fenced = Contract(fence=Fence(), lookup=lagging)
     assert absence(fenced, asked_s=226.9, newer_s=207) is Finality.NONE, "it may have acted at 206"

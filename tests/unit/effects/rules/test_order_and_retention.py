@@ -1,4 +1,4 @@
-"""Places within an order, fences at a recipient, and how long anything must be remembered."""
+"""Order versions, fences, retention periods and the derivation of idempotency keys."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_a_version_is_taken_once_and_an_old_one_is_behind_the_head(version, head
 
 
 @given(st.lists(st.tuples(st.integers(1, 6), st.sampled_from("ab")), max_size=12))
-def test_what_a_fence_takes_never_goes_back(requests):
+def test_the_version_that_a_fence_accepts_never_decreases(requests):
     taken: tuple[int, str] | None = None
     for version, key in requests:
         verdict = compare_fence(
@@ -102,7 +102,7 @@ def test_what_a_fence_takes_never_goes_back(requests):
         ),
     ],
 )
-def test_the_longest_chain_binds_a_receipt_and_an_unknown_input_is_endless(
+def test_the_longest_path_sets_receipt_retention_and_an_unknown_delay_is_unlimited(
     producer, installation, binding, length
 ):
     period = receipt_retention(producer, installation)
@@ -135,7 +135,7 @@ def test_the_longest_chain_binds_a_receipt_and_an_unknown_input_is_endless(
         ),
     ],
 )
-def test_an_effect_lives_as_long_as_its_recipients_memory_or_any_causes_receipts(
+def test_an_effect_is_retained_as_long_as_its_key_or_any_causing_receipt(
     recipient, sources, binding, length
 ):
     period = effect_retention(recipient, sources, HOUSE)
@@ -170,7 +170,7 @@ def test_parts_of_a_key_never_run_into_each_other():
     assert idempotency_key("a", "bc", "d", "e") != idempotency_key("ab", "c", "d", "e")
 
 
-def test_the_derivation_is_frozen_because_recipients_remember_what_it_gave():
+def test_the_key_derivation_never_changes():
     assert str(idempotency_key("tests", "acme", "collect", "invoice/1")) == (
         "47d0116d-7efc-8fe6-8bab-9d49ea802413"
     )

@@ -1,4 +1,4 @@
-"""The life of an effect: closed, and never out of doubt without evidence."""
+"""The transition table is complete, and only evidence resolves an unknown outcome."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ EVIDENCE = {
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_every_cell_has_a_verdict(happening: Trigger, situation: EffectSituation) -> None:
+def test_every_cell_has_a_transition(happening: Trigger, situation: EffectSituation) -> None:
     verdict = decide(happening, situation)
     assert (verdict.kind is TransitionKind.MOVE) or verdict.to is situation.state
 
@@ -75,7 +75,7 @@ def test_only_a_begin_opens_an_attempt(happening: Trigger, situation: EffectSitu
 
 
 @pytest.mark.parametrize("happening", [Trigger.NOT_SENT, Trigger.NOT_EXECUTED])
-def test_a_proven_non_act_does_not_clear_an_earlier_doubt(happening: Trigger) -> None:
+def test_a_proven_failure_does_not_resolve_an_earlier_unknown_attempt(happening: Trigger) -> None:
     sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=True)
     assert EffectState.UNKNOWN is decide(happening, sending).to
     sure = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=False)
@@ -105,7 +105,7 @@ def test_every_row_has_a_cell_for_every_column() -> None:
 
 
 @given(HAPPENINGS, st.sampled_from(EffectState), st.booleans(), st.booleans())
-def test_a_late_answer_never_undoes_a_terminal_state(
+def test_a_late_outcome_never_changes_a_terminal_state(
     happening: Trigger, state: EffectState, is_newest: bool, is_same_result: bool
 ) -> None:
     move = late(happening, state, is_newest=is_newest, is_same_result=is_same_result)
@@ -113,7 +113,7 @@ def test_a_late_answer_never_undoes_a_terminal_state(
         assert move in (LateMove.RECORD, LateMove.CONTRADICT)
 
 
-def test_a_late_success_confirms_what_was_unknown_and_contradicts_what_was_refused() -> None:
+def test_a_late_success_confirms_an_unknown_effect_and_contradicts_a_rejected_one() -> None:
     assert LateMove.CONFIRM is late(
         Trigger.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
     )
