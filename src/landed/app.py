@@ -53,7 +53,7 @@ from landed.ops.worker import Worker, create_worker
 from landed.outbox.topic import Topic
 from landed.views import check_routes, refuse_routed, view
 from landed.worker.functions import LimitOptions
-from landed.worker.jobs import Job
+from landed.worker.jobs import Job, JobDecorator
 from landed.worker.loops import GRACE_S
 from landed.worker.registry import CronSchedule, Registry
 from landed.worker.runtime import Runtime, Secrets
@@ -130,6 +130,8 @@ class Landed:
 
     Raises:
         ConfigurationError: An argument is invalid. The message shows the fix.
+        using: With Django, the alias in ``DATABASES`` that holds your rows and Landed's tables.
+            Defaults to ``"default"``.
     """
 
     def __init__(
@@ -144,13 +146,21 @@ class Landed:
         encryption_keys: Sequence[str] | None = None,
         retention: timedelta | None = None,
         worker_engine: Engine | AsyncEngine | None = None,
+        using: str | None = None,
     ) -> None:
         set_encryption_keys(encryption_keys)
         if retention is not None and not _is_positive_duration(retention):
             raise ConfigurationError(
                 f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."
             )
-        if isinstance(database, str | None) and (retention or worker_engine is not None):
+        if using is not None and database is not None:
+            raise ConfigurationError(
+                f'using= names a Django database. Write Landed("{name}", using="{using}"), without a '
+                "sessionmaker."
+            )
+        if (isinstance(database, str) and retention) or (
+            isinstance(database, str | None) and worker_engine is not None
+        ):
             raise ConfigurationError(
                 "retention and worker_engine apply to webhooks, jobs and effects, which need your "
                 f'database: Landed("{name}", sessionmaker(engine), ...).'
@@ -179,6 +189,11 @@ class Landed:
         self._jobs: dict[str, Job[Any]] = {}
         self._topics: dict[str, Topic] = {}
         self._feed: AggregateHandlers | None = None
+        self._using = using
+        if _is_django_project():
+            from landed.django.runtime import register
+
+            register(self)
 
     @overload
     def once(self, function: F, /) -> F: ...
@@ -357,7 +372,7 @@ class Landed:
     @cached_property
     def _key_store(self) -> KeyStore:
         database = None if isinstance(self._database, str) else self._database
-        return KeyStore(self.name, database, auto_migrate=self._auto_migrate)
+        return KeyStore(self.name, database, auto_migrate=self._auto_migrate, using=self._using)
 
     async def get(self, kind: type[A], id: object) -> A:
         """Load the current state of an aggregate for reading. One without events has version 0.
@@ -547,6 +562,8 @@ class Landed:
     @overload
     def job(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...
     @overload
+    def job(self, function: Callable[P, Any], /) -> Job[P]: ...
+    @overload
     def job(
         self,
         /,
@@ -557,7 +574,7 @@ class Landed:
         timezone: str | tzinfo | None = None,
         catch_up: bool = False,
         **limits: Unpack[LimitOptions],
-    ) -> Callable[[Callable[Concatenate[D, P], Any]], Job[P]]: ...
+    ) -> JobDecorator: ...
     def job(
         self,
         function: Any = None,
@@ -818,14 +835,23 @@ class Landed:
     def runtime(self) -> Runtime:
         """The registry and connection pool behind webhooks, jobs, effects and outboxes. Internal."""
         sessions = self._key_store.sessions
-        if sessions is None:
+        options: dict[str, Any] = {
+            "auto_migrate": self._auto_migrate,
+            "worker_engine": self._worker_engine,
+        }
+        if _is_django_project() and not isinstance(self._database, str):
+            from landed.django.runtime import create_runtime
+
+            runtime = create_runtime(self, sessions, options)
+        elif sessions is None:
             raise ConfigurationError(
                 "Webhooks, jobs, effects and outboxes need your sessionmaker. Write "
-                f'Landed("{self.name}", sessionmaker(engine)).'
+                f'Landed("{self.name}", sessionmaker(engine)). In a Django project, set '
+                "DJANGO_SETTINGS_MODULE instead."
             )
-        runtime = self._key_store.runtime = Runtime(
-            self.name, sessions, auto_migrate=self._auto_migrate, worker_engine=self._worker_engine
-        )
+        else:
+            runtime = Runtime(self.name, sessions, **options)
+        self._key_store.runtime = runtime
         runtime.declarations.append(self._declare_retention)
         runtime.on_open.append(records.register_all)
         runtime.on_prepare.append(partial(record_release, runtime))
@@ -877,6 +903,14 @@ class Landed:
                 raise ConfigurationError(NO_LOG)
             self._log = ApplicationLog(self.name, url, auto_migrate=self._auto_migrate)
         return self._log
+
+
+def _is_django_project() -> bool:
+    if "django" not in sys.modules:
+        return False
+    return "DJANGO_SETTINGS_MODULE" in os.environ or (
+        "django.conf" in sys.modules and sys.modules["django.conf"].settings.configured
+    )
 
 
 def _checked_caller(caller: object) -> Callable[..., object] | str:

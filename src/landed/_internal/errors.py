@@ -213,6 +213,7 @@ _FASTAPI: Final = "fastapi"
 EXTRA_OF: Final = {
     "cronsim": _FASTAPI,
     "cryptography": _FASTAPI,
+    "django": "django",
     "fastapi": _FASTAPI,
     "httpx": _FASTAPI,
     "sqlalchemy": _FASTAPI,
@@ -232,9 +233,11 @@ def install_hint(module: str) -> str:
     package = module.partition(".")[0]
     if package not in EXTRA_OF:
         return ""
-    return (
-        f'{package} is required but not installed. Run: pip install "landed[{EXTRA_OF[package]}]"'
-    )
+    extra = EXTRA_OF[package]
+    hint = f'{package} is required but not installed. Run: pip install "landed[{extra}]"'
+    if extra == _FASTAPI and package not in ("fastapi", "uvicorn"):
+        hint += ' (with Django, "landed[django]"; with Flask, "landed[flask]")'
+    return hint
 
 
 def import_optional(module: str) -> Any:

@@ -35,7 +35,7 @@ from sqlalchemy import (
 )
 from sqlalchemy.dialects import postgresql, sqlite
 from sqlalchemy.engine import ExceptionContext
-from sqlalchemy.exc import ArgumentError, DBAPIError, OperationalError
+from sqlalchemy.exc import ArgumentError, DBAPIError, IntegrityError, OperationalError
 from sqlalchemy.pool import ConnectionPoolEntry
 
 from landed._internal.clock import Clock, NonDecreasingClock, SystemClock
@@ -319,7 +319,7 @@ def discard_read_only_connections(engine: Engine) -> None:
 
 def _recycle(context: ExceptionContext) -> None:
     error, conn = context.original_exception, context.connection
-    state = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+    state = sqlstate_of(error)
     if state == _READ_ONLY and conn is not None and not conn.invalidated:
         # Not is_disconnect: the transaction may be read-only on purpose, and must stay usable after a
         # rollback to a savepoint. The connections are replaced at their next checkout.
@@ -499,16 +499,21 @@ def configure_transaction(conn: Connection, wait_ms: int | None = None) -> None:
         conn.exec_driver_sql(_OWN + waits)
 
 
+def sqlstate_of(error: BaseException | None) -> str | None:
+    """Return the SQLSTATE of a driver's error. psycopg2 calls it ``pgcode``."""
+    return getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+
+
 def is_held(error: BaseException | None) -> bool:
     """Return whether an error is a PostgreSQL lock timeout."""
     if isinstance(error, StorageError):
         error = error.__cause__
-    return getattr(getattr(error, "orig", None), "sqlstate", None) == _LOCK_NOT_AVAILABLE
+    return sqlstate_of(getattr(error, "orig", None)) == _LOCK_NOT_AVAILABLE
 
 
 def is_retryable(error: DBAPIError) -> bool:
     """Return whether an error is a serialization failure, a deadlock or a locked SQLite database."""
-    state = getattr(error.orig, "sqlstate", None)
+    state = sqlstate_of(error.orig)
     if state is not None:
         return state in _RETRYABLE_STATES
     return isinstance(error, OperationalError) and "locked" in str(error.orig)
@@ -537,15 +542,16 @@ def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> in
 def _is_commit_outcome_unknown(error: DBAPIError) -> bool:
     if error.connection_invalidated:
         return True
-    state = getattr(error.orig, "sqlstate", None)
+    state = sqlstate_of(error.orig)
     if state is not None:
         return bool(state.startswith(("08", "57P")))  # connection failure or server shutdown
-    return not is_retryable(error)
+    # An IntegrityError comes from a deferred constraint.
+    return not is_retryable(error) and not isinstance(error, IntegrityError)
 
 
 def _first_line(error: DBAPIError) -> str:
     line = str(error.orig).strip().partition("\n")[0]
-    if getattr(error.orig, "sqlstate", None) == _NO_PRIVILEGE:
+    if sqlstate_of(error.orig) == _NO_PRIVILEGE:
         line += f". {_GRANT_HINT}"
     return line
 

@@ -322,7 +322,7 @@ class CancellableConnection(sqlite3.Connection):
 
     def cursor(self, factory: Any = None) -> Any:
         """Return a cursor whose calls hold the connection's lock."""
-        return self.call(self._create_cursor, _Cursor if factory is None else factory)
+        return self.call(self._create_cursor, CancellableCursor if factory is None else factory)
 
     def _create_cursor(self, factory: Any) -> Any:
         cursor = super().cursor(factory)
@@ -372,7 +372,7 @@ class CancellableConnection(sqlite3.Connection):
                 super().close()
 
 
-class _Cursor(sqlite3.Cursor):
+class CancellableCursor(sqlite3.Cursor):
     """A cursor whose calls go through its connection's lock."""
 
     connection: CancellableConnection
@@ -390,7 +390,7 @@ class _Cursor(sqlite3.Cursor):
         return self.connection.call(super().fetchone)
 
     def fetchmany(self, *args: Any, **kwargs: Any) -> Any:
-        return self.connection.call(lambda: super(_Cursor, self).fetchmany(*args, **kwargs))
+        return self.connection.call(lambda: super(CancellableCursor, self).fetchmany(*args, **kwargs))
 
     def fetchall(self) -> Any:
         return self.connection.call(super().fetchall)

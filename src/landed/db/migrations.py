@@ -179,7 +179,12 @@ def digest_key(engine: Engine) -> bytes:
         ConfigurationError: The key was exported and is no longer in the database.
         StorageError: The tables do not exist, or the database failed.
     """
-    found = transact(engine, lambda conn: read(conn, DIGEST_KEY), is_durable=False)
+    return transact(engine, read_digest_key, is_durable=False)
+
+
+def read_digest_key(conn: Connection) -> bytes:
+    """Call ``digest_key`` in a transaction that is already open."""
+    found = read(conn, DIGEST_KEY)
     if found is None:
         raise ConfigurationError(
             "The digest key was exported from this database. Set LANDED_DIGEST_KEY to the "
@@ -232,6 +237,11 @@ def write_if_absent(conn: Connection, name: str, value: str) -> str:
 
 def _check(db: AppConnection) -> None:
     check_durability(db.conn)
+    check_application(db)
+
+
+def check_application(db: AppConnection) -> None:
+    """Check the version of the tables, the application's name and its digest key."""
     check_version(db.conn)
     name = write_if_absent(db.conn, APP_NAME, db.context.name)
     if name != db.context.name:

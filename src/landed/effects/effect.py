@@ -23,7 +23,6 @@ from landed._internal.instrumentation import record_effect_enqueued
 from landed._internal.keys import if_readable, readable
 from landed._internal.process import on_thread
 from landed.db.connection import AppConnection
-from landed.db.sessions import within
 from landed.effects import completion, models, records
 from landed.effects.api import Api, Smtp, format_error
 from landed.effects.attempts import BegunAttempt
@@ -71,7 +70,7 @@ from landed.worker.jobs import Enqueued, Task
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tasks import Subscription, effect_topic
-from landed.worker.transactions import Tx, in_transaction, is_open
+from landed.worker.transactions import Tx, is_open
 
 _LOG: Final = logging.getLogger("landed")
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -226,14 +225,16 @@ class Effect(Task[Result], Generic[P]):
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: Any, replaces: object, **kwargs: Any) -> Enqueued: ...
-    def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
+    @overload
+    def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the effect in the session's transaction. A worker runs it after the commit.
 
         Enqueuing the same key again does nothing. With an ``AsyncSession``, await the call.
 
         Args:
-            db: Your session. A rollback discards the effect.
-            args: The function's arguments, without ``api``.
+            args: Your session, then the function's arguments without ``api``. A rollback discards the
+                effect. With Django, omit the session.
             kwargs: More arguments, and these options. ``after`` is a ``timedelta`` to wait first.
                 ``deadline`` is a ``datetime`` with a time zone; no attempt begins after it, and an
                 effect that is known not to have been executed is cancelled. ``replaces`` is the key
@@ -245,6 +246,7 @@ class Effect(Task[Result], Generic[P]):
             NotReplaceableError: The effect to replace is missing, executed or already replaced.
             TypeError: The function does not accept the arguments, or one would not arrive unchanged.
         """
+        db, args = self._runtime.split_session(f"{self.name}.later", args)
         after, deadline, replaces = (
             pop_delay(kwargs),
             kwargs.pop("deadline", None),
@@ -262,7 +264,7 @@ class Effect(Task[Result], Generic[P]):
             deadline=deadline,
             replaces=None if replaces is None else self._stored_key(replaces),
         )
-        return within(db, lambda session: enqueue(self._runtime.join(session)))
+        return self._runtime.within(db, enqueue)
 
     def _enqueue(
         self,
@@ -387,6 +389,12 @@ class Effect(Task[Result], Generic[P]):
             raise ConfigurationError(
                 f"{self.name}.now_sync would block the event loop. Write `await {self.name}.now(...)`"
             )
+        if self._runtime.has_implicit_transaction(include_tests=self._runtime.borrowed is None):
+            raise ConfigurationError(
+                f"{self.name}.now_sync waits for another system, and a transaction is open. Use "
+                f"{self.name}.later(…), or call it outside atomic(). With ATOMIC_REQUESTS, decorate the "
+                "view with @transaction.non_atomic_requests. In a test, use harness_sync."
+            )
         return asyncio.run(self.now(*args, **kwargs))
 
     def _find(self, key: str, db: AppConnection) -> Result | None:
@@ -505,7 +513,7 @@ class Effect(Task[Result], Generic[P]):
                 raise ConfigurationError(
                     f"@{self.name}.done has two functions named {function.name}. Rename one"
                 )
-            self.done_handlers[name] = in_transaction(function, self._runtime.sessions, call)
+            self.done_handlers[name] = self._runtime.wrap_handler(function, call)
             registry.subscriptions.append(Subscription(effect_topic(self.name), name, name))
 
     def _call_done(self, function: FunctionSpec, session: object, ended: EffectView) -> Any:
@@ -638,7 +646,7 @@ class Effect(Task[Result], Generic[P]):
         returned = None
         try:
             async with asyncio.timeout(timeout_s * _TIMEOUT_SHARE):
-                returned = await _invoke(self.function, client, arguments)
+                returned = await _invoke(self._runtime, self.function, client, arguments)
         except (Exception, SystemExit, asyncio.CancelledError) as e:
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 recorder.close()
@@ -697,7 +705,9 @@ class Effect(Task[Result], Generic[P]):
         }
         try:
             arguments = defaults | self.arguments(payload)
-            return await _invoke(function, _client_for(function, recorder), arguments)
+            return await _invoke(
+                self._runtime, function, _client_for(function, recorder), arguments
+            )
         except Exception as e:
             self._log(effect, contract, e)
             raise
@@ -727,11 +737,15 @@ def _client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncA
     return ApiClient(recorder) if is_async else SyncApiClient(recorder)
 
 
-async def _invoke(function: FunctionSpec, client: object, arguments: Mapping[str, Any]) -> Any:
+async def _invoke(
+    runtime: Runtime, function: FunctionSpec, client: object, arguments: Mapping[str, Any]
+) -> Any:
     call = partial(function.call, None, client, **arguments)
     # Not in a pool, which a provider that hangs would fill for everyone else.
     returned = (
-        call() if function.is_async else await on_thread(call, name=f"landed {function.name}")
+        call()
+        if function.is_async
+        else await on_thread(partial(runtime.call_in_context, call), name=f"landed {function.name}")
     )
     while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
         returned = await returned

@@ -95,7 +95,11 @@ class KeyStore:
         auto_migrate: create missing tables.
     """
 
-    def __init__(self, name: str, database: Database, *, auto_migrate: bool = True) -> None:
+    def __init__(
+        self, name: str, database: Database, *, auto_migrate: bool = True, using: str | None = None
+    ) -> None:
+        self.using = using
+        """The alias of a Django database."""
         self.name = name
         self.auto_migrate = auto_migrate
         self._has_only_engine = isinstance(database, Engine | AsyncEngine)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, MutableMapping
+from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from typing import Any, Final
 from urllib.parse import parse_qs
 
@@ -214,6 +214,32 @@ class WebhookApp:
             self.intake, endpoint, await self.intake.receive(endpoint, lines, body)
         )
 
+    def respond_sync(
+        self,
+        endpoint: str,
+        method: str,
+        lines: Iterable[tuple[str, str]],
+        query: str,
+        read: Callable[[int], bytes],
+        store: Callable[[Headers, bytes], HttpResponse],
+    ) -> HttpResponse:
+        """Apply an endpoint's limits to a request of a synchronous framework, and pass it to ``store``."""
+        scope = {"headers": [(n.encode("latin-1"), v.encode("latin-1")) for n, v in lines]}
+        if method == "OPTIONS":
+            return self._handshake(endpoint, scope)
+        if method != "POST":
+            return problem(RejectedDelivery(status=405, reason="no_route"))
+        headers = self._headers(scope)
+        if isinstance(headers, RejectedDelivery):
+            return problem(self.intake.refuse(headers))
+        limit = self.intake.registry.sources[endpoint].body_bytes_max
+        body = b""
+        while len(body) <= limit and (chunk := read(limit + 1 - len(body))):
+            body += chunk
+        if len(body) > limit:
+            return problem(self.intake.refuse(_too_large(limit), endpoint))
+        return store(with_query(headers, query), body)
+
     def _path(self, scope: AsgiMessage) -> str:
         path: str = scope["path"]
         for prefix in (scope.get("root_path", ""), self._prefix):
@@ -238,9 +264,7 @@ class WebhookApp:
     ) -> bytes | RejectedDelivery:
         """Read a body up to the endpoint's limit, and not one chunk further."""
         limit = self.intake.registry.sources[endpoint].body_bytes_max
-        too_large = RejectedDelivery(
-            status=413, reason="too_large", detail=f"a body has at most {limit} bytes here"
-        )
+        too_large = _too_large(limit)
         stated = headers.get("content-length", [""])[0]
         if stated.isdecimal() and (len(stated) > 18 or int(stated) > limit):
             return too_large
@@ -386,6 +410,11 @@ def acknowledged(
 
 def _json(status: int, document: object) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
     return status, [(b"content-type", b"application/json")], json.dumps(document).encode()
+
+
+def _too_large(limit: int) -> RejectedDelivery:
+    detail = f"The body must not exceed {limit} bytes."
+    return RejectedDelivery(status=413, reason="too_large", detail=detail)
 
 
 def _bad(detail: str) -> RejectedDelivery:

@@ -20,10 +20,10 @@ import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
 from landed.inbox.admission import Headers, read_provider_events
-from landed.inbox.asgi import HttpResponse, WebhookApp, respond, respond_to_challenge, with_query
+from landed.inbox.asgi import HttpResponse, WebhookApp, problem, respond, respond_to_challenge, with_query
 from landed.inbox.classification import (
     EventType,
     Invalid,
@@ -33,12 +33,11 @@ from landed.inbox.classification import (
 )
 from landed.inbox.events import DeliveredEvent, split_query
 from landed.inbox.provider import Provider
-from landed.inbox.receiver import Receiver
+from landed.inbox.receiver import Receiver, unavailable
 from landed.worker.functions import FunctionSpec, LimitOptions, inspect_function
 from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.tasks import Subscription, event_topic
-from landed.worker.transactions import in_transaction
 
 # --- Conversion of an event's JSON to the model in a handler's annotation.
 
@@ -280,14 +279,29 @@ class Source:
                 "receive_sync() takes a Session. With an AsyncSession, await receive()."
             )
         lines = _header_lines(headers, body, query)
-        receiver = self._intake.app_sync().intake
-        response = respond_to_challenge(receiver, self.name, lines, body)
-        if response is None:
-            conn = None if db is None else self._intake.runtime.join(db).conn
-            response = respond(
-                receiver, self.name, receiver.receive_sync(self.name, lines, body, conn)
-            )
-        return _response(response)
+        return _response(self._receive_sync(lines, body, db))
+
+    def respond_sync(
+        self, method: str, headers: RequestHeaders, query: str, read: Callable[[int], bytes]
+    ) -> WebhookResponse:
+        """Serve the source's endpoint without an event loop. ``read(n)`` returns up to n bytes of the body."""
+        try:
+            app = self._intake.app_sync()
+        except StorageError as e:
+            self._intake.runtime.note("intake.failed", {"error": str(e), "members": 1})
+            return _response(problem(unavailable()))
+        return _response(
+            app.respond_sync(self.name, method, headers.items(), query, read, self._receive_sync)
+        )
+
+    def _receive_sync(self, lines: Headers, body: bytes, db: Session | None = None) -> HttpResponse:
+        receiver, runtime = self._intake.app_sync().intake, self._intake.runtime
+        if (challenge := respond_to_challenge(receiver, self.name, lines, body)) is not None:
+            return challenge
+        receive = partial(receiver.receive_sync, self.name, lines, body)
+        if db is None and not runtime.has_implicit_transaction():
+            return respond(receiver, self.name, receive())
+        return respond(receiver, self.name, runtime.within(db, lambda tx: receive(tx.conn)))
 
     @property
     def types(self) -> list[str]:
@@ -308,7 +322,6 @@ class Source:
     def declare(self, registry: Registry) -> None:
         """Add the source and its handlers to the registry."""
         provider, types = self.provider, self.types
-        sessions = self._intake.runtime.sessions
         source_config = SourceConfig(
             namespace=self.name,
             authentication=provider,
@@ -332,7 +345,7 @@ class Source:
             registry.add_handler(
                 Handler(
                     name=handler.name_as(self.name, handler.function.name),
-                    function=in_transaction(handler.function, sessions, handler.call),
+                    function=self._intake.runtime.wrap_handler(handler.function, handler.call),
                     namespace=self.name,
                     event_type=handler.type,
                     schema_version=handler.version,
@@ -525,7 +538,7 @@ class Intake:
         """Call ``app`` without an event loop."""
         if self._app is not None:
             return self._app
-        self.runtime.load_secrets(os.environ)
+        self.runtime.load_secrets(os.environ, is_sending=False)
         self.runtime.prepare()
         return self.open()
 

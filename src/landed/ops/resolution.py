@@ -390,7 +390,10 @@ class IncidentHook:
             if inspect.iscoroutinefunction(self._function):
                 await self._function(entry)
                 continue
-            returned = await on_thread(partial(self._function, entry), name="landed incident")
+            returned = await on_thread(
+                partial(self._runtime.call_in_context, self._function, entry),
+                name="landed incident",
+            )
             if inspect.isawaitable(returned):  # an `async def` under a synchronous decorator
                 await returned
         return Delivered({})

@@ -9,6 +9,7 @@ import hmac
 import inspect
 import json
 import logging
+import operator
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -145,7 +146,10 @@ class AsyncSink(Protocol):
 class CustomSink:
     """An adapter that validates a sink's results and runs a synchronous sink on its own threads."""
 
-    def __init__(self, sink: Sink, *, threads: int) -> None:
+    def __init__(
+        self, sink: Sink, *, threads: int, call: Callable[..., Any] = operator.call
+    ) -> None:
+        self._call_sync = call
         self._sink = sink
         self._threads = threads
         self._executor: ThreadPoolExecutor | None = None
@@ -183,7 +187,9 @@ class CustomSink:
             return await method(*args)
         if self._executor is None:
             self._executor = ThreadPoolExecutor(self._threads, thread_name_prefix="landed sink")
-        result = await asyncio.get_running_loop().run_in_executor(self._executor, method, *args)
+        result = await asyncio.get_running_loop().run_in_executor(
+            self._executor, self._call_sync, method, *args
+        )
         return await result if inspect.isawaitable(result) else result
 
 

@@ -18,7 +18,6 @@ from sqlalchemy.orm import Session
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
 from landed._internal.keys import SigningKey
-from landed.db.sessions import within
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (
     AsyncSink,
@@ -73,7 +72,7 @@ class Topic:
             threads = self._limits.concurrency or 1  # few synchronous clients are thread-safe
             if not inspect.iscoroutinefunction(url_or_sink.send):
                 self._limits = replace(self._limits, concurrency=threads)
-            self.sink = CustomSink(url_or_sink, threads=threads)
+            self.sink = CustomSink(url_or_sink, threads=threads, call=runtime.call_in_context)
 
     @overload
     def publish(
@@ -83,13 +82,15 @@ class Topic:
     def publish(
         self, db: Session, /, type: str, data: object, key: str | int | UUID | None = None
     ) -> UUID: ...
-    def publish(self, db: Any, /, type: str, data: object, key: object = None) -> Any:
+    @overload
+    def publish(self, /, type: str, data: object, key: str | int | UUID | None = None) -> UUID: ...
+    def publish(self, /, *args: Any, **kwargs: Any) -> Any:
         """Store a message in the session's transaction, and return its id. Await it with an ``AsyncSession``.
 
         A worker sends the message after the commit, at least once, always with the same id and body.
 
         Args:
-            db: Any session of the application. A rollback discards the message.
+            db: Any session of the application. A rollback discards the message. With Django, omit it.
             type: The event type, such as ``"order.placed"``.
             data: JSON, a dataclass, a msgspec struct or a Pydantic model.
             key: Messages with the same key are sent one at a time, in commit order. Other transactions
@@ -98,6 +99,10 @@ class Topic:
         Raises:
             TypeError: ``data`` cannot be stored as JSON, or ``type`` or ``key`` has the wrong type.
         """
+        db, args = self._runtime.split_session(f"{self.name}.publish", args)
+        return self._publish(db, *args, **kwargs)
+
+    def _publish(self, db: Any, /, type: str, data: object, key: object = None) -> Any:
         if not (type and isinstance(type, str)):
             raise TypeError(f'{self.name}.publish: type must be a string such as "order.placed".')
         if not isinstance(key, str | int | UUID | None):
@@ -108,11 +113,10 @@ class Topic:
             raise TypeError(f"{self.name}.publish: data cannot be stored as JSON ({e}).") from None
         order_key = None if key is None else str(key)
 
-        def store(session: Session) -> UUID:
-            tx = self._runtime.join(session)
+        def store(tx: Tx) -> UUID:
             return tx.run(lambda: self._store(tx, type, body, order_key))
 
-        return within(db, store)
+        return self._runtime.within(db, store)
 
     def _store(self, tx: Tx, type: str, body: bytes, key: str | None) -> UUID:
         message_id, order_seq = tx.db.new_id(), None

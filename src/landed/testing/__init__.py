@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from landed.testing.app_harness import Harness, ManualClock, Published, deliver, harness, settle
     from landed.testing.boundaries import Boundary, BoundaryError, Crash, crash_at, crash_test
     from landed.testing.checks import invariants, no_sockets
+    from landed.testing.django_harness import SyncHarness, harness_sync
     from landed.testing.exploration import explore
     from landed.testing.faulty_recipient import FaultyRecipient, RecipientFault
 
@@ -28,6 +29,8 @@ _WHERE = {
     "Harness": "app_harness",
     "Published": "app_harness",
     "harness": "app_harness",
+    "harness_sync": "django_harness",
+    "SyncHarness": "django_harness",
     "deliver": "app_harness",
     "settle": "app_harness",
 }
@@ -41,11 +44,13 @@ __all__ = [
     "ManualClock",
     "Published",
     "RecipientFault",
+    "SyncHarness",
     "crash_at",
     "crash_test",
     "deliver",
     "explore",
     "harness",
+    "harness_sync",
     "invariants",
     "no_sockets",
     "settle",

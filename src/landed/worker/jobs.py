@@ -17,6 +17,7 @@ from typing import (
     Generic,
     Literal,
     ParamSpec,
+    Protocol,
     TypeVar,
     overload,
 )
@@ -28,7 +29,6 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json
 from landed._internal.task_errors import PayloadMismatchError, ScheduleMismatchError
 from landed.db.connection import AppConnection
-from landed.db.sessions import within
 from landed.worker import incidents, tasks
 from landed.worker.functions import (
     Arguments,
@@ -39,7 +39,7 @@ from landed.worker.functions import (
 )
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
-from landed.worker.transactions import Tx, in_transaction
+from landed.worker.transactions import Tx
 
 P = ParamSpec("P")
 S = TypeVar("S")
@@ -90,7 +90,9 @@ class Task(ABC, Generic[S]):
     def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
     @overload
     def cancel(self, db: Session, key: object, /) -> bool: ...
-    def cancel(self, db: Any, key: object, /) -> Any:
+    @overload
+    def cancel(self, key: object, /) -> bool: ...
+    def cancel(self, /, *args: Any) -> Any:
         """Cancel a job or effect in the session's transaction. With an ``AsyncSession``, await the call.
 
         Returns ``True`` if it will never be executed. The key cannot be used again, and an effect's
@@ -100,8 +102,9 @@ class Task(ABC, Generic[S]):
         An effect's attempt in progress is not retried if it fails, and an unknown outcome is resolved
         with the ``tombstone`` function if there is one. ``done`` reports how these end.
         """
-        stored = self._stored_key(key)
-        return within(db, lambda session: self._cancel(self._runtime.join(session), stored))
+        db, args = self._runtime.split_session(f"{self.name}.cancel", args)
+        stored = self._stored_key(*args)
+        return self._runtime.within(db, lambda tx: self._cancel(tx, stored))
 
     @overload
     def reschedule(
@@ -109,7 +112,9 @@ class Task(ABC, Generic[S]):
     ) -> Awaitable[bool]: ...
     @overload
     def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
-    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
+    @overload
+    def reschedule(self, key: object, /, *, after: timedelta) -> bool: ...
+    def reschedule(self, /, *args: Any, after: timedelta) -> Any:
         """Move the next attempt to ``after`` from now. With an ``AsyncSession``, await the call.
 
         Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If a job is
@@ -118,10 +123,9 @@ class Task(ABC, Generic[S]):
         Raises:
             ScheduleMismatchError: A job tried to reschedule itself.
         """
-        stored, wait = self._stored_key(key), pop_delay({"after": after}) or timedelta(0)
-        return within(
-            db, lambda session: self._reschedule(self._runtime.join(session), stored, wait)
-        )
+        db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
+        stored, wait = self._stored_key(*args), pop_delay({"after": after}) or timedelta(0)
+        return self._runtime.within(db, lambda tx: self._reschedule(tx, stored, wait))
 
     async def get(self, key: object, /) -> S | None:
         """Return the committed state for a key, or ``None`` if the key was never enqueued."""
@@ -178,7 +182,7 @@ class Job(Task[JobStatus], Generic[P]):
         spec = inspect_function(function, name=name, limits=limits)
         self.schedule = schedule
         parameters = spec.parameters
-        if spec.session is None:
+        if spec.session is None and not runtime.has_implicit_session:
             raise ConfigurationError(
                 f"Job {spec.name} needs a session: `{spec.name}(db: AsyncSession, …)`. To call another "
                 "system, use an effect."
@@ -193,9 +197,9 @@ class Job(Task[JobStatus], Generic[P]):
             parameters = _TICK
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
-    def __call__(self, db: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         """Call the function directly, as in a unit test."""
-        return self.function.function(db, *args, **kwargs)
+        return self.function.function(*args, **kwargs)
 
     @overload
     def later(
@@ -209,15 +213,17 @@ class Job(Task[JobStatus], Generic[P]):
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
-    def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
+    @overload
+    def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
 
         A worker runs the job after the commit. Repeating the call for the same key does nothing.
 
         Args:
-            db: Your session. A rollback discards the job.
-            args: The function's arguments, without its session. By default, the first is the key. A cron
-                job takes a tick, which need not be on its schedule.
+            args: Your session, then the function's other arguments. By default, the first of those is
+                the key. A cron job takes a tick, which need not be on its schedule. A rollback discards
+                the job. With Django, omit the session.
             kwargs: Further arguments, and ``after``, a ``timedelta`` to wait before the first attempt.
 
         Raises:
@@ -225,17 +231,17 @@ class Job(Task[JobStatus], Generic[P]):
             ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
             TypeError: The function does not accept the arguments.
         """
+        db, args = self._runtime.split_session(f"{self.name}.later", args)
         after = pop_delay(kwargs)
         if self.schedule is not None:
             args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
         key, document = self._arguments.encode(args, kwargs)
 
-        def enqueue(session: Session) -> Enqueued:
-            tx = self._runtime.join(session)
+        def enqueue(tx: Tx) -> Enqueued:
             found, created = _enqueue(tx, self.name, key, canonical_json(document), after=after)
             return Enqueued(key=key, created=created, state=_STATES[found.state])
 
-        return within(db, enqueue)
+        return self._runtime.within(db, enqueue)
 
     def _cancel(self, tx: Tx, key: str) -> bool:
         return _cancel(tx, self.name, key)
@@ -245,7 +251,7 @@ class Job(Task[JobStatus], Generic[P]):
 
     def declare(self, registry: Registry) -> None:
         """Add the job and its schedule to the registry."""
-        run = in_transaction(self.function, self._runtime.sessions, self.run)
+        run = self._runtime.wrap_handler(self.function, self.run)
         registry.jobs[self.name] = Handler(name=self.name, function=run, mismatch=self.mismatch)
         registry.key_subjects[self.name] = self.about
         if self.schedule is not None:
@@ -271,6 +277,15 @@ class Job(Task[JobStatus], Generic[P]):
         return JobStatus(
             key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=row.attempts
         )
+
+
+class JobDecorator(Protocol):
+    """The result of ``landed.job(...)``. Only a Django job takes no session."""
+
+    @overload
+    def __call__(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...
+    @overload
+    def __call__(self, function: Callable[P, Any], /) -> Job[P]: ...
 
 
 def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:

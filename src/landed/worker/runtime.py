@@ -9,7 +9,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property, partial
 from threading import Lock
 from typing import Any, Final, NamedTuple, TypeVar
@@ -43,9 +43,11 @@ from landed.db.engines import (
     watch_errors,
 )
 from landed.db.migrations import migrate
+from landed.db.sessions import within
+from landed.worker.functions import FunctionSpec
 from landed.worker.loops import Wakeup
 from landed.worker.registry import Registry
-from landed.worker.transactions import Cause, Sessions, Tx, attached_tx
+from landed.worker.transactions import Cause, Sessions, Tx, attached_tx, in_transaction
 
 R = TypeVar("R")
 
@@ -76,6 +78,9 @@ class Runtime:
         auto_migrate: Create missing tables.
         worker_engine: Opens Landed's own connections instead of the engine of ``sessions``.
     """
+
+    has_implicit_session = False
+    """Whether the application's functions and ``later`` take no session, as with Django's ORM."""
 
     def __init__(
         self,
@@ -266,6 +271,38 @@ class Runtime:
         except BaseException:
             self.close()
             raise
+
+    # --- Extension points for web frameworks ------------------------------------------------------
+
+    def wrap_handler(
+        self, function: FunctionSpec, call: Callable[[Any, Any], Any]
+    ) -> Callable[..., Any]:
+        """Wrap ``call(session, argument)`` so that a worker can run it in a transaction."""
+        return in_transaction(function, self.sessions, call)
+
+    def application_context(self) -> AbstractContextManager[object]:
+        """Return the context for a synchronous effect, sink or incident hook, which has its own thread."""
+        return nullcontext()
+
+    def call_in_context(self, function: Callable[..., R], *args: Any) -> R:
+        """Call a function within ``application_context``."""
+        with self.application_context():
+            return function(*args)
+
+    def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
+        """Return the session among the positional arguments of ``name``, and the other arguments."""
+        if not args or not hasattr(args[0], "flush"):
+            raise TypeError(f"{name} takes the session as its first argument: {name}(db, …).")
+        return args[0], args[1:]
+
+    def within(self, db: Any, work: Callable[[Tx], R]) -> Any:
+        """Run ``work`` in the application's transaction. With an ``AsyncSession``, return an awaitable."""
+        return within(db, lambda session: work(self.join(session)))
+
+    def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
+        """Return whether this thread has a transaction that ``within`` joins without a session."""
+        del include_tests
+        return False
 
     # --- Transactions -----------------------------------------------------------------------------
 

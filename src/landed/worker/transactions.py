@@ -267,7 +267,7 @@ def in_transaction(
             returned = call(session, argument)
             while inspect.isawaitable(returned):  # including `return helper(db)` without `await`
                 returned = await returned
-            _check_finished(returned)
+            check_finished(returned)
 
         return AsyncHandler(run_async, sessions, function.limits)
     if function.is_async:
@@ -285,10 +285,10 @@ class _SyncHandler:
 
     def __call__(self, tx: Tx, argument: Any) -> None:
         with session_in(tx, self.sessions) as session, in_managed_transaction():
-            _check_finished(self.call(session, argument))
+            check_finished(self.call(session, argument))
 
 
-def _check_finished(returned: object) -> None:
+def check_finished(returned: object) -> None:
     """Raise if a function returned its work instead of doing it, so that it is not marked as done."""
     if inspect.iscoroutine(returned):
         returned.close()

@@ -52,7 +52,7 @@ def test_a_package_that_needs_an_extra_names_it(package):
     last = ran.stderr.splitlines()[-1]
     assert last.startswith("ImportError: ")
     assert " is required but not installed" in last
-    assert last.endswith('pip install "landed[fastapi]"')
+    assert 'pip install "landed[fastapi]" (with Django, "landed[django]"' in last
     assert ran.stderr.count("Traceback") == 1
 
 

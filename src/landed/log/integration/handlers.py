@@ -43,7 +43,6 @@ from landed.worker.functions import FunctionSpec, inspect_function
 from landed.worker.registry import Handler, ReceivedEvent, Registry, T
 from landed.worker.runtime import Runtime
 from landed.worker.tasks import Subscription, event_topic, handlers_by_type
-from landed.worker.transactions import in_transaction
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -197,7 +196,7 @@ class AggregateHandlers:
             )
         )
         for one in self._handlers:
-            call = in_transaction(one.function, self._runtime.sessions, one.function.call)
+            call = self._runtime.wrap_handler(one.function, one.function.call)
             registry.add_handler(
                 Handler(
                     name=one.name,

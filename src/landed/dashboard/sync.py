@@ -1,0 +1,96 @@
+"""The webhook endpoints and the dashboard for synchronous web frameworks."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, MutableMapping
+from typing import Any, Final, Literal, NamedTuple
+
+from landed.dashboard.app import Dashboard
+from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
+
+_BODY_BYTES_MAX: Final = 2**20
+_POLL: Final = WebhookResponse(
+    200, {"content-type": "text/event-stream", "cache-control": "no-store"}, b"retry: 2000\n\n"
+)
+"""An open event stream would occupy a server's worker. The page reloads its data at each reconnection."""
+
+
+class HttpRequest(NamedTuple):
+    """A request of any synchronous framework.
+
+    Attributes:
+        method: In upper case.
+        path: The part after the mount point, such as ``stripe`` or ``api/incidents``.
+        query: The raw query string, without ``?``.
+        headers: The request's headers.
+        read: Returns up to that many bytes of the body, and ``b""`` at its end.
+        client: The client's IP address. In development mode, the dashboard is open to localhost.
+    """
+
+    method: str
+    path: str
+    query: str
+    headers: RequestHeaders
+    read: Callable[[int], bytes]
+    client: str | None = None
+
+
+def respond(
+    intake: Intake,
+    request: HttpRequest,
+    *,
+    actor: Callable[[], object] = lambda: None,
+    only: Literal["webhooks", "dashboard"] | None = None,
+) -> WebhookResponse:
+    """Return the response that ``Landed.asgi`` would send.
+
+    Args:
+        intake: The application's webhook sources and runtime.
+        request: The request.
+        actor: Returns the operator, as ``auth`` does. It is called on this thread, and not for webhooks.
+        only: Serve only the webhook endpoints, or only the dashboard.
+    """
+    path = request.path.strip("/")
+    if path in intake.sources and only != "dashboard":
+        source = intake.sources[path]
+        return source.respond_sync(request.method, request.headers, request.query, request.read)
+    if only == "webhooks":
+        return WebhookResponse(404, {"content-type": "text/plain"}, b"No such webhook source.")
+    if path == "api/live":
+        return _POLL
+    user = actor()
+    body = b""
+    while chunk := request.read(_BODY_BYTES_MAX - len(body)):
+        body += chunk
+    dashboard = Dashboard(intake, auth=lambda _: user, only="dashboard")
+    return asyncio.run(_call_asgi(dashboard, request, body))
+
+
+async def _call_asgi(app: Dashboard, request: HttpRequest, body: bytes) -> WebhookResponse:
+    address = None if request.client is None else (request.client, 0)
+    scope = {
+        "type": "http",
+        "method": request.method,
+        "path": f"/{request.path.strip('/')}",
+        "query_string": request.query.encode("latin-1", "replace"),
+        "headers": [
+            (name.lower().encode("latin-1"), value.encode("latin-1"))
+            for name, value in request.headers.items()
+        ],
+        "client": address,
+        "server": address,
+    }
+    sent: list[MutableMapping[str, Any]] = []
+
+    async def receive() -> dict[str, Any]:
+        return {"type": "http.request", "body": body}
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        sent.append(message)
+
+    await app(scope, receive, send)
+    start, *parts = sent
+    headers = {name.decode(): value.decode() for name, value in start["headers"]}
+    del headers["content-length"]  # the framework sets it
+    return WebhookResponse(start["status"], headers, b"".join(part["body"] for part in parts))

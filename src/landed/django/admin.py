@@ -1,0 +1,85 @@
+"""The dashboard as a page of Django's admin."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.conf import settings
+from django.contrib import admin
+from django.core.exceptions import PermissionDenied
+from django.http import Http404, HttpRequest, HttpResponse, JsonResponse
+from django.http.request import HttpHeaders
+from django.middleware.csrf import get_token
+from django.template.response import TemplateResponse
+from django.urls import path, re_path
+from django.utils.html import format_html
+
+from landed.dashboard import sync
+from landed.django.models import Incident
+from landed.django.runtime import applications
+from landed.django.urls import without_atomic_requests
+
+
+@admin.register(Incident)
+class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
+    """Shows incidents with ``landed.view_incident``, and resolves them with ``landed.change_incident``."""
+
+    def has_add_permission(self, request: HttpRequest) -> bool:  # noqa: ARG002
+        return False
+
+    def get_urls(self) -> list[Any]:
+        protect = self.admin_site.admin_view  # requires a staff login and a CSRF token
+        dashboard = without_atomic_requests(protect(self.dashboard_view))
+        return [
+            path("", protect(self.changelist_view), name="landed_incident_changelist"),
+            re_path(r"^(?P<number>\d+)/(?P<rest>.*)$", dashboard),
+        ]
+
+    def changelist_view(self, request: HttpRequest, extra_context: Any = None) -> Any:
+        """Render the admin's layout around the dashboard of each application."""
+        if not self.has_view_permission(request):
+            raise PermissionDenied
+        context = {
+            **self.admin_site.each_context(request),
+            "title": "Incidents",
+            "applications": [landed.name for landed in applications()],
+            **(extra_context or {}),
+        }
+        request.current_app = self.admin_site.name
+        return TemplateResponse(request, "admin/landed/incidents.html", context)
+
+    def dashboard_view(self, request: HttpRequest, number: str, rest: str) -> HttpResponse:
+        """Serve the dashboard's page, its static files and its API."""
+        if not self.has_view_permission(request):
+            raise PermissionDenied
+        if request.method not in ("GET", "HEAD") and not self.has_change_permission(request):
+            title = "You need the permission landed.change_incident."
+            return JsonResponse({"title": title}, status=403)
+        if int(number) >= len(found := applications()):
+            raise Http404("No such application.")
+        query = request.META.get("QUERY_STRING", "")
+        # Django has checked the origin, and knows about proxies and CSRF_TRUSTED_ORIGINS.
+        headers = {name: value for name, value in request.headers.items() if name != "Origin"}
+        result = sync.respond(
+            found[int(number)].intake,
+            sync.HttpRequest(request.method, rest, query, headers, request.read),
+            actor=request.user.get_username,
+            only="dashboard",
+        )
+        response = HttpResponse(result.body, status=result.status_code, headers=result.headers)
+        if response["Content-Type"].startswith("text/html"):
+            _embed(request, response)
+        return response
+
+
+def _embed(request: HttpRequest, response: HttpResponse) -> None:
+    """Give a page the CSRF token, and let the admin frame it."""
+    tag = format_html(
+        '<meta name="csrf-token" data-header="{}" content="{}"></head>',
+        HttpHeaders.parse_header_name(settings.CSRF_HEADER_NAME),
+        get_token(request),
+    )
+    response.content = response.content.replace(b"</head>", tag.encode(), 1)
+    policy = response["Content-Security-Policy"]
+    response["Content-Security-Policy"] = policy.replace("ancestors 'none'", "ancestors 'self'")
+    response["X-Frame-Options"] = "SAMEORIGIN"

@@ -1,0 +1,136 @@
+"""The Django app and its system checks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from django.apps import AppConfig
+from django.core import checks
+from django.db import DEFAULT_DB_ALIAS, connections, router
+from django.db.models.signals import post_migrate
+from django.urls import NoReverseMatch, reverse
+from django.utils.module_loading import autodiscover_modules
+
+from landed._internal.errors import ConfigurationError, missing_extra_error
+
+try:
+    from landed.django import tables
+    from landed.django.connection import check_database, is_in_memory
+    from landed.django.runtime import applications
+    from landed.worker.registry import Registry
+except ModuleNotFoundError as e:
+    raise missing_extra_error(e) from None
+
+
+class LandedConfig(AppConfig):  # type: ignore[misc]
+    """Imports the module ``effects`` of each installed app, and registers the system checks."""
+
+    name = "landed.django"
+    label = "landed"
+    verbose_name = "Landed"
+
+    def ready(self) -> None:
+        checks.register(check_applications, "landed")
+        post_migrate.connect(_create_without_migrations, sender=self)
+        autodiscover_modules("effects")
+
+
+def default_application() -> Any:
+    """Return the project's only ``Landed`` object, for ``manage.py landed``."""
+    found = applications() or applications(with_runtime=False)
+    if not found:
+        raise ConfigurationError(
+            "The project has no Landed object. Create it in the module `effects` of an installed app."
+        )
+    if len(found) > 1:
+        names = ", ".join(one.name for one in found)
+        raise ConfigurationError(
+            f"The project has several Landed objects ({names}). Set LANDED_APP=MODULE:APP."
+        )
+    return found[0]
+
+
+def check_applications(**_: object) -> list[Any]:
+    """Run the system checks. They open no connection and read no secret."""
+    found = [one for landed in applications(with_runtime=False) for one in _check(landed)]
+    seen: set[str] = set()
+    for landed in applications():
+        shared = [f"the source {name!r}" for name in landed.intake.sources]
+        if landed.runtime.has_implicit_session:
+            shared.append(f"the database {landed.runtime.alias!r}")
+        found += [
+            checks.Error(
+                f"Two Landed objects use {name}.",
+                "Create one Landed object for each database, and import it where you need it.",
+                id="landed.E004",
+            )
+            for name in shared
+            if name in seen
+        ]
+        seen.update(shared)
+    return found
+
+
+def _check(landed: Any) -> Iterator[Any]:
+    if landed._has_runtime:
+        yield from _check_registrations(landed)
+    if landed._database is not None or (landed._log_url and not landed._has_runtime):
+        return
+    alias = landed._using or DEFAULT_DB_ALIAS
+    try:
+        wrapper = check_database(alias)
+    except ConfigurationError as e:
+        yield checks.Error(str(e), id="landed.E001")
+        return
+    if not router.allow_migrate(alias, "landed"):
+        yield checks.Error(
+            f"DATABASE_ROUTERS keeps Landed's tables out of the database {alias!r}.",
+            f'Return True from allow_migrate("{alias}", "landed").',
+            id="landed.E005",
+        )
+    mode = (wrapper.settings_dict["OPTIONS"].get("transaction_mode") or "DEFERRED").upper()
+    if wrapper.vendor == "sqlite" and mode == "DEFERRED" and not is_in_memory(wrapper):
+        yield checks.Warning(
+            'A transaction that reads before it writes fails with "database is locked" if a worker '
+            "or another request writes in between.",
+            f'Set DATABASES["{alias}"]["OPTIONS"] = {{"transaction_mode": "IMMEDIATE"}}.',
+            id="landed.W001",
+        )
+
+
+def _check_registrations(landed: Any) -> Iterator[Any]:
+    registry = Registry()  # not the runtime's, which would reject later registrations
+    try:
+        for declare in landed.runtime.declarations:
+            declare(registry)
+        registry.freeze()
+    except ConfigurationError as e:
+        yield checks.Error(str(e), id="landed.E002")
+    if registry.all_handlers() and not landed.runtime.has_implicit_session:
+        yield checks.Error(
+            f"{landed.name} has a SQLAlchemy sessionmaker, so what its handlers and jobs write with "
+            "Django's ORM would fall outside Landed's transaction.",
+            f'Write Landed("{landed.name}"), and remove the session parameters. If they use only '
+            "SQLAlchemy, add landed.E003 to SILENCED_SYSTEM_CHECKS.",
+            id="landed.E003",
+        )
+    for name in list(landed.intake.sources)[:1]:
+        try:
+            reverse("landed:webhook", args=[name])
+        except (NoReverseMatch, AttributeError):  # the latter without ROOT_URLCONF
+            yield checks.Warning(
+                f"No URL receives the webhooks of {name}.",
+                'Add path("landed/", include("landed.django.urls")) to urlpatterns. With a view of '
+                "your own, add landed.W002 to SILENCED_SYSTEM_CHECKS.",
+                id="landed.W002",
+            )
+
+
+def _create_without_migrations(using: str, **_: object) -> None:
+    """Create the tables for tests that disable migrations, as ``pytest --nomigrations`` does."""
+    from django.db.migrations.loader import MigrationLoader  # noqa: PLC0415  # slow to import
+
+    is_disabled = MigrationLoader.migrations_module("landed")[0] is None
+    if is_disabled and router.allow_migrate(using, "landed"):
+        tables.migrate(connections[using])

@@ -1,0 +1,260 @@
+"""SQLAlchemy engines on Django's database connections.
+
+``borrow`` runs Landed's statements in the application's transaction. ``create_pool`` opens Landed's own
+connections through Django's backend, so all of ``DATABASES`` applies and handlers can use the ORM on them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import logging
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final
+
+from django.db import connections
+from sqlalchemy import URL, Connection, Engine, NullPool, QueuePool, create_engine, event
+from sqlalchemy.exc import DisconnectionError
+
+from landed._internal.errors import ConfigurationError
+from landed.db.connection import (
+    KEEPALIVES,
+    configure_sqlite,
+    discard_read_only_connections,
+    reconnect_in_child,
+    refuse_in_child,
+)
+from landed.db.drivers import CancellableConnection, CancellableCursor, running_loop
+
+Wrapper = Any
+"""Django's ``DatabaseWrapper``: what ``connections[alias]`` returns."""
+
+VENDORS: Final = ("postgresql", "sqlite")
+_IDLE_CONNECTIONS_MAX: Final = 16
+_LOG: Final = logging.getLogger("landed")
+
+
+def check_database(alias: str) -> Wrapper:
+    """Return this thread's connection for an alias. Does not connect.
+
+    Raises:
+        ConfigurationError: The alias does not exist, or is neither PostgreSQL nor SQLite.
+    """
+    if alias not in connections:
+        raise ConfigurationError(
+            f"using={alias!r} is not in DATABASES. Use one of: {', '.join(connections)}."
+        )
+    wrapper = connections[alias]
+    if wrapper.vendor not in VENDORS:
+        raise ConfigurationError(
+            f"Landed supports PostgreSQL and SQLite, but DATABASES[{alias!r}] is "
+            f"{wrapper.display_name}. Landed's records must commit with your rows, so it cannot use "
+            "a separate database either."
+        )
+    return wrapper
+
+
+def is_in_memory(wrapper: Wrapper) -> bool:
+    """Return whether the database is SQLite in memory, which is Django's default in tests."""
+    return wrapper.vendor == "sqlite" and bool(wrapper.is_in_memory_db())
+
+
+def is_test_block(block: object) -> bool:
+    """Return whether ``TestCase`` opened an atomic block, and will roll it back."""
+    return getattr(block, "_from_testcase", False)
+
+
+@contextmanager
+def borrow(alias: str) -> Iterator[Connection]:
+    """Yield a connection in this thread's current Django transaction. Only Django ends that transaction."""
+    with borrowed_engine(alias).connect() as conn, conn.begin():
+        yield conn
+
+
+def borrowed_engine(alias: str) -> Engine:
+    """Return an engine whose connection is the one that Django has for the calling thread."""
+    return _borrowed_engine(alias, _driver_of(check_database(alias)))
+
+
+@functools.cache
+def _borrowed_engine(alias: str, driver: str) -> Engine:
+    def connect() -> _Borrowed:
+        wrapper = connections[alias]
+        wrapper.close_if_health_check_failed()
+        wrapper.ensure_connection()
+        return _Borrowed(wrapper.connection)
+
+    return _create_engine(URL.create(driver), creator=connect, poolclass=NullPool)
+
+
+def create_pool(alias: str) -> Engine:
+    """Create Landed's own pool. Its size follows the worker's concurrency or the server's threads."""
+    wrapper = check_database(alias)
+    options: dict[str, Any] = {
+        "poolclass": QueuePool,
+        "pool_size": _IDLE_CONNECTIONS_MAX,
+        "max_overflow": -1,
+        "pool_use_lifo": True,
+        "pool_pre_ping": wrapper.settings_dict["CONN_HEALTH_CHECKS"],
+    }
+    if hasattr(sys.modules.get("django.core.mail"), "outbox"):
+        # Django's test runner is active. An idle connection would keep it from dropping its database.
+        options = {"poolclass": NullPool}
+    url = URL.create(_driver_of(wrapper), database=str(wrapper.settings_dict["NAME"]))
+    engine = _create_engine(url, creator=lambda: _Owned(_connect(alias)), **options)
+    event.listen(engine, "checkout", _replace_if_closed)
+    if wrapper.vendor == "sqlite":
+        configure_sqlite(engine)
+        refuse_in_child(engine)
+    else:
+        discard_read_only_connections(engine)
+        reconnect_in_child(engine)
+    return engine
+
+
+def wrapper_of(conn: Connection) -> Wrapper | None:
+    """Return Django's view of a connection from ``create_pool``, or ``None`` for any other."""
+    found = conn.connection.dbapi_connection
+    return found.wrapper if isinstance(found, _Owned) else None
+
+
+@contextmanager
+def activate(wrapper: Wrapper) -> Iterator[None]:
+    """Make the ORM use a connection on this thread, even if the thread has an event loop."""
+    # Django rejects queries while a loop runs. A test's harness calls handlers on its loop's thread.
+    loop = running_loop()
+    asyncio._set_running_loop(None)
+    alias = wrapper.alias
+    previous = [one for one in connections.all(initialized_only=True) if one.alias == alias]
+    connections[alias] = wrapper
+    try:
+        yield
+    finally:
+        if previous:
+            connections[alias] = previous[0]
+        else:
+            del connections[alias]
+        asyncio._set_running_loop(loop)
+
+
+def run_commit_hooks(hooks: list[tuple[object, Callable[[], object], bool]]) -> None:
+    """Call a handler's ``on_commit`` functions. The handler has committed, so errors are only logged."""
+    for _savepoints, hook, _robust in hooks:
+        try:
+            hook()
+        except (Exception, SystemExit):  # noqa: BLE001
+            _LOG.exception("The on_commit function %r failed. It is not retried.", hook)
+
+
+def _driver_of(wrapper: Wrapper) -> str:
+    return "sqlite" if wrapper.vendor == "sqlite" else f"postgresql+{wrapper.Database.__name__}"
+
+
+def _create_engine(url: URL, **options: Any) -> Engine:
+    if url.get_backend_name() == "postgresql":
+        options["use_native_hstore"] = False
+    engine = create_engine(url, **options)
+    # Django has set the connection up. The dialect would replace its FLOOR and REGEXP functions on
+    # SQLite, and add a notice handler at every checkout on PostgreSQL.
+    for listener in list(engine.pool.dispatch.connect):
+        if listener.__name__ == "on_connect":
+            event.remove(engine.pool, "connect", listener)
+    return engine
+
+
+def _connect(alias: str) -> Wrapper:
+    """Open a connection whose transactions Landed begins and ends."""
+    wrapper = connections.create_connection(alias)
+    if is_in_memory(wrapper):
+        raise ConfigurationError(
+            f"DATABASES[{alias!r}] is in memory, so Landed cannot open connections of its own. In a "
+            "test, use landed.testing.harness_sync, or set TEST['NAME'] to a file."
+        )
+    options = dict(wrapper.settings_dict["OPTIONS"])
+    if wrapper.vendor == "sqlite":
+        options = {"factory": _SQLiteConnection, **options, "transaction_mode": "IMMEDIATE"}
+    else:
+        options = {**KEEPALIVES, **options}
+        options.pop("pool", None)  # these connections would never return to Django's pool
+    wrapper.settings_dict = {**wrapper.settings_dict, "OPTIONS": options, "AUTOCOMMIT": True}
+    wrapper.inc_thread_sharing()
+    with activate(wrapper):  # for receivers of connection_created
+        wrapper.connect()
+    _set_autocommit(wrapper, False)
+    return wrapper
+
+
+def _set_autocommit(wrapper: Wrapper, autocommit: bool) -> None:
+    wrapper.autocommit = autocommit
+    if wrapper.vendor != "sqlite":  # there, Landed sends BEGIN IMMEDIATE itself
+        wrapper.connection.autocommit = autocommit
+
+
+def _replace_if_closed(connection: _Owned, *_: object) -> None:
+    if connection.wrapper.connection is not connection.real:  # application code closed it
+        raise DisconnectionError
+
+
+class _Proxy:
+    """A driver's connection with some methods replaced."""
+
+    real: Any
+
+    def __init__(self, real: Any) -> None:
+        vars(self)["real"] = real
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.real, name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self.real, name, value)
+
+
+class _Borrowed(_Proxy):
+    """A connection that only Django commits, rolls back and closes."""
+
+    def commit(self) -> None:
+        return
+
+    rollback = close = commit
+
+
+class _Owned(_Proxy):
+    """A connection of Landed's pool, which runs Django's ``on_commit`` functions after each commit."""
+
+    wrapper: Wrapper
+
+    def __init__(self, wrapper: Wrapper) -> None:
+        super().__init__(wrapper.connection)
+        vars(self)["wrapper"] = wrapper
+
+    def commit(self) -> None:
+        wrapper = self.wrapper
+        hooks, wrapper.run_on_commit = wrapper.run_on_commit, []
+        self.real.commit()
+        if hooks:
+            _set_autocommit(wrapper, True)
+            with activate(wrapper):
+                run_commit_hooks(hooks)
+            if wrapper.connection is self.real and wrapper.is_usable():
+                _set_autocommit(wrapper, False)
+            else:
+                wrapper.close()
+
+    def rollback(self) -> None:
+        self.wrapper.run_on_commit = []
+        self.real.rollback()
+
+
+class _SQLiteConnection(CancellableConnection):
+    """Makes Django's cursors cancellable too, so that a handler's timeout releases the write lock."""
+
+    def cursor(self, factory: Any = None) -> Any:
+        return super().cursor(factory and _cancellable(factory))
+
+
+@functools.cache
+def _cancellable(cursor_class: type) -> type:
+    return type(cursor_class.__name__, (cursor_class, CancellableCursor), {})

@@ -1,0 +1,41 @@
+"""``manage.py landed``: Landed's command line, with the project's application as the default."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from contextlib import redirect_stdout
+from typing import Any
+from unittest.mock import patch
+
+from django.core.management import BaseCommand, CommandError
+from django.db import connections
+
+from landed.cli.app import run
+
+
+class Command(BaseCommand):  # type: ignore[misc]
+    help = "Run a command of Landed, such as `worker` or `incidents list`. Without one, list them."
+
+    def add_arguments(self, parser: argparse.ArgumentParser) -> None:
+        parser.add_argument("args", nargs=argparse.REMAINDER, metavar="COMMAND")
+
+    def handle(self, *args: str, **options: Any) -> None:
+        # manage.py has applied these options already, wherever they stand.
+        applied = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+        applied.add_argument("--settings")
+        applied.add_argument("--pythonpath")
+        _, arguments = applied.parse_known_args(args)
+        target = os.environ.get("LANDED_APP") or "landed.django.apps:default_application"
+        for wrapper in connections.all(initialized_only=True):
+            if not wrapper.in_atomic_block:
+                wrapper.close()  # one that was opened at import would stay idle for the worker's life
+        with (
+            patch.dict(os.environ, LANDED_APP=target),
+            redirect_stdout(options.get("stdout") or self.stdout._out),
+        ):
+            code = run(arguments or ["--help"], name="manage.py landed")
+        if code and self._called_from_command_line:
+            raise SystemExit(code)  # the reason is printed already
+        if code:
+            raise CommandError(f"landed exited with status {code}.", returncode=code)

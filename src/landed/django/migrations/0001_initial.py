@@ -1,0 +1,24 @@
+"""Create Landed's tables. A release that changes them adds a migration that calls ``migrate`` again."""
+
+from django.db import migrations, models
+
+from landed.django import tables
+
+
+class Migration(migrations.Migration):  # type: ignore[misc]
+    initial = True
+    operations = (
+        migrations.RunPython(
+            lambda _apps, editor: tables.migrate(editor.connection),
+            lambda _apps, editor: tables.drop(editor.connection),
+        ),
+        migrations.CreateModel(
+            "Incident",
+            [("id", models.UUIDField(primary_key=True, serialize=False))],
+            {
+                "managed": False,
+                "default_permissions": ("view", "change"),
+                "base_manager_name": "objects",
+            },
+        ),
+    )

@@ -1,0 +1,1 @@
+"""Django migrations that create the tables of Landed."""

@@ -1,0 +1,361 @@
+"""Runs handlers, jobs and ``later`` on Django's connections, where the ORM sees the same transaction."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
+from contextvars import ContextVar
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final, NamedTuple, TypeVar
+from weakref import WeakValueDictionary
+
+from django.conf import settings
+from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
+from django.db.backends.signals import connection_created
+from django.urls import get_resolver
+from sqlalchemy import Connection, Engine, delete, false
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.orm import sessionmaker
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import load_digest_key
+from landed._internal.task_errors import RetryTransactionError
+from landed.db import migrations
+from landed.db.connection import AppConnection, AppContext, as_retry
+from landed.db.tables import meta
+from landed.django.connection import (
+    Wrapper,
+    activate,
+    borrow,
+    check_database,
+    create_pool,
+    is_in_memory,
+    is_test_block,
+    run_commit_hooks,
+    wrapper_of,
+)
+from landed.worker.functions import FunctionSpec, Limits
+from landed.worker.runtime import Runtime
+from landed.worker.transactions import Sessions, Tx, check_finished, in_managed_transaction
+
+R = TypeVar("R")
+
+_APPLICATIONS: Final[WeakValueDictionary[int, Any]] = WeakValueDictionary()
+_WRITE: Final = re.compile(
+    r"(?>[\s(]|--[^\n]*|/\*.*?\*/)*(?:with\b.*?[()]\s*)?"
+    r"(?:insert|update|delete|merge|replace|truncate|create|alter|drop|call)\s",
+    re.DOTALL | re.IGNORECASE,
+)
+
+
+class _Running(NamedTuple):
+    """The handler that is running. ``tx`` and ``wrapper`` are ``None`` if it has a SQLAlchemy session."""
+
+    name: str
+    tx: Tx | None = None
+    wrapper: Wrapper = None
+
+
+_RUNNING: Final[ContextVar[_Running | None]] = ContextVar("landed_django_handler", default=None)
+
+
+def register(landed: Any) -> None:
+    """Make an application known to the system checks, the URLs, the admin and ``manage.py landed``."""
+    _APPLICATIONS[id(landed)] = landed
+
+
+def applications(*, with_runtime: bool = True) -> list[Any]:
+    """Return the project's ``Landed`` objects. By default, only those that have work for a worker."""
+    import_urls()
+    return [one for one in _APPLICATIONS.values() if one._has_runtime or not with_runtime]
+
+
+def import_urls() -> None:
+    """Import the project's URLs, because the modules of its views may register functions."""
+    if getattr(settings, "ROOT_URLCONF", None):
+        _ = get_resolver().urlconf_module
+
+
+def create_runtime(landed: Any, sessions: Sessions | None, options: dict[str, Any]) -> Runtime:
+    """Create the runtime of an application in a Django project."""
+    register(landed)
+    connection_created.connect(_watch)
+    if sessions is not None:
+        return SessionRuntime(landed.name, sessions, **options)
+    if not any(name.startswith("landed.django") for name in settings.INSTALLED_APPS):
+        raise ConfigurationError(
+            'Webhooks, jobs, effects and outboxes need "landed.django" in INSTALLED_APPS. Add it, '
+            "and run `manage.py migrate`."
+        )
+    return DjangoRuntime(landed.name, landed._using or DEFAULT_DB_ALIAS, **options)
+
+
+class DjangoRuntime(Runtime):
+    """The runtime of an application whose rows are written with Django's ORM."""
+
+    has_implicit_session = True
+
+    def __init__(self, name: str, alias: str, **options: Any) -> None:
+        super().__init__(name, sessionmaker(), **options)  # the sessionmaker is never called
+        check_database(alias)
+        self.alias = alias
+        self.test_connection: tuple[Wrapper, Connection] | None = None
+        """Set while ``harness_sync`` is active."""
+
+    @cached_property
+    def engine(self) -> Engine:
+        return create_pool(self.alias)
+
+    # --- Startup ----------------------------------------------------------------------------------
+
+    def prepare(self) -> None:
+        """Prepare on a separate connection if possible, so that the application cannot roll it back."""
+        if self.is_prepared:
+            return
+        import_urls()
+        wrapper = connections[self.alias]
+        # On SQLite, another connection would wait for this transaction's write lock.
+        if _is_isolated(wrapper) or (wrapper.vendor == "sqlite" and wrapper.in_atomic_block):
+            with self._connection() as conn:
+                self._prepare_within(wrapper, conn)
+        else:
+            super().prepare()
+
+    def _prepare_within(self, wrapper: Wrapper, conn: Connection) -> None:
+        """Prepare in the application's transaction. This is repeated until such a transaction commits."""
+        if migrations.version(conn) < migrations.CORE.newest:
+            raise ConfigurationError("Landed's tables are out of date. Run `manage.py migrate`.")
+        self.registry.freeze()
+        key = load_digest_key(None) or migrations.read_digest_key(conn)
+        self.app_context = AppContext(self.name, key, self.clock)
+        migrations.check_application(self.app_context.on(conn))
+        self._run_callbacks(self.on_open, conn)
+        if not _is_isolated(wrapper):
+            self._run_callbacks(self.on_prepare, conn)
+            wrapper.on_commit(lambda: setattr(self, "_is_prepared", True))
+
+    # --- The application's transaction ------------------------------------------------------------
+
+    def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
+        del name
+        return None, args
+
+    def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
+        wrapper = connections[self.alias]
+        return _has_transaction(wrapper) or (include_tests and _is_isolated(wrapper))
+
+    def within(self, db: Any, work: Callable[[Tx], R]) -> R:
+        """Run ``work`` in the current ``atomic()`` block. Without one, commit it as the ORM would."""
+        if db is not None:
+            raise TypeError("With Django, Landed uses the current transaction. Omit the session.")
+        wrapper, running = connections[self.alias], _RUNNING.get()
+        if running is not None and running.tx is not None:
+            _check_connection(running, wrapper)
+            with _django_errors(wrapper):
+                return work(running.tx)
+        if not _has_transaction(wrapper):
+            self._reject_other_transactions()
+        self.prepare()
+        with self._connection() as conn:
+            return work(self._begin(self.app_context.on(conn), "local"))
+
+    def query_sync(self, work: Callable[[AppConnection], R]) -> R:
+        if not _is_isolated(connections[self.alias]):
+            return super().query_sync(work)
+        self.prepare()
+        with self._connection() as conn:
+            return work(self.app_context.on(conn))
+
+    @contextmanager
+    def _connection(self) -> Iterator[Connection]:
+        wrapper = connections[self.alias]
+        is_autocommit = wrapper.get_autocommit()
+        with (
+            transaction.atomic(self.alias) if is_autocommit else nullcontext(),
+            _django_errors(wrapper),
+            nullcontext(self.test_connection[1])
+            if self.test_connection
+            else borrow(self.alias) as conn,
+        ):
+            if is_autocommit and wrapper.vendor == "sqlite":
+                # Wait for the write lock now. After a read, SQLite would fail without waiting.
+                conn.execute(delete(meta).where(false()))
+            yield conn
+
+    def _reject_other_transactions(self) -> None:
+        for other in connections.all(initialized_only=True):
+            if _has_transaction(other):
+                raise ConfigurationError(
+                    f"The open transaction is on the database {other.alias!r}, but {self.name} stores "
+                    f"its work in {self.alias!r}, so a rollback would not discard it. Write "
+                    f'Landed("{self.name}", using="{other.alias}"), or enqueue the work in '
+                    f'transaction.on_commit(…, using="{other.alias}").'
+                )
+
+    # --- The worker -------------------------------------------------------------------------------
+
+    def wrap_handler(
+        self, function: FunctionSpec, call: Callable[[Any, Any], Any]
+    ) -> Callable[..., Any]:
+        if function.is_async or function.session is not None:
+            mistake = "is `async def`" if function.is_async else "takes a SQLAlchemy session"
+            names = ", ".join(parameter.name for parameter in function.parameters)
+            raise ConfigurationError(
+                f"{function.name} {mistake}, so its writes would fall outside Landed's transaction. "
+                f"Write `def {function.function.__name__}({names})`, and use Django's ORM."
+            )
+        return _Handler(self, function.name, call, function.limits)
+
+    @contextmanager
+    def application_context(self) -> Iterator[None]:
+        try:
+            with activate(self.test_connection[0]) if self.test_connection else nullcontext():
+                yield
+        finally:
+            connections.close_all()  # the thread may end, and Django's pool would lose them
+
+
+@dataclass(frozen=True)
+class _Handler:
+    """Calls a function in ``atomic(durable=True)``, on the connection of the worker's transaction."""
+
+    runtime: DjangoRuntime
+    name: str
+    call: Callable[[Any, Any], Any]
+    limits: Limits
+
+    def __call__(self, tx: Tx, argument: Any) -> None:
+        test = self.runtime.test_connection
+        wrapper = test[0] if test else wrapper_of(tx.conn)
+        assert wrapper is not None, "the worker uses the runtime's engine"
+        first_hook = len(wrapper.run_on_commit)
+        with activate(wrapper):
+            try:
+                self._call_atomically(wrapper, tx, argument)
+            except BaseException as e:
+                del wrapper.run_on_commit[first_hook:]
+                if (retry := _as_retry(wrapper, e)) is not None:
+                    raise retry from e
+                raise
+            finally:
+                wrapper.needs_rollback = False  # the worker rolls back
+                if not test:
+                    wrapper.queries_log.clear()
+                    for other in connections.all(initialized_only=True):
+                        if other is not wrapper:
+                            other.close()
+            if test:  # a test never commits
+                hooks = wrapper.run_on_commit[first_hook:]
+                del wrapper.run_on_commit[first_hook:]
+                run_commit_hooks(hooks)
+
+    def _call_atomically(self, wrapper: Wrapper, tx: Tx, argument: Any) -> None:
+        with (
+            _running(_Running(self.name, tx, wrapper)),
+            in_managed_transaction(),
+            transaction.atomic(wrapper.alias, savepoint=False, durable=True),
+        ):
+            check_finished(self.call(None, argument))
+            if wrapper.needs_rollback:
+                raise ConfigurationError(
+                    f"{self.name} returned, but its transaction is marked for rollback. Put `with "
+                    "transaction.atomic():` inside any `try` that catches a database error, and around "
+                    "set_rollback(True)."
+                )
+
+
+class SessionRuntime(Runtime):
+    """The runtime of an application that has a sessionmaker. Its handlers must not write with the ORM."""
+
+    def wrap_handler(
+        self, function: FunctionSpec, call: Callable[[Any, Any], Any]
+    ) -> Callable[..., Any]:
+        def watched(session: Any, argument: Any) -> Any:
+            with _running(_Running(function.name)):
+                return call(session, argument)
+
+        async def watched_async(session: Any, argument: Any) -> Any:
+            with _running(_Running(function.name)):
+                return await call(session, argument)
+
+        return super().wrap_handler(function, watched_async if function.is_async else watched)
+
+
+@contextmanager
+def _running(running: _Running) -> Iterator[None]:
+    for wrapper in connections.all(initialized_only=True):
+        _watch(wrapper)
+    token = _RUNNING.set(running)
+    try:
+        yield
+    finally:
+        _RUNNING.reset(token)
+
+
+def _watch(connection: Wrapper, **_: object) -> None:
+    if _check_statement not in connection.execute_wrappers:
+        connection.execute_wrappers.insert(0, _check_statement)  # execute_wrapper() pops the last
+
+
+def _check_statement(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
+    """Stop a handler's statement before it can commit separately from the handler."""
+    running, wrapper = _RUNNING.get(), context["connection"]
+    if running is not None and running.tx is not None and wrapper is running.wrapper:
+        # The worker's own checks: they reject COMMIT, and any statement after a timeout.
+        conn, listeners = running.tx.conn, running.tx.conn.dispatch.before_cursor_execute
+        for check in getattr(listeners, "local", listeners):
+            check(conn, None, str(sql), params, None, many)
+    elif running is not None and _WRITE.match(str(sql)):
+        _check_connection(running, wrapper)
+    return execute(sql, params, many, context)
+
+
+def _check_connection(running: _Running, wrapper: Wrapper) -> None:
+    if wrapper is running.wrapper:
+        return
+    if running.wrapper is None:
+        place = "with Django's ORM"
+        fix = "To use the ORM, create Landed without a sessionmaker."
+    elif wrapper.alias != running.wrapper.alias:
+        place = f"to the database {wrapper.alias!r}"
+        fix = f'Write Landed(…, using="{wrapper.alias}"), or move the write into an effect.'
+    else:
+        place, fix = "from another thread", "Write on the function's own thread."
+    raise ConfigurationError(
+        f"{running.name} writes {place}. That is outside Landed's transaction, so a retry would "
+        f"repeat the write. {fix}"
+    )
+
+
+def _has_transaction(wrapper: Wrapper) -> bool:
+    """Return whether the application, and not ``TestCase``, has an atomic block open."""
+    return not all(map(is_test_block, wrapper.atomic_blocks))
+
+
+def _is_isolated(wrapper: Wrapper) -> bool:
+    """Return whether a test's data is visible only on this connection."""
+    return is_in_memory(wrapper) or any(map(is_test_block, wrapper.atomic_blocks))
+
+
+@contextmanager
+def _django_errors(wrapper: Wrapper) -> Iterator[None]:
+    """Treat a failure of Landed's statements as the ORM would: raise Django's error, and require a rollback."""
+    wrapper.validate_no_broken_transaction()
+    try:
+        yield
+    except (DBAPIError, RetryTransactionError) as e:
+        cause = getattr(e, "orig", None) or getattr(e.__cause__, "orig", e.__cause__)
+        if wrapper.in_atomic_block:
+            wrapper.needs_rollback = True
+        with wrapper.wrap_database_errors:
+            raise cause or e from None
+
+
+def _as_retry(wrapper: Wrapper, error: BaseException) -> RetryTransactionError | None:
+    """Translate a deadlock or serialization failure, which does not count as the handler's failure."""
+    cause = error.__cause__
+    if not isinstance(error, Error) or not isinstance(cause, wrapper.Database.Error):
+        return None
+    return as_retry(DBAPIError.instance(None, None, cause, wrapper.Database.Error))

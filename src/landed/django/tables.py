@@ -1,0 +1,63 @@
+"""Creates, empties and drops Landed's tables on a Django connection."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from django.db import transaction
+from sqlalchemy import Table
+
+from landed.db import migrations
+from landed.db.types import PREFIX, SCHEMA
+from landed.django.connection import VENDORS, Wrapper, borrow
+from landed.idempotency.models import TABLES
+
+TABLE_SETS: Final = (migrations.CORE, TABLES)
+_INSTALLATION: Final = ("meta", "contracts", "subscriptions", "fingerprint_schemes")
+"""Tables that describe the deployment. Running processes rely on them, so ``flush`` keeps their rows."""
+
+
+def migrate(wrapper: Wrapper) -> None:
+    """Create the tables, or upgrade them to this release. Other kinds of database are skipped."""
+    if wrapper.vendor in VENDORS:
+        with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
+            for table_set in TABLE_SETS:
+                migrations.migrate_within(conn, table_set)
+
+
+def drop(wrapper: Wrapper) -> None:
+    """Drop the tables with all their rows."""
+    if wrapper.vendor in VENDORS:
+        with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
+            for table_set in TABLE_SETS:
+                table_set.metadata.drop_all(conn)
+            migrations.applied.drop(conn, checkfirst=True)
+
+
+def flush_statements(wrapper: Wrapper) -> list[str]:
+    """Return the SQL that deletes all keys, events, jobs, effects and incidents."""
+    if wrapper.vendor not in VENDORS:
+        return []
+    with borrow(wrapper.alias) as conn:
+        names = [
+            table.name
+            for table_set in TABLE_SETS
+            if migrations.version(conn, table_set)
+            for table in reversed(table_set.metadata.sorted_tables)
+            if not _describes_installation(table)
+        ]
+        if wrapper.vendor == "postgresql":
+            return [f"TRUNCATE {', '.join(f'{SCHEMA}.{name}' for name in names)}"] if names else []
+        # SQLite has no TRUNCATE, and triggers protect some tables from DELETE.
+        found: Any = conn.exec_driver_sql(
+            "SELECT name, sql FROM sqlite_master WHERE type = 'trigger' AND name GLOB 'landed_*_no_delete'"
+        ).all()
+    return [
+        *(f"DROP TRIGGER {name}" for name, _ in found),
+        *(f"DELETE FROM {name}" for name in names),  # noqa: S608  # Landed's own names
+        *(sql for _, sql in found),
+    ]
+
+
+def _describes_installation(table: Table) -> bool:
+    return table.name.removeprefix(PREFIX) in _INSTALLATION

@@ -1,0 +1,40 @@
+"""The webhook endpoints: ``path("landed/", include("landed.django.urls"))``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from django.db import connections, transaction
+from django.http import Http404, HttpRequest, HttpResponse
+from django.urls import re_path
+from django.views.decorators.csrf import csrf_exempt
+
+from landed.django.runtime import applications
+
+
+def without_atomic_requests(view: Callable[..., Any]) -> Callable[..., Any]:
+    """Exempt a view from ``ATOMIC_REQUESTS`` on every database. It commits by itself."""
+    for alias in connections:
+        view = transaction.non_atomic_requests(alias)(view)
+    return view
+
+
+def webhook(request: HttpRequest, source: str) -> HttpResponse:
+    """Verify and store a delivery. The provider's signature replaces the CSRF token and the login."""
+    for landed in applications():
+        if source in landed.intake.sources:
+            response = landed.intake.sources[source].respond_sync(
+                request.method, request.headers, request.META.get("QUERY_STRING", ""), request.read
+            )
+            return HttpResponse(
+                response.body, status=response.status_code, headers=response.headers
+            )
+    raise Http404("No such webhook source.")
+
+
+_view = csrf_exempt(without_atomic_requests(webhook))
+_view.login_required = False  # what login_not_required sets, without importing django.contrib.auth
+
+app_name = "landed"
+urlpatterns = [re_path(r"^(?P<source>[^/]+)/?$", _view, name="webhook")]

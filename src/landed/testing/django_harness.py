@@ -1,0 +1,97 @@
+"""``harness_sync``: the harness for Django's ``TestCase`` and for pytest-django."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from datetime import datetime, timedelta
+from typing import Any
+from unittest.mock import patch
+
+import httpx
+
+from landed._internal.errors import ConfigurationError
+from landed.app import Landed
+from landed.effects.effect import Effect
+from landed.inbox.source import Source
+from landed.outbox.topic import Topic
+from landed.testing.app_harness import Answer, Harness, Published, harness
+
+
+@contextmanager
+def harness_sync(
+    landed: Landed, *, now: datetime | None = None, allow_hosts: Iterable[str] = ()
+) -> Iterator[SyncHarness]:
+    """Run a Django application's worker in the transaction of a ``TestCase`` or of pytest-django's ``db``.
+
+    The arguments and the behavior are those of :func:`harness`. A handler's ``on_commit`` functions run when
+    it returns.
+
+    Raises:
+        ConfigurationError: The application does not use Django's ORM, or the test has no transaction.
+    """
+    if not landed.runtime.has_implicit_session:
+        raise ConfigurationError(
+            "harness_sync is for Django. With SQLAlchemy, use `async with harness(landed, conn)`."
+        )
+    from landed.django.connection import borrow, check_database, is_test_block  # noqa: PLC0415
+    from landed.django.runtime import import_urls  # noqa: PLC0415
+
+    runtime: Any = landed.runtime
+    wrapper = check_database(runtime.alias)
+    if not any(map(is_test_block, wrapper.atomic_blocks)):
+        raise ConfigurationError(
+            f"harness_sync needs a test that rolls back the database {runtime.alias!r}. Use TestCase "
+            "instead of TransactionTestCase, or the db fixture instead of transactional_db."
+        )
+    import_urls()
+    with ExitStack() as stack:
+        conn = stack.enter_context(borrow(runtime.alias))
+        wrapper.inc_thread_sharing()  # effects read on their own threads
+        stack.callback(wrapper.dec_thread_sharing)
+        stack.enter_context(patch.object(runtime, "test_connection", (wrapper, conn)))
+        stack.enter_context(patch.object(landed.intake, "_app", None))  # it holds the registry
+        runner = stack.enter_context(asyncio.Runner())
+        context = harness(landed, conn, now=now, allow_hosts=allow_hosts)
+        started = runner.run(context.__aenter__())
+        stack.callback(lambda: runner.run(context.__aexit__(None, None, None)))
+        yield SyncHarness(started, runner)
+
+
+class SyncHarness:
+    """A :class:`Harness` whose methods need no ``await``. Create it with :func:`harness_sync`."""
+
+    def __init__(self, inner: Harness, runner: asyncio.Runner) -> None:
+        self._inner = inner
+        self._runner = runner
+
+    @property
+    def now(self) -> datetime:
+        """The time on Landed's clock, in UTC."""
+        return self._inner.now
+
+    @property
+    def requests(self) -> list[httpx.Request]:
+        """The requests that effects have sent through ``api``, oldest first."""
+        return self._inner.requests
+
+    def sent(self, effect: Effect[Any]) -> list[Mapping[str, Any]]:
+        """Return the arguments of each attempt of an effect, oldest first."""
+        return self._inner.sent(effect)
+
+    def published(self, topic: Topic) -> list[Published]:
+        """Return the messages that an outbox has sent, oldest first."""
+        return self._inner.published(topic)
+
+    def respond(self, effect: Effect[Any], response: Answer) -> None:
+        """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
+        self._inner.respond(effect, response)
+
+    def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
+        """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
+        self._runner.run(self._inner.receive(source, type, data, id=id))
+
+    def settle(self, *, after: timedelta = timedelta(0)) -> None:
+        """Run all work that is due within ``after``. An exception in a handler or job is raised here."""
+        self._runner.run(self._inner.settle(after=after))
