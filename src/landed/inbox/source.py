@@ -23,7 +23,14 @@ from sqlalchemy.orm import Session
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
 from landed.inbox.admission import Headers, read_provider_events
-from landed.inbox.asgi import HttpResponse, WebhookApp, problem, respond, respond_to_challenge, with_query
+from landed.inbox.asgi import (
+    HttpResponse,
+    WebhookApp,
+    problem,
+    respond,
+    respond_to_challenge,
+    with_query,
+)
 from landed.inbox.classification import (
     EventType,
     Invalid,

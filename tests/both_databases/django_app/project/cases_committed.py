@@ -1,0 +1,351 @@
+"""Real commits, the real worker and a real provider. Needs a database that is not in memory."""
+
+import asyncio
+import io
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import timedelta
+
+import httpx
+import pytest
+from django.contrib.auth.models import Permission, User
+from django.core.asgi import get_asgi_application
+from django.core.management import CommandError, call_command
+from django.db import DatabaseError, connection, connections, transaction
+from django.db.models.functions import Floor
+from django.test import Client
+from trials import effects
+from trials.effects import doubtful, events, expire, landed, refund, slow
+from trials.models import Entry, Order
+
+from landed import ConfigurationError, Landed
+from landed.django.connection import borrow
+from landed.testing.app_harness import _expire_leases
+
+pytestmark = pytest.mark.django_db(transaction=True, databases="__all__")
+ADMIN = "/admin/landed/incident/"
+
+
+def work(until=lambda: True):
+    async def run():
+        await landed.start()
+        worker = landed.worker()
+        async with asyncio.timeout(60):
+            await worker.run_until_idle()
+            while not await asyncio.to_thread(check):
+                await worker.run_until_idle()
+        await landed.close()
+
+    def check():
+        try:
+            return until()
+        finally:
+            connections.close_all()
+
+    asyncio.run(run())
+
+
+def signed(type, **data):
+    events.provider.load(os.environ)
+    return events.provider.sign(type, data, f"evt_{data['order']}", now_s=time.time_ns() // 10**9)
+
+
+def deliver(type, **data):
+    headers, body = signed(type, **data)
+    client = Client(enforce_csrf_checks=True)
+    response = client.post("/landed/stripe", body, "application/json", headers=headers)
+    assert response.status_code == 200
+
+
+def new_order():
+    return Order.objects.create().pk
+
+
+def state_of(order):
+    return Order.objects.get(pk=order).state
+
+
+def count(what):
+    return Entry.objects.filter(what=what).count()
+
+
+def incidents():
+    out = io.StringIO()
+    with suppress(CommandError):  # the status is 1 while there are incidents
+        call_command("landed", "incidents", "list", "--json", stdout=out)
+    return json.loads(out.getvalue())["incidents"]
+
+
+def test_a_webhook_leads_to_one_refund_and_its_done_function(live_server, refunds):
+    orders = {payment: new_order() for payment in ("pi_good", "pi_lost", "pi_bad")}
+    with httpx.Client(base_url=live_server.url) as http:
+        for payment, order in orders.items():
+            headers, body = signed("checkout.session.completed", order=order, payment=payment)
+            for path in ("/landed/stripe", "/landed/stripe/"):
+                assert http.post(path, content=body, headers=headers).status_code == 200
+        assert http.post("/landed/stripe", content=body + b" ", headers=headers).status_code == 401
+        assert http.get("/landed/stripe").status_code == 405
+        assert http.post("/landed/nobody", content=body, headers=headers).status_code == 404
+    work(until=lambda: not Order.objects.filter(state="new").exists())
+    assert [state_of(order) for order in orders.values()] == ["refunded", "refunded", "rejected"]
+    assert +refunds == {"pi_good": 1, "pi_lost": 1}
+
+
+def test_webhooks_under_asgi_have_the_limit_of_their_source(refunds):
+    order = new_order()
+    headers, body = signed("trial", order=order, how="large", padding="x" * 2_800_000)
+
+    async def send(content):
+        transport = httpx.ASGITransport(get_asgi_application())
+        async with httpx.AsyncClient(transport=transport, base_url="http://shop") as http:
+            return (await http.post("/landed/stripe", content=content, headers=headers)).status_code
+
+    assert [asyncio.run(send(one)) for one in (body, body, body * 2)] == [200, 200, 413]
+    work()
+    assert (count("large"), refunds[f"pi_{order}"]) == (1, 1)
+
+
+def test_later_and_cancel_belong_to_the_current_transaction(refunds):
+    autocommit, committed, rolled_back, savepoint, cancelled = (new_order() for _ in range(5))
+    with suppress(ZeroDivisionError), transaction.atomic():
+        refund.later(rolled_back, payment="pi_rolled_back")
+        raise ZeroDivisionError
+    refund.later(autocommit, payment="pi_autocommit")
+    refund.later(cancelled, payment="pi_cancelled", after=timedelta(hours=1))
+    with transaction.atomic():
+        assert refund.later(committed, payment="pi_committed").created
+        assert not refund.later(committed, payment="pi_committed").created
+        expire.later(committed, after=timedelta(hours=1))
+        assert expire.reschedule(committed, after=timedelta(0))
+        assert refund.cancel(cancelled)
+        with suppress(ZeroDivisionError), transaction.atomic():
+            refund.later(savepoint, payment="pi_savepoint")
+            assert refund.cancel(autocommit)
+            raise ZeroDivisionError
+    work()
+    assert refunds == {"pi_autocommit": 1, "pi_committed": 1}
+    assert refund.get_sync(cancelled).state == "cancelled"
+    assert (count("job"), expire.get_sync(committed).state) == (1, "done")
+
+
+def test_a_rollback_of_the_first_transaction_does_not_undo_the_startup(refunds):
+    with transaction.atomic(), borrow("default") as conn:
+        schema = "landed." if connection.vendor == "postgresql" else ""
+        conn.exec_driver_sql(f"DELETE FROM {schema}landed_contracts")
+    landed.runtime._reset()
+    with suppress(ZeroDivisionError), transaction.atomic():
+        refund.later(new_order(), payment="pi_1")
+        raise ZeroDivisionError
+    with transaction.atomic():
+        refund.later(new_order(), payment="pi_2")
+    assert landed.runtime.is_prepared
+    with borrow("default") as conn:
+        assert conn.exec_driver_sql(f"SELECT count(*) FROM {schema}landed_contracts").scalar() > 0
+    work()
+    assert refunds == {"pi_2": 1}
+
+
+def test_later_rejects_a_transaction_that_it_cannot_join():
+    with transaction.atomic(using="other"), pytest.raises(ConfigurationError, match="using="):
+        expire.later(1)
+    with transaction.atomic():
+        transaction.set_rollback(True)
+        with pytest.raises(DatabaseError, match="end of the 'atomic' block"):
+            expire.later(1)
+    assert expire.get_sync(1) is None
+
+
+def test_a_failed_statement_of_later_requires_a_rollback():
+    expire.later(new_order())
+    with transaction.atomic(), connection.cursor() as cursor:
+        schema = "landed." if connection.vendor == "postgresql" else ""
+        cursor.execute(f"ALTER TABLE {schema}landed_queue RENAME TO gone")
+        with pytest.raises(DatabaseError, match="landed_queue"):
+            expire.later(0)
+        assert transaction.get_rollback()
+
+
+@pytest.mark.parametrize("how", ["raises_once", "closes_once", "hook_raises", "hook_closes"])
+def test_a_handler_commits_once(how, refunds):
+    order = new_order()
+    deliver("trial", how=how, order=order)
+    work(until=lambda: state_of(order) == "refunded")
+    assert (count(how), count("hook"), refunds) == (1, 1, {f"pi_{order}": 1})
+    assert incidents() == []
+
+
+@pytest.mark.parametrize(
+    ("how", "error"),
+    [
+        ("bad_foreign_key", "foreign key"),
+        ("marked_for_rollback", "marked for rollback"),
+        ("swallows_an_error", "marked for rollback"),
+        ("raw_commit", "commit"),
+        ("other_database", "writes to the database 'other'"),
+        ("other_thread", "writes from another thread"),
+    ],
+)
+def test_a_handler_that_cannot_commit_leaves_nothing_and_opens_an_incident(how, error, refunds):
+    deliver("trial", how=how, order=new_order())
+    work()
+    assert (Entry.objects.count(), Order.objects.using("other").count(), refunds) == (0, 0, {})
+    (incident,) = incidents()
+    assert error in json.dumps(incident).lower()
+
+
+def test_effects_in_rolled_back_savepoints_never_run(refunds):
+    for _ in range(40):
+        deliver("trial", how="savepoint", order=new_order())
+    work()
+    assert (count("savepoint"), count("hook"), refunds) == (40, 40, {})
+
+
+def test_a_timeout_stops_a_job_at_its_next_query():
+    slow.later(new_order())
+    try:
+        work()
+        assert effects.stopped.wait(30)
+    finally:
+        effects.released.set()
+    assert (count("slow"), len(incidents())) == (0, 1)
+
+
+def manage(*arguments):
+    command = [sys.executable, "-m", "django", *arguments]
+    return subprocess.run(command, timeout=100, check=False, capture_output=True, text=True)
+
+
+@pytest.mark.parametrize("how", ["kill_in_handler", "kill_before_commit", "kill_after_commit"])
+def test_a_killed_worker_leaves_one_row_and_one_refund(how, refunds):
+    order = new_order()
+    deliver("trial", how=how, order=order)
+    killed = manage("landed", "worker", "--queues", "handle", "--settings", "settings")
+    assert killed.returncode == -signal.SIGKILL, killed.stderr
+    assert count(how) == (how == "kill_after_commit")
+    with transaction.atomic(), borrow("default") as conn:
+        _expire_leases(conn)
+    work()
+    assert (count(how), refunds, state_of(order)) == (1, {f"pi_{order}": 1}, "refunded")
+
+
+def test_a_process_that_is_killed_in_atomic_enqueues_nothing(refunds):
+    code = (
+        "from django.db import transaction; from trials.effects import die, refund\n"
+        f"with transaction.atomic(): refund.later({new_order()}, payment='pi_1'); die()"
+    )
+    assert manage("shell", "-c", code).returncode == -signal.SIGKILL
+    work()
+    assert refunds == {}
+
+
+def test_now_sync_waits_for_the_worker_but_not_in_a_transaction(refunds):
+    order = new_order()
+    with transaction.atomic(), pytest.raises(ConfigurationError, match="transaction is open"):
+        refund.now_sync(order, payment="pi_1")
+    with ThreadPoolExecutor() as threads:
+        working = threads.submit(work, lambda: state_of(order) == "refunded")
+        assert refund.now_sync(order, payment="pi_1", wait=60).value == {"id": "re_1"}
+        working.result()
+    assert refunds == {"pi_1": 1}
+
+
+def test_run_sync_twice_writes_one_row():
+    def ship(order: int) -> int:
+        return Entry.objects.create(order_id=order, what="task").pk
+
+    order = new_order()
+    assert len({landed.run_sync(ship, key="k", order=order) for _ in range(2)}) == 1
+    assert count("task") == 1
+
+
+def test_the_admin_applies_permissions_and_csrf():
+    doubtful.later(7)
+    work()
+    client, user = Client(enforce_csrf_checks=True), User.objects.create(username="ann")
+    client.force_login(user)
+    pages = (ADMIN, f"{ADMIN}0/", f"{ADMIN}0/api/incidents")
+    assert [client.get(page).status_code for page in pages] == [302, 302, 302]
+    User.objects.update(is_staff=True)
+    assert [client.get(page).status_code for page in pages] == [403, 403, 403]
+    user.user_permissions.add(Permission.objects.get(codename="view_incident"))
+    assert [client.get(page).status_code for page in pages] == [200, 200, 200]
+    assert ADMIN in client.get("/admin/").text
+
+    (incident,) = client.get(pages[2]).json()["incidents"]
+    action = {"action": "mark-succeeded", "reason": "Checked", "version": incident["version"]}
+    token = {"x-csrftoken": client.cookies["csrftoken"].value}
+
+    def resolve(headers):
+        url = f"{pages[2]}/{incident['id']}"
+        return client.post(url, action, "application/json", headers=headers).status_code
+
+    assert resolve(token) == 403
+    user.user_permissions.add(Permission.objects.get(codename="change_incident"))
+    assert [resolve({}), resolve({**token, "origin": "http://evil.example"})] == [403, 403]
+    assert doubtful.get_sync(7).succeeded is None
+    assert resolve(token) == 200
+    assert doubtful.get_sync(7).succeeded is True
+    assert client.get(pages[2]).json()["ended"][0]["by"] == "ann"
+
+
+def test_flush_empties_the_tables_only_after_the_confirmation(monkeypatch):
+    calls = []
+
+    def task():
+        calls.append(1)
+
+    expire.later(1)
+    landed.run_sync(task, key="k")
+    monkeypatch.setattr("builtins.input", lambda _: "no")
+    call_command("flush", stdout=io.StringIO())
+    call_command("migrate", verbosity=0)
+    assert expire.get_sync(1) is not None
+    call_command("flush", interactive=False)
+    assert expire.get_sync(1) is None
+    landed.run_sync(task, key="k")
+    assert len(calls) == 2
+
+
+def test_using_puts_the_tables_and_the_transaction_on_another_database():
+    call_command("migrate", "landed", "zero", database="other", verbosity=0)
+    assert not [n for n in connections["other"].introspection.table_names() if "landed" in n]
+    call_command("migrate", "landed", database="other", verbosity=0)
+    second = Landed("second", using="other", auto_migrate=False)
+    failures = [ZeroDivisionError]
+
+    @second.job(backoff=0)
+    def create(order: int):
+        Order.objects.using("other").create()
+        if failures:
+            raise failures.pop()
+
+    with transaction.atomic(using="other"):
+        create.later(1)
+
+    async def run():
+        await second.start()
+        await second.worker().run_until_idle()
+        await second.close()
+
+    try:
+        asyncio.run(run())
+    finally:
+        from landed.django.runtime import _APPLICATIONS
+
+        del _APPLICATIONS[id(second)]
+    assert (Order.objects.using("other").count(), failures) == (1, [])
+
+
+def test_djangos_connection_is_left_as_it_was():
+    order = new_order()
+    handlers = len(getattr(connection.connection, "_notice_handlers", ()))
+    expire.later(order)
+    assert len(getattr(connection.connection, "_notice_handlers", ())) == handlers
+    entries = Order.objects.annotate(floor=Floor("entry__id"))
+    assert entries.get().floor is None  # SQLAlchemy's FLOOR fails on NULL

@@ -1,0 +1,185 @@
+"""Tests as a Django user writes them, in a transaction that is rolled back; and the system checks."""
+
+import asyncio
+import io
+import os
+import time
+from datetime import UTC, datetime, timedelta
+from unittest.mock import patch
+
+import httpx
+import pytest
+from django.core import checks
+from django.core.management import call_command
+from django.db import connections, transaction
+from django.test import TestCase
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session, sessionmaker
+from trials.effects import events, expire, landed, orders, refund
+from trials.models import Entry, Order
+
+from landed import ConfigurationError, Landed
+from landed.django import runtime, tables
+from landed.testing import harness_sync
+
+
+class LaterInTestCase(TestCase):
+    def test_first(self):
+        with self.captureOnCommitCallbacks() as callbacks:
+            assert refund.later(1, payment="pi_1").created
+            assert not refund.later(1, payment="pi_1").created
+        assert (refund.get_sync(1).state, callbacks) == ("pending", [])
+
+    test_again_after_the_rollback = test_first
+
+
+class HarnessInTestCase(TestCase):
+    def setUp(self):
+        self.harness = self.enterContext(harness_sync(landed))
+
+    def test_first(self):
+        order = Order.objects.create(pk=1, state="sold out")
+        self.harness.receive(events, "checkout.session.completed", {"order": 1, "payment": "pi_1"})
+        self.harness.settle()
+        order.refresh_from_db()
+        assert order.state == "refunded"
+        assert self.harness.sent(refund) == [{"order": 1, "payment": "pi_1"}]
+        assert b"reason=sold+out" in self.harness.requests[0].content
+
+    test_again_after_the_rollback = test_first
+
+
+def test_the_harness_advances_time_for_jobs_and_schedules(db):
+    order = Order.objects.create(state="stale")
+    with harness_sync(landed, now=datetime(2030, 1, 1, tzinfo=UTC)) as h:
+        expire.later(order.pk, after=timedelta(hours=1))
+        h.settle(after=timedelta(minutes=59))
+        assert Entry.objects.count() == 0
+        h.settle(after=timedelta(hours=3))
+        assert (Entry.objects.count(), Order.objects.get().state) == (1, "closed at 3")
+
+
+def test_the_harness_records_messages_and_runs_now_sync(db):
+    order = Order.objects.create()
+    with harness_sync(landed) as h:
+        orders.publish("placed", {"id": 1}, key=1)
+        with transaction.atomic():
+            orders.publish("lost", {})
+            transaction.set_rollback(True)
+        h.respond(refund, httpx.Response(402))
+        assert refund.now_sync(order.pk, payment="pi_1").succeeded is False
+        h.settle()
+        assert h.published(orders) == [("placed", {"id": 1}, "1")]
+
+
+def test_the_harness_raises_a_handlers_error_and_stays_usable(db):
+    order = Order.objects.create()
+    with harness_sync(landed) as h:
+        h.receive(events, "trial", {"how": "fine", "order": order.pk})
+        h.settle()
+        h.receive(events, "trial", {"how": "marked_for_rollback", "order": order.pk})
+        with pytest.raises(ConfigurationError, match="marked for rollback"):
+            h.settle()
+    assert [entry.what for entry in Entry.objects.order_by("id")] == ["fine", "hook"]
+
+
+@pytest.mark.parametrize("run", [1, 2])
+def test_a_webhook_from_the_test_client_is_rolled_back_with_the_test(db, client, run):
+    order = Order.objects.create()
+    data = {"how": "fine", "order": order.pk}
+    events.provider.load(os.environ)
+    headers, body = events.provider.sign("trial", data, "evt_1", now_s=time.time_ns() // 10**9)
+    response = client.post("/landed/stripe", body, "application/json", headers=headers)
+    assert (response.status_code, response["landed-disposition"]) == (200, "accepted")
+    with harness_sync(landed) as h:
+        h.settle()
+    assert Entry.objects.filter(what="fine").count() == 1
+
+
+@pytest.mark.django_db(databases="__all__")
+def test_the_project_has_no_missing_migration_and_can_be_dumped():
+    call_command("makemigrations", "landed", check=True, dry_run=True, verbosity=0)
+    call_command("dumpdata", "landed", "--all", stdout=(out := io.StringIO()))
+    assert out.getvalue() == "[]"
+    # When this fails, add a migration that calls tables.migrate.
+    assert [one.newest for one in tables.TABLE_SETS] == [1, 1]
+
+
+@pytest.fixture
+def alone():
+    """Hide the project's own application from the checks."""
+    with patch.object(runtime, "_APPLICATIONS", {}):
+        yield
+
+
+def problems():
+    return {one.id: one.msg for one in checks.run_checks(tags=["landed"])}
+
+
+def test_the_project_passes_the_checks():
+    assert problems() == {}
+
+
+def test_a_job_that_would_write_outside_the_transaction_fails_the_checks(alone):
+    async def is_async(order: int): ...
+
+    def takes_session(db: Session, order: int): ...
+
+    for function in (is_async, takes_session):
+        runtime._APPLICATIONS.clear()
+        app = Landed("bad")
+        app.job(function)
+        assert "outside Landed's transaction" in problems()["landed.E002"]
+        with pytest.raises(ConfigurationError, match="outside Landed's transaction"):
+            _ = app.runtime.registry  # the worker's startup
+
+
+def test_orm_writes_beside_a_sessionmaker_fail_the_checks_and_never_commit(alone, tmp_path, db):
+    engine = create_engine(f"sqlite:///{tmp_path}/rows.sqlite")
+    app = Landed("mixed", sessions := sessionmaker(engine))
+
+    @app.job(retries=0)
+    def mixed(db: Session, order: int):
+        Order.objects.create()
+
+    assert list(problems()) == ["landed.E003"]
+    with sessions.begin() as session:
+        mixed.later(session, 1)
+    errors = []
+    app.runtime.note = lambda name, fields: errors.append(getattr(fields.get("error"), "error", ""))
+
+    async def run():
+        await app.start()
+        await app.worker().run_until_idle()
+        await app.close()
+
+    asyncio.run(run())
+    engine.dispose()
+    assert any("mixed writes with Django's ORM" in error for error in errors)
+    assert Order.objects.count() == 0
+
+
+def test_mysql_gets_one_message(alone):
+    with patch.multiple(connections["other"], vendor="mysql", display_name="MySQL"):
+        app = Landed("shop", using="other")
+        ((code, message),) = problems().items()
+        assert (code, "DATABASES['other'] is MySQL" in message) == ("landed.E001", True)
+        with pytest.raises(ConfigurationError) as raised:
+            app.outbox("orders")
+        assert str(raised.value) == message
+
+
+def test_the_checks_find_mistakes_in_the_settings(alone, settings):
+    class Router:
+        def allow_migrate(self, db, app_label):
+            return False
+
+    first, second = Landed("a", using="other"), Landed("b", using="other")
+    first.outbox("a")
+    second.webhooks(events.provider)
+    Landed("c", using="typo")
+    settings.DATABASE_ROUTERS, settings.ROOT_URLCONF = [Router()], "django.contrib.auth.urls"
+    with patch.dict(connections["other"].settings_dict, OPTIONS={}):
+        assert sorted(problems()) == [
+            f"landed.{id}" for id in ["E001", "E004", "E005", "W001", "W002"]
+        ]

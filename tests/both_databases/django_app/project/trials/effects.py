@@ -1,0 +1,126 @@
+"""A shop, and a handler that misbehaves in the way that its event names."""
+
+import contextvars
+import os
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import datetime
+from pathlib import Path
+
+from django.db import IntegrityError, connection, connections, transaction
+
+from landed import Landed
+from landed.django import connection as adapter
+from landed.providers import Stripe
+from trials.models import Entry, Order
+
+landed = Landed("shop", caller="anonymous")
+events = landed.webhooks(Stripe(), max_body_bytes=3_000_000)
+orders = landed.outbox("orders", "http://127.0.0.1:9/", secret="whsec_" + "a" * 44)
+released = threading.Event()
+stopped = threading.Event()
+
+
+@events.on("checkout.session.completed")
+def paid(event):
+    order = Order.objects.select_for_update().get(pk=event.object["order"])
+    refund.later(order.pk, payment=event.object["payment"])
+
+
+@landed.effect(Stripe.api(), backoff=0)
+def refund(api, order: int, payment: str):
+    state = Order.objects.get(pk=order).state  # an effect may read
+    return api.post("/v1/refunds", data={"payment_intent": payment, "reason": state})
+
+
+@refund.done
+def refunded(result):
+    Order.objects.filter(pk=result.key).update(state="refunded" if result.succeeded else "rejected")
+
+
+@landed.effect()
+def doubtful(api, order: int):
+    raise TimeoutError
+
+
+@landed.job
+def expire(order: int):
+    Entry.objects.create(order_id=order, what="job")
+
+
+@landed.job(cron="0 3 * * *")
+def nightly(tick: datetime):
+    Order.objects.filter(state="stale").update(state=f"closed at {tick.hour}")
+
+
+@landed.job(timeout=0.2, retries=0)
+def slow(order: int):
+    Entry.objects.create(order_id=order, what="slow")
+    try:
+        while not released.wait(0.02):
+            Order.objects.count()
+    finally:
+        stopped.set()
+
+
+def is_first_time(name):
+    with suppress(FileExistsError):
+        Path(os.environ["SCRATCH"], name).touch(exist_ok=False)
+        return True
+    return False
+
+
+def die():
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def write_on_a_thread(order):
+    try:
+        Entry.objects.create(order_id=order, what="other_thread")
+    finally:
+        connections.close_all()
+
+
+@events.on("trial", retries=2, backoff=0)
+def trial(event):
+    how, order = event.object["how"], event.object["order"]
+    Entry.objects.create(order_id=order, what=how)
+    with suppress(ZeroDivisionError), transaction.atomic():
+        refund.later(order, payment=f"pi_{order}")
+        if how == "savepoint":
+            raise ZeroDivisionError
+    transaction.on_commit(lambda: Entry.objects.create(order_id=order, what="hook"))
+    match how:
+        case "raises_once" if is_first_time(how):
+            raise ZeroDivisionError
+        case "closes_once" if is_first_time(how):
+            connection.close()
+        case "hook_raises":
+            transaction.on_commit(lambda: 1 / 0)
+        case "hook_closes":
+            transaction.on_commit(connection.close)
+        case "bad_foreign_key":
+            Entry.objects.create(order_id=10**6, what=how)
+        case "marked_for_rollback":
+            transaction.set_rollback(True)
+        case "swallows_an_error":
+            with suppress(IntegrityError):
+                Order.objects.create(pk=order)
+        case "raw_commit":
+            with connection.cursor() as cursor:
+                cursor.execute("COMMIT")
+            raise ZeroDivisionError
+        case "other_database":
+            Order.objects.using("other").count()  # reading is harmless
+            Order.objects.using("other").create()
+        case "other_thread":
+            with ThreadPoolExecutor() as threads:
+                threads.submit(contextvars.copy_context().run, write_on_a_thread, order).result()
+        case "kill_in_handler" if is_first_time(how):
+            die()
+        case "kill_before_commit" if is_first_time(how):
+            adapter._Owned.commit = lambda _: die()
+        case "kill_after_commit" if is_first_time(how):
+            adapter._Owned.commit = lambda self: (self.real.commit(), die())

@@ -1,0 +1,46 @@
+"""Runs the cases of a Django project with pytest-django. Django's settings need a process of their own."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+from sqlalchemy import make_url
+
+from tests.support import forked
+
+PROJECT = Path(__file__).with_name("project")
+WITHOUT_KILLS = ["-k", "not killed"]
+
+
+@pytest.mark.parametrize(
+    ("driver", "arguments"),
+    [
+        pytest.param("memory", ["cases_rolled_back.py", "--nomigrations"], id="sqlite-memory"),
+        pytest.param("sqlite", ["cases_committed.py"], id="sqlite"),
+        pytest.param("psycopg", [], id="postgres"),
+        pytest.param("psycopg2", WITHOUT_KILLS, id="postgres-psycopg2"),
+        pytest.param("psycopg2", ["-k", "killed"], id="postgres-kills2", marks=pytest.mark.long),
+        pytest.param("sqlite", ["cases_rolled_back.py"], id="sqlite-file", marks=pytest.mark.long),
+    ],
+)
+def test_the_cases_pass(driver, arguments, tmp_path, request):
+    environ = {
+        **os.environ,
+        "DRIVER": driver,
+        "DATABASE": str(tmp_path / "shop.sqlite"),
+        "SCRATCH": str(tmp_path),
+        "STRIPE_WEBHOOK_SECRET": "whsec_tests",
+        "STRIPE_API_KEY": "sk_test_1",
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+    }
+    if driver.startswith("psycopg"):
+        url = make_url(request.getfixturevalue("empty_postgres"))
+        host = url.query.get("host") or url.host
+        environ |= {"DATABASE": f"{url.database}_django", "PGHOST": host, "PGUSER": url.username}
+    command = [sys.executable, "-m", "pytest", "-q", f"--basetemp={tmp_path}/inner", *arguments]
+    ran = forked.run(command, cwd=PROJECT, env=environ, timeout=220)
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert "warning" not in ran.stdout.splitlines()[-1], ran.stdout
