@@ -23,8 +23,8 @@ from landed.db.connection import (
     KEEPALIVES,
     configure_sqlite,
     discard_read_only_connections,
-    reconnect_in_child,
-    refuse_in_child,
+    forbid_use_after_fork,
+    reconnect_after_fork,
 )
 from landed.db.drivers import CancellableConnection, CancellableCursor, running_loop
 
@@ -107,10 +107,10 @@ def create_pool(alias: str) -> Engine:
     event.listen(engine, "checkout", _replace_if_closed)
     if wrapper.vendor == "sqlite":
         configure_sqlite(engine)
-        refuse_in_child(engine)
+        forbid_use_after_fork(engine)
     else:
         discard_read_only_connections(engine)
-        reconnect_in_child(engine)
+        reconnect_after_fork(engine)
     return engine
 
 

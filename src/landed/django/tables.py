@@ -30,8 +30,8 @@ def drop(wrapper: Wrapper) -> None:
     if wrapper.vendor in VENDORS:
         with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
             for table_set in TABLE_SETS:
-                table_set.metadata.drop_all(conn)
-            migrations.applied.drop(conn, checkfirst=True)
+                table_set.metadata.drop_all(conn, checkfirst=False)
+            migrations.applied.drop(conn)
 
 
 def flush_statements(wrapper: Wrapper) -> list[str]:

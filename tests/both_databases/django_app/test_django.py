@@ -32,7 +32,7 @@ def test_the_cases_pass(driver, arguments, tmp_path, request):
         "DRIVER": driver,
         "DATABASE": str(tmp_path / "shop.sqlite"),
         "SCRATCH": str(tmp_path),
-        "STRIPE_WEBHOOK_SECRET": "whsec_tests",
+        "STRIPE_WEBHOOK_SECRET": "whsec_0123456789abcdef",
         "STRIPE_API_KEY": "sk_test_1",
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
     }
