@@ -390,7 +390,9 @@ class CancellableCursor(sqlite3.Cursor):
         return self.connection.call(super().fetchone)
 
     def fetchmany(self, *args: Any, **kwargs: Any) -> Any:
-        return self.connection.call(lambda: super(CancellableCursor, self).fetchmany(*args, **kwargs))
+        return self.connection.call(
+            lambda: super(CancellableCursor, self).fetchmany(*args, **kwargs)
+        )
 
     def fetchall(self) -> Any:
         return self.connection.call(super().fetchall)

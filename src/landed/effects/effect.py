@@ -202,31 +202,33 @@ class Effect(Task[Result], Generic[P]):
         return await returned if asyncio.iscoroutine(returned) else returned
 
     @overload
-    def later(
+    def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     @overload
-    def later(
+    def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     @overload
-    def later(
+    def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: Any, deadline: datetime, **kwargs: Any
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: Any, deadline: datetime, **kwargs: Any) -> Enqueued: ...
     @overload
-    def later(
+    def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: Any, replaces: object, **kwargs: Any
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: Any, replaces: object, **kwargs: Any) -> Enqueued: ...
     @overload
     def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    @overload
+    def later(self, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the effect in the session's transaction. A worker runs it after the commit.
 

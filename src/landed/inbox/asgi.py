@@ -231,13 +231,13 @@ class WebhookApp:
             return problem(RejectedDelivery(status=405, reason="no_route"))
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
-            return problem(self.intake.refuse(headers))
+            return problem(self.intake.reject(headers))
         limit = self.intake.registry.sources[endpoint].body_bytes_max
         body = b""
         while len(body) <= limit and (chunk := read(limit + 1 - len(body))):
             body += chunk
         if len(body) > limit:
-            return problem(self.intake.refuse(_too_large(limit), endpoint))
+            return problem(self.intake.reject(_too_large(limit), endpoint))
         return store(with_query(headers, query), body)
 
     def _path(self, scope: AsgiMessage) -> str:

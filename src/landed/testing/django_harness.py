@@ -16,7 +16,7 @@ from landed.app import Landed
 from landed.effects.effect import Effect
 from landed.inbox.source import Source
 from landed.outbox.topic import Topic
-from landed.testing.app_harness import Answer, Harness, Published, harness
+from landed.testing.app_harness import FakeResponse, Harness, Published, harness
 
 
 @contextmanager
@@ -84,7 +84,7 @@ class SyncHarness:
         """Return the messages that an outbox has sent, oldest first."""
         return self._inner.published(topic)
 
-    def respond(self, effect: Effect[Any], response: Answer) -> None:
+    def respond(self, effect: Effect[Any], response: FakeResponse) -> None:
         """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
         self._inner.respond(effect, response)
 

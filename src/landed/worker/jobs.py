@@ -202,19 +202,21 @@ class Job(Task[JobStatus], Generic[P]):
         return self.function.function(*args, **kwargs)
 
     @overload
-    def later(
+    def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     @overload
-    def later(
+    def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
     ) -> Awaitable[Enqueued]: ...
     @overload
     def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     @overload
     def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    @overload
+    def later(self, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
 

@@ -278,7 +278,12 @@ def test_the_admin_applies_permissions_and_csrf():
     assert ADMIN in client.get("/admin/").text
 
     (incident,) = client.get(pages[2]).json()["incidents"]
-    action = {"action": "mark-succeeded", "reason": "Checked", "version": incident["version"]}
+    action = {
+        "action": "mark-succeeded",
+        "reason": "Checked",
+        "no_approver": True,
+        "version": incident["version"],
+    }
     token = {"x-csrftoken": client.cookies["csrftoken"].value}
 
     def resolve(headers):
