@@ -94,9 +94,9 @@ class RetentionPeriod(NamedTuple):
         )
 
 
-def receipt_retention(producer: SourceDelays, installation: InstallationDelays) -> RetentionPeriod:
+def receipt_retention(source: SourceDelays, installation: InstallationDelays) -> RetentionPeriod:
     """Return how long a source's completed receipts must be retained to detect duplicates."""
-    return _longest(_receipt_paths(producer, installation), installation)
+    return _longest(_receipt_paths(source, installation), installation)
 
 
 def effect_retention(
@@ -115,21 +115,21 @@ def effect_retention(
             ("evidence lag", recipient.evidence_lag_s),
         )
     ]
-    for producer in sources:
-        paths.extend(_receipt_paths(producer, installation))
+    for source in sources:
+        paths.extend(_receipt_paths(source, installation))
     return _longest(tuple(paths), installation)
 
 
 def _receipt_paths(
-    producer: SourceDelays, installation: InstallationDelays
+    source: SourceDelays, installation: InstallationDelays
 ) -> tuple[ArrivalPath, ...]:
-    sent = (("source retry", producer.retry_s), ("transit", producer.transit_s))
+    sent = (("source retry", source.retry_s), ("transit", source.transit_s))
     return (
         _path("redelivery", *sent),
         _path(
             "manual replay",
             *sent,
-            ("source replay", producer.replay_s),
+            ("source replay", source.replay_s),
             ("operator recovery", installation.operator_s),
         ),
         _path(

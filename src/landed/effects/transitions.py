@@ -76,7 +76,7 @@ class FenceVerdict(StrEnum):
 
     TAKE = "take"
     """The version is the highest so far, or repeats the highest with the same key."""
-    REFUSE = "refuse"
+    REJECT = "reject"
 
 
 def compare_fence(
@@ -87,7 +87,7 @@ def compare_fence(
         return FenceVerdict.TAKE
     if version == taken_version and key == taken_key:
         return FenceVerdict.TAKE
-    return FenceVerdict.REFUSE
+    return FenceVerdict.REJECT
 
 
 # --- The transition table
@@ -117,8 +117,8 @@ class Trigger(Enum):
     TOMBSTONED = "tombstoned"
     ALREADY_COMPLETED = "already_completed"
     RESEND_OVER = "resend_over"
-    RETRIES_EXHAUSTED = "non_acts_spent"
-    LOOKUPS_EXHAUSTED = "questions_spent"
+    RETRIES_EXHAUSTED = "retries_exhausted"
+    LOOKUPS_EXHAUSTED = "lookups_exhausted"
     REQUEUE = "requeue"
     CANCEL = "cancel"
     DECIDED_SUCCEEDED = "decided_succeeded"
@@ -135,12 +135,12 @@ class TransitionKind(Enum):
     MOVE = "move"
     STAY = "stay"
     """The trigger is allowed, and the state is unchanged."""
-    REFUSE = "refuse"
+    REJECT = "reject"
     """The trigger is not allowed, and nothing is written."""
     LATE = "late"
     """The attempt is already closed. Its outcome is stored, and ``late`` determines the effect."""
     VOID = "void"
-    """The combination cannot occur. It is handled like ``REFUSE``."""
+    """The combination cannot occur. It is handled like ``REJECT``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -225,7 +225,7 @@ def decide(trigger: Trigger, situation: EffectSituation) -> Transition:
         case "=":
             return Transition(TransitionKind.STAY, situation.state)
         case "x":
-            return Transition(TransitionKind.REFUSE, situation.state)
+            return Transition(TransitionKind.REJECT, situation.state)
         case "late":
             return Transition(TransitionKind.LATE, situation.state)
         case ".":

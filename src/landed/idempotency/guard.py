@@ -249,7 +249,7 @@ class Guard:
             taken_version=self._fence_state.version,
             taken_key=None if self._fence_state.by is None else self._fence_state.by.hex(),
         )
-        if verdict is FenceVerdict.REFUSE:
+        if verdict is FenceVerdict.REJECT:
             raise IdempotencyError(
                 RejectionReason.FENCED,
                 (

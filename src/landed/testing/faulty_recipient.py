@@ -251,7 +251,7 @@ class FaultyRecipient:
                 body=request.body,
             )
         )
-        return StoredResponse(200, b'{"acted":"%b"}' % request.key.encode())
+        return StoredResponse(200, b'{"executed":"%b"}' % request.key.encode())
 
     def _look_up(self, key: str) -> KeyStatus:
         def _work(conn: Connection) -> KeyStatus:

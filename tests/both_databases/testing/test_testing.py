@@ -42,7 +42,7 @@ def act(client, far, key="k", body=b"1", **headers):
 
 def test_the_recipient_executes_once_per_key_and_counts_executions(far, client):
     first, again = act(client, far), act(client, far)
-    assert (first.status_code, first.content) == (200, b'{"acted":"k"}')
+    assert (first.status_code, first.content) == (200, b'{"executed":"k"}')
     assert again.content == first.content
     assert act(client, far, body=b"2").status_code == 422
     assert act(client, far, "k2", Landed_Fence="d/i/2").status_code == 200
@@ -108,7 +108,7 @@ def test_lookups_and_tombstones_follow_the_recipients_capabilities(far, client):
 
     assert client.get(f"{far.url}/effects/k").status_code == 404
     act(client, far)
-    assert client.get(f"{far.url}/effects/k").content == b'{"acted":"k"}'
+    assert client.get(f"{far.url}/effects/k").content == b'{"executed":"k"}'
     assert (seal(far, "k"), seal(far, "never")) == (409, 200)
     assert act(client, far, "never").status_code == 410
     with FaultyRecipient(has_lookup=False, has_tombstone=False, has_fence=False) as plain:

@@ -69,7 +69,7 @@ def test_a_contract_without_weakness_has_no_warning():
 def test_an_inconsistent_contract_is_rejected_with_an_explanation(contract, sentence):
     with pytest.raises(ConfigurationError, match=sentence) as raised:
         check(contract)
-    assert str(raised.value).startswith("recipient acme: ")
+    assert str(raised.value).startswith("The contract of acme is invalid: ")
 
 
 @pytest.mark.parametrize(

@@ -112,7 +112,7 @@ def test_the_longest_path_sets_receipt_retention_and_an_unknown_delay_is_unlimit
 
 
 @pytest.mark.parametrize(
-    ("recipient", "producers", "binding", "length"),
+    ("recipient", "sources", "binding", "length"),
     [
         (RecipientDelays(series_s=1 * H, key_retention_s=24 * H), (), "recipient memory", 26 * H),
         (

@@ -90,7 +90,7 @@ def test_a_timeout_is_unknown_and_never_a_failure() -> None:
 
 def test_an_unknown_effect_is_sent_again_only_if_the_contract_allows_it() -> None:
     assert (
-        TransitionKind.REFUSE
+        TransitionKind.REJECT
         is decide(
             Trigger.BEGIN, EffectSituation(state=EffectState.UNKNOWN, has_unknown_attempt=True)
         ).kind
