@@ -142,7 +142,7 @@ def repeats_not_compared(swap: Swap) -> None:
     def seen(db: Any, arrival: Any, known: Any) -> receipts.DuplicateReceipt:
         return receipts.DuplicateReceipt(known.receipt_id, known.disposition)
 
-    swap(receipts, "_repeat", seen)
+    swap(receipts, "_classify_redelivery", seen)
 
 
 @_rule(

@@ -1,4 +1,4 @@
-"""The command ``landed``: one module for each subcommand, listed in app.py.
+"""The ``landed`` command. app.py lists the subcommands and their modules.
 
 Modules are imported inside functions, so that ``--help`` is fast.
 """

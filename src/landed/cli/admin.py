@@ -1,4 +1,4 @@
-"""``landed admin``: maintenance of the queue, of registered names, and of encrypted payloads."""
+"""The maintenance commands: ``landed admin``, ``landed migrate`` and ``landed retention``."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from landed.ops.audit import Action
 
 
-# --- ``landed admin``: maintenance of the queue, of registered names, and of encrypted payloads.
+# --- ``landed admin``
 
 admin = typer.Typer()
 
@@ -99,22 +99,28 @@ def _encrypt(engine: Engine) -> CommandResult:
 
     newest = get_encryption_keys().newest
     if newest is None:
-        raise ConfigurationError(f"there is no key: set {ENVIRONMENT} as the program has it")
+        raise ConfigurationError(
+            f"There is no encryption key. Set {ENVIRONMENT} to the application's keys."
+        )
     written = 0
 
-    def tell(rows: int) -> None:
+    def show_progress(rows: int) -> None:
         nonlocal written
         written += rows
         if rows:
             typer.echo(f"{written:,} rows", err=True)
 
     ping(engine)
-    for tables in _there(engine):
-        reencrypt_stored(engine, tables.metadata, tell)
+    for tables in _existing_tables(engine):
+        reencrypt_stored(engine, tables.metadata, show_progress)
     is_out = overwrite_erased(engine)
     left = keys_needed(engine)
     others = {name: count for name, count in left.items() if name != newest.hex()}
-    lines = [f"everything is under key {newest.hex()}"] if not others else sentences(left)
+    lines = (
+        [f"All payloads are encrypted with key {newest.hex()}."]
+        if not others
+        else format_key_counts(left)
+    )
     if not is_out:
         lines.append(STILL_IN_FILE)
     return CommandResult(
@@ -125,7 +131,7 @@ def _encrypt(engine: Engine) -> CommandResult:
 @command(admin)
 def digest_key(
     db: OpenedDatabase,
-    is_meant: Annotated[
+    is_confirmed: Annotated[
         bool, typer.Option("--export", help="Print the key and delete it from the database.")
     ] = False,
 ) -> CommandResult:
@@ -139,12 +145,18 @@ def digest_key(
     from landed.db import migrations as metadata
     from landed.db.tables import DIGEST_KEY
 
-    if not is_meant:
+    if not is_confirmed:
         is_there = db.read(lambda conn: metadata.read(conn, DIGEST_KEY)) is not None
-        line = "it is kept in this database: --export" if is_there else "it is not in this database"
+        line = (
+            "The digest key is stored in this database. Pass --export to move it out."
+            if is_there
+            else "The digest key is not in this database."
+        )
         return CommandResult({"is_kept_here": is_there}, [line])
     found = db.transact(metadata.export_digest_key)
-    line = "it is not in this database" if found is None else f"LANDED_DIGEST_KEY={found}"
+    line = (
+        "The digest key is not in this database." if found is None else f"LANDED_DIGEST_KEY={found}"
+    )
     return CommandResult({"digest_key": found}, [line])
 
 
@@ -152,61 +164,66 @@ def digest_key(
 def audit(
     db: OpenedDatabase,
     what: Annotated[
-        str | None, typer.Argument(metavar="WHAT", help="Only at order/77, or any id.")
+        str | None,
+        typer.Argument(metavar="SUBJECT", help="Only this subject: order/77, or any id."),
     ] = None,
-    limit: Annotated[int, typer.Option(min=1, help="How many, the newest first.")] = 100,
+    limit: Annotated[
+        int, typer.Option(min=1, help="The maximum number of entries, newest first.")
+    ] = 100,
 ) -> CommandResult:
     """List who viewed payloads, when and why.
 
     Example: landed admin audit order/77 --database sqlite:///app.db
     """
-    from landed.ops import audit as looking
+    from landed.ops import audit as audit_log
     from landed.ops.timeline import subjects_named
 
     rows = db.read(
-        lambda conn: looking.looks(
+        lambda conn: audit_log.list_payload_access(
             conn, None if what is None else subjects_named(conn, what), limit=limit
         )
     )
     lines = [
-        f"{when(row['at'])}  {row['actor']}  {row['subject']}  "
-        f"{'its content' if row['action'] == looking.REVEAL else 'its timeline'}: {row['reason']}"
+        (
+            f"{when(row['at'])}  {row['actor']}  {row['subject']}  "
+            f"{'payload' if row['action'] == audit_log.REVEAL else 'timeline'}: {row['reason']}"
+        )
         for row in rows
     ]
-    return CommandResult([dict(row) for row in rows], lines or ["nobody did"])
+    return CommandResult([dict(row) for row in rows], lines or ["No payload access is recorded."])
 
 
 def keys_needed(engine: Engine) -> Counter[str]:
-    """How many contents need which key."""
+    """Return the number of stored payloads per encryption key."""
     from landed.db.connection import read
     from landed.db.encryption import count_by_key
 
     found: Counter[str] = Counter()
-    for tables in _there(engine):
+    for tables in _existing_tables(engine):
         found += read(engine, partial(count_by_key, metadata=tables.metadata))
     return found
 
 
-def sentences(counts: Counter[str]) -> list[str]:
-    """Say so for people."""
+def format_key_counts(counts: Counter[str]) -> list[str]:
+    """Format the result of ``keys_needed`` as lines."""
     from landed._internal.keys import get_encryption_keys
     from landed.db.encryption import PLAIN
 
-    told = []
+    lines = []
     for name, count in sorted(counts.items()):
         if name == PLAIN:
-            told.append(f"{count:,} contents are readable: landed admin encrypt")
+            lines.append(f"{count:,} payloads are not encrypted. Run `landed admin encrypt`.")
         else:
             missing = (
                 ""
                 if get_encryption_keys().has(name)
-                else ", which is missing here: they stay as they are"
+                else ", which is missing here, so they cannot be re-encrypted"
             )
-            told.append(f"{count:,} contents need key {name}{missing}")
-    return told
+            lines.append(f"{count:,} payloads need key {name}{missing}")
+    return lines
 
 
-def _there(engine: Engine) -> list[TableSet]:
+def _existing_tables(engine: Engine) -> list[TableSet]:
     from landed.db import migrations
     from landed.db.connection import read
     from landed.idempotency.models import TABLES
@@ -218,20 +235,22 @@ def _there(engine: Engine) -> list[TableSet]:
     ]
 
 
-# --- ``landed migrate``: create the tables, or bring them up to this version.
+# --- ``landed migrate``
 
 
 def migrate(
     app: AppOption = None,
     database: DatabaseOption = None,
     is_check: Annotated[
-        bool, typer.Option("--check", help="Only say what would be applied; 1 if anything.")
+        bool,
+        typer.Option("--check", help="Only list missing migrations. Exit with 1 if there are any."),
     ] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
-    """Create or update the tables of keys, receipts and effects, and on PostgreSQL those of the log.
+    """Create or update Landed's tables.
 
-    Safe to run from every replica at once, and again at any time.
+    On PostgreSQL, this includes the event log's tables. It is safe to run repeatedly, and from
+    several replicas at once.
 
     Example: landed migrate --app shop:landed
     """
@@ -250,7 +269,7 @@ def migrate(
                 create_tables(conn)
             log = target_of(database, app)[0] if loaded is None else _log_of(loaded)
             if log is not None and log.startswith("postgres"):
-                _make_log(log)
+                _migrate_log(log)
     newest = migrations.CORE.newest
     steps = list(range(before + 1, newest + 1))
     if as_json:
@@ -276,7 +295,7 @@ def _log_of(app: Landed) -> str | None:
     return None if app._log is None else app._log._resolve_url()
 
 
-def _make_log(database: str) -> None:
+def _migrate_log(database: str) -> None:
     from landed.log.postgres.connections import open_connection
     from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
     from landed.log.postgres.migrations import migrate as apply
@@ -288,7 +307,7 @@ def _make_log(database: str) -> None:
         apply(connection, PART, STEPS)
 
 
-# --- ``landed retention``: how long receipts and effects must be kept, and whether given limits are safe.
+# --- ``landed retention``
 
 DAY_S = 24 * 3600.0
 
@@ -297,15 +316,21 @@ BacklogOption = Annotated[
     float | None, typer.Option("--backlog-days", min=0, help="How far handlers may lag behind.")
 ]
 OperatorOption = Annotated[
-    float | None, typer.Option("--operator-days", min=0, help="How long a person may still decide.")
+    float | None,
+    typer.Option(
+        "--operator-days", min=0, help="How long an operator may take to resolve an incident."
+    ),
 ]
 LookBackOption = Annotated[
     float | None, typer.Option("--look-back-days", min=0, help="How far back a backfill may reach.")
 ]
 AuditOption = Annotated[
-    float | None, typer.Option("--audit-days", min=0, help="Required by an audit.")
+    float | None, typer.Option("--audit-days", min=0, help="The minimum retention for audits.")
 ]
-LegalOption = Annotated[float | None, typer.Option("--legal-days", min=0, help="Required by law.")]
+LegalOption = Annotated[
+    float | None,
+    typer.Option("--legal-days", min=0, help="The minimum retention that the law requires."),
+]
 
 
 @command(retention)
@@ -317,7 +342,7 @@ def explain(
     audit: AuditOption = None,
     legal: LegalOption = None,
 ) -> CommandResult:
-    """Show how long each thing is kept, and what decides it.
+    """Show each retention period and how it is computed.
 
     Example: landed retention explain shop:landed --operator-days 30
     """
@@ -333,10 +358,10 @@ def explain(
     return CommandResult(
         {
             "margin_s": delays.margin_s,
-            "receipts": {name: _told(period) for name, period in periods.receipts.items()},
-            "effects": {name: _told(period) for name, period in periods.effects.items()},
+            "receipts": {name: _period_json(period) for name, period in periods.receipts.items()},
+            "effects": {name: _period_json(period) for name, period in periods.effects.items()},
         },
-        lines or ["nothing is declared"],
+        lines or ["The application has no webhook sources or effects."],
     )
 
 
@@ -344,13 +369,14 @@ def explain(
 def check(
     target: AppArgument,
     receipts: Annotated[
-        float | None, typer.Option("--receipts-days", min=0, help="Forget receipts after this.")
+        float | None,
+        typer.Option("--receipts-days", min=0, help="Erase event identities after this."),
     ] = None,
     effects: Annotated[
-        float | None, typer.Option("--effects-days", min=0, help="Forget effects after this.")
+        float | None, typer.Option("--effects-days", min=0, help="Erase effect keys after this.")
     ] = None,
     payloads: Annotated[
-        float | None, typer.Option("--payloads-days", min=0, help="Forget payloads after this.")
+        float | None, typer.Option("--payloads-days", min=0, help="Erase payloads after this.")
     ] = None,
     backlog: BacklogOption = None,
     operator: OperatorOption = None,
@@ -358,7 +384,7 @@ def check(
     audit: AuditOption = None,
     legal: LegalOption = None,
 ) -> CommandResult:
-    """Check limits of your own; exits with 1 if one is too short.
+    """Check whether retention limits are safe. Exits with 1 if one is too short.
 
     Example: landed retention check shop:landed --receipts-days 60 --effects-days 90
     """
@@ -370,11 +396,11 @@ def check(
         **_given(receipts_s=receipts, effects_s=effects, payloads_s=payloads),
     )
     delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
-    refused = list(unsafe(registry, delays, limits))
+    problems = list(unsafe(registry, delays, limits))
     return CommandResult(
-        {"is_safe": not refused, "errors": refused},
-        [f"refused: {reason}" for reason in refused] or ["safe"],
-        is_success=not refused,
+        {"is_safe": not problems, "errors": problems},
+        [f"unsafe: {reason}" for reason in problems] or ["safe"],
+        is_success=not problems,
     )
 
 
@@ -386,7 +412,7 @@ def _delays(
     audit: float | None,
     legal: float | None,
 ) -> InstallationDelays:
-    """The application's delays, replaced by those that were given here."""
+    """Return the application's delays, overridden by the command-line options."""
     return replace(
         declared,
         **_given(
@@ -406,21 +432,21 @@ def _given(**days: float | None) -> dict[str, float]:
 def _lines(what: str, period: RetentionPeriod, delays: InstallationDelays) -> list[str]:
     from landed.inbox.retention import days
 
-    length = "for ever" if period.length_s is None else f"for {days(period.length_s)}"
-    lines = [f"{what}: remembered {length}"]
+    length = "indefinitely" if period.length_s is None else f"for {days(period.length_s)}"
+    lines = [f"{what}: retained {length}"]
     for path in period.paths:
         if path.total_s == 0:
             continue
         parts = " + ".join(f"{name} {days(span)}" for name, span in path.parts)
         star = "*" if path == period.binding else " "
-        total = "endless" if path.total_s is None else days(path.total_s)
+        total = "unbounded" if path.total_s is None else days(path.total_s)
         lines.append(f"  {star} {path.name}: {total} = {parts}")
     lines.append(f"    margin: {days(delays.margin_s)}")
-    lines += [f"  find out: {name}" for name in period.unknown_inputs]
+    lines += [f"  unknown: {name}" for name in period.unknown_inputs]
     return lines
 
 
-def _told(period: RetentionPeriod) -> dict[str, Any]:
+def _period_json(period: RetentionPeriod) -> dict[str, Any]:
     return {
         "length_s": period.length_s,
         "binding": period.binding.name,
@@ -428,5 +454,5 @@ def _told(period: RetentionPeriod) -> dict[str, Any]:
             {"name": path.name, "total_s": path.total_s, "parts": dict(path.parts)}
             for path in period.paths
         ],
-        "find_out": list(period.unknown_inputs),
+        "unknown_inputs": list(period.unknown_inputs),
     }

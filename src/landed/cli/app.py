@@ -1,8 +1,10 @@
-"""The list of subcommands, and what all of them have in common.
+"""The entry point: the list of subcommands, error handling and ``landed version``.
 
-Exit codes: 0 done, 1 failed, 2 used wrongly; 130 interrupted. A user's mistake is one line, never a
-traceback. Only deployment settings have an ``envvar``. Confirmations, approvals and the actor are never
-read from the environment, where a leftover variable would apply to every later command.
+The exit code is 0 for success, 1 for a failure, 2 for a usage error and 130 for an interrupt. A
+user's error is printed as one line, without a traceback.
+
+Only deployment settings have an ``envvar``. Confirmations, approvals and the actor are never read
+from the environment, where a leftover variable would apply to every later command.
 """
 
 from __future__ import annotations
@@ -20,34 +22,32 @@ from landed import __version__
 from landed._internal.config import redacted_in
 from landed._internal.errors import ConfigurationError, LandedError, install_hint
 
-# --- The list of subcommands, and what all of them have in common.
-
 EXIT_FAILED: Final = 1
 EXIT_MISUSED: Final = 2
 EXIT_INTERRUPTED: Final = 130
 _MISUSED: Final[Any] = typer.BadParameter.__mro__[2]
-"""``ClickException``, which moves between the releases of typer."""
+"""``ClickException``, whose module differs between versions of typer."""
 
 COMMANDS: Final = {
     "Run": {
-        "dev": ("worker", "Run your program on this machine, without accounts or secrets."),
-        "receive": ("worker", "Receive webhooks, and keep each event once."),
+        "dev": ("worker", "Run your application locally, without accounts or secrets."),
+        "receive": ("worker", "Receive webhooks and store each event once."),
         "worker": ("worker", "Run handlers, jobs and effects."),
         "migrate": ("admin", "Create or update the tables in a database."),
     },
     "Operate": {
-        "incidents": ("incidents", "List, show and resolve what requires manual review."),
+        "incidents": ("incidents", "List, show and resolve incidents."),
         "explain": (
             "doctor",
-            "Tell what happened to an event or effect, and what is next.",
+            "Show the timeline of an event, effect or job.",
         ),
         "replay": (
             "replay",
-            "Handle events that were missed or set aside, after approval.",
+            "Backfill or replay events, after approval.",
         ),
-        "erase": ("erase", "Erase what is kept of a person or a thing."),
+        "erase": ("erase", "Erase the stored data about a customer or other subject."),
         "admin": ("admin", "Encrypt, audit, rebuild the queue, remove a handler."),
-        "retention": ("admin", "Compute how long receipts and effects must be kept."),
+        "retention": ("admin", "Compute how long receipts and effects are retained."),
         "doctor": ("doctor", "Check a database and its settings."),
         "version": ("app", "Print the version."),
     },
@@ -56,27 +56,29 @@ COMMANDS: Final = {
         "log": ("log.repair", "Serve, read, copy and repair an event log."),
     },
 }
-"""Every command by its section of the list: the module that holds it, and its line. A command is loaded
-when it is asked for: to load them all takes longer than to run most of them."""
+"""Each command's module and help line, by section of the help.
+
+Commands are imported on demand, because importing all of them takes longer than running most.
+"""
 
 _BY_NAME: Final = {name: entry for section in COMMANDS.values() for name, entry in section.items()}
 
 
 class Commands(TyperGroup):
-    """The commands of a table, each loaded by its name."""
+    """A command group that imports its commands on demand."""
 
     def list_commands(self, ctx: Any) -> list[str]:  # noqa: ARG002  # typer's signature
-        """Name every command; loads none."""
+        """Return the names of all commands, without importing them."""
         return list(_BY_NAME)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # noqa: ARG002
-        """Load one command; None if there is none of that name."""
+        """Import and return a command, or ``None`` if there is none with this name."""
         if cmd_name not in _BY_NAME:
             return None
         module, line = _BY_NAME[cmd_name]
         found = getattr(import_module(f"landed.cli.{module}"), cmd_name)
         holder = typer.Typer(add_completion=False, rich_markup_mode=None)
-        holder.callback()(lambda: None)  # else a single command would stand without its name
+        holder.callback()(lambda: None)  # otherwise typer collapses a group of one command
         if isinstance(found, typer.Typer):
             holder.add_typer(found, name=cmd_name, help=line, no_args_is_help=True)
         else:
@@ -85,7 +87,7 @@ class Commands(TyperGroup):
         return group.commands[cmd_name]
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:  # noqa: ARG002
-        """Write the list from the table, its second column aligned through all sections."""
+        """Write the list of commands, with the help lines aligned across sections."""
         width = max(map(len, _BY_NAME))
         for title, commands in COMMANDS.items():
             with formatter.section(title):
@@ -96,34 +98,34 @@ class Commands(TyperGroup):
 
 app: Any = Commands(
     name="landed",
-    help="Requests, webhooks and effects that act once, however often they are sent.",
+    help="Run and operate idempotent requests, webhooks, jobs and effects.",
     no_args_is_help=True,
     rich_markup_mode=None,
 )
 
 
 def main(arguments: list[str] | None = None) -> None:
-    """Run the command line and leave with its exit code.
+    """Run the command line and exit with its code.
 
     Raises:
-        SystemExit: always.
+        SystemExit: Always.
     """
     sys.exit(run(sys.argv[1:] if arguments is None else arguments))
 
 
 def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
-    """Run one command. Returns its exit code; prints the reason of a failure in one line."""
+    """Run one command and return its exit code. Print a failure as one line."""
     if not __debug__:
-        return _failed("assertions are part of this program: run it without -O", EXIT_FAILED)
+        return _failed("Landed relies on assertions. Run it without -O.", EXIT_FAILED)
     if arguments == ["--version"]:
-        arguments = ["version"]  # what a newcomer tries first
+        arguments = ["version"]
     try:
         left = (command or app).main(args=arguments, prog_name=name, standalone_mode=False)
         return left if isinstance(left, int) else 0
     except SystemExit as left:
         return left.code if isinstance(left.code, int) else int(left.code is not None)
     except _MISUSED as error:
-        # A word that was not expected is repeated to the user, and may be an address.
+        # The message quotes unexpected arguments, which may be URLs with passwords.
         error.message = _shown(error.message, arguments)
         error.show()
         return int(error.exit_code)
@@ -143,7 +145,7 @@ def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
 
 
 def _shown(message: str, arguments: list[str]) -> str:
-    """A message without the secrets of what was given on the command line or in the environment."""
+    """Redact the secrets from arguments and ``LANDED_*`` variables in a message."""
     given = [value for name, value in os.environ.items() if name.startswith("LANDED_")]
     return redacted_in(message, [*arguments, *given])
 
@@ -154,7 +156,7 @@ def _failed(reason: str, code: int) -> int:
     return code
 
 
-# --- ``landed version``.
+# --- ``landed version``
 
 
 def version(

@@ -1,4 +1,4 @@
-"""``landed doctor``: check what a database holds, and its settings. Reads only."""
+"""The diagnostic commands: ``landed doctor`` and ``landed explain``."""
 
 from __future__ import annotations
 
@@ -18,32 +18,37 @@ if TYPE_CHECKING:
     from landed.worker.registry import Registry
 
 
-# --- ``landed doctor``: check what a database holds, and its settings. Reads only.
+# --- ``landed doctor``
 
 OPEN_S: Final = 60.0
-"""Our own transactions take milliseconds, those of handlers seconds. An older one keeps dead rows in place."""
+"""Transactions that are open for longer are reported, because they block PostgreSQL's vacuum."""
 
 
 def _doctor(
     db: OpenedDatabase | None,
     log: Annotated[
         str | None,
-        typer.Option("--log", metavar="URL", help="A log on JetStream: nats://a,b,c/name"),
+        typer.Option(
+            "--log", metavar="URL", help="Check an event log on JetStream: nats://a,b,c/name"
+        ),
     ] = None,
     open_s: Annotated[
         float,
-        typer.Option("--open-seconds", min=0, help="Name PostgreSQL transactions open for longer."),
+        typer.Option(
+            "--open-seconds", min=0, help="Report PostgreSQL transactions that are open for longer."
+        ),
     ] = OPEN_S,
 ) -> CommandResult:
-    """Check the invariants and the settings of an application's database, or of a log on JetStream.
+    """Check the invariants and settings of a database, or of an event log on JetStream.
 
-    Changes nothing.
+    Changes nothing. Exits with 1 if a check fails or an incident is open (see `landed incidents
+    list`).
 
-    With --app also whether work waits for a handler that is no longer declared. On PostgreSQL it
-    names sessions whose transaction has been open for long: they keep dead rows from being cleared.
-    Exits with 1 if a check fails or an incident is open (landed incidents list).
+    With --app, it also reports tasks whose handler is no longer registered. On PostgreSQL, it
+    reports long-running transactions, which block vacuum.
 
-    Of a log it says who writes, how far each node is, and whether each server flushes.
+    For an event log, it shows the writer, each node's position, and whether each server flushes to
+    disk.
 
     Example: landed doctor --database sqlite:///app.db
 
@@ -59,7 +64,7 @@ def _doctor(
             {**other.document, "log": found.document}, other.lines + found.lines, is_success
         )
     if db is None:
-        with opened(None) as never:  # says what to name
+        with opened(None) as never:  # raises the usage error
             return _database(never, open_s)
     return _database(db, open_s)
 
@@ -68,14 +73,14 @@ doctor = with_options(_doctor)
 
 
 def _log(url: str) -> CommandResult:
-    """How a log on JetStream is doing."""
+    """Check the health of an event log on JetStream."""
     from landed.log.storage.jetstream.address import parse_url
 
     address = parse_url(f"{url}{'&' if '?' in url else '?'}file=-")
     from landed.log.storage.jetstream.engine import check_health
 
     found = check_health(address)
-    flushing = {True: "flushes", False: "DOES NOT FLUSH", None: "does not answer"}
+    flushing = {True: "flushes", False: "DOES NOT FLUSH", None: "does not respond"}
     lines = [f"server {server}: {flushing[does]}" for server, does in found.flushes.items()]
     lines.append(
         f"stream {address.name}: {found.last or 0} messages, snapshot at position {found.snapshot or 0}"
@@ -90,7 +95,7 @@ def _log(url: str) -> CommandResult:
 def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
     from landed._internal.errors import ConfigurationError
     from landed._internal.keys import get_encryption_keys
-    from landed.cli.admin import keys_needed, sentences
+    from landed.cli.admin import format_key_counts, keys_needed
     from landed.db import migrations
     from landed.db.connection import check_durability
     from landed.ops import invariants
@@ -126,12 +131,12 @@ def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
         "stranded": stranded,
         "contracts": contracts,
         "keys": dict(needed),
-        "todo": total,
+        "incidents": total,
     }
     lines = [f"application {db.app_context.name}, schema {schema}"]
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
     lines += [f"setting: {text}" for text in settings]
-    lines += [f"work waits for handler {name}, which is not declared" for name in stranded]
+    lines += [f"tasks are waiting for handler {name}, which is not registered" for name in stranded]
     if not (broken or stranded or settings):
         lines.append("every invariant holds")
     if total:
@@ -139,12 +144,12 @@ def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
     is_sound = not (broken or stranded or settings or total)
     for name, contract in contracts.items():
         lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
-    lines += [f"remark: {text}" for text in [*remarks, *sentences(needed)]]
+    lines += [f"remark: {text}" for text in [*remarks, *format_key_counts(needed)]]
     return CommandResult(found, lines, is_success=is_sound)
 
 
 def _long_open(conn: Connection, seconds: float) -> list[str]:
-    """Sessions that hold back the clearing of dead rows."""
+    """Describe the PostgreSQL sessions whose transaction has been open for too long."""
     from sqlalchemy import text
 
     if conn.dialect.name != "postgresql":
@@ -184,7 +189,7 @@ def _stranded(conn: Connection, registry: Registry) -> list[str]:
     )
 
 
-# --- ``landed explain``: what happened to an event, an effect or a job, and what comes next.
+# --- ``landed explain``
 
 
 def _explain(
@@ -193,14 +198,15 @@ def _explain(
     what: Annotated[
         str,
         typer.Argument(
-            metavar="WHAT", help="order/77, a vendor's event id, an idempotency key, or any id."
+            metavar="SUBJECT",
+            help="order/77, a provider's event id, an idempotency key, or any id.",
         ),
     ],
     reveal: Annotated[
-        bool, typer.Option("--reveal", help="Print contents too; this is recorded.")
+        bool, typer.Option("--reveal", help="Print payloads too. This is audited.")
     ] = False,
 ) -> CommandResult:
-    """Tell what is known of an event or effect, how it is known, and what comes next.
+    """Show the state, the timeline and the next step of an event, effect or job.
 
     Example: landed explain order/77 --database sqlite:///app.db
     """
@@ -208,13 +214,14 @@ def _explain(
     from landed.ops import audit
     from landed.ops.timeline import load_timelines, subjects_named
 
-    def told(conn: Connection) -> list[Timeline]:
+    def output(conn: Connection) -> list[Timeline]:
         return list(load_timelines(db.app_context.on(conn), subjects_named(conn, what)).values())
 
-    found = db.read(told)
+    found = db.read(output)
     if not found:
         raise ActionRejectedError(
-            f"nothing here is known as {what}: give a key as order/77, a vendor's event id, or an id"
+            f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
+            "id, or an id."
         )
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in found})
     document, lines = [], []
@@ -223,27 +230,27 @@ def _explain(
         lines += _lines(timeline)
         if reveal and timeline.kind in audit.KINDS:
             contents = db.act(audit.reveal, action, timeline.kind, timeline.id)
-            document[-1]["contents"] = [one.decode(errors="replace") for one in contents]
-            lines += [f"  content: {one}" for one in document[-1]["contents"]]
+            document[-1]["payloads"] = [one.decode(errors="replace") for one in contents]
+            lines += [f"  payload: {one}" for one in document[-1]["payloads"]]
     return CommandResult(document, lines)
 
 
-explain = with_options(_explain, why="looked at it")
+explain = with_options(_explain, why="viewed with landed explain")
 
 
 def _lines(timeline: Timeline) -> list[str]:
-    told = [
-        f"{timeline.about} is {timeline.state}: {timeline.why}",
+    output = [
+        f"{timeline.subject} is {timeline.state}: {timeline.explanation}",
         f"  {timeline.kind} {timeline.id}",
     ]
-    told += [
-        f"  {when(line.at_us)}  {line.what}" + (f": {line.detail}" if line.detail else "")
+    output += [
+        f"  {when(line.at_us)}  {line.text}" + (f": {line.detail}" if line.detail else "")
         for line in timeline.lines
     ]
     for title, items in (
         ("next", [timeline.waits_for] if timeline.waits_for else []),
-        ("would settle it", timeline.would_settle),
+        ("can be resolved by", timeline.resolvable_by),
         ("related", [f"{kind} {id}" for kind, id in timeline.related]),
     ):
-        told += [f"  {title}: {'; '.join(items)}"] if items else []
-    return told
+        output += [f"  {title}: {'; '.join(items)}"] if items else []
+    return output

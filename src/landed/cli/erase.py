@@ -1,4 +1,4 @@
-"""``landed erase``: what is kept of a person or a thing, shown first, and erased with ``--yes``."""
+"""``landed erase``: preview and erase the stored data about a subject."""
 
 from __future__ import annotations
 
@@ -16,9 +16,12 @@ if TYPE_CHECKING:
     from landed.ops.audit import Action
 
 SHOWN: Final = 20
-"""Of a long list."""
-_NOT_REACHED: Final = "not reached: your own tables, backups, and what other systems were told"
-STILL_IN_FILE: Final = "it still stands in the file beside the database that ends with -wal, for a program is reading: run it again"
+"""The maximum number of rows in the preview."""
+_NOT_REACHED: Final = "Not covered: your own tables, backups, and data sent to other systems"
+STILL_IN_FILE: Final = (
+    "The old data is still in SQLite's -wal file, because another process is reading. Run this "
+    "command again."
+)
 _WORDS: Final = {
     "receipts": "event",
     "effects": "effect",
@@ -34,40 +37,51 @@ def _erase(
     what: Annotated[
         str,
         typer.Argument(
-            metavar="WHAT", help="order/77, or a customer's id or address, as events name it."
+            metavar="SUBJECT",
+            help="order/77, or a customer's id or email address as it appears in events.",
         ),
     ],
     caller: Annotated[
         str | None,
-        typer.Option("--caller", help="Also every answer to this user, as caller= names them."),
+        typer.Option("--caller", help="Also erase all stored responses to this caller."),
     ] = None,
     log: Annotated[
         str | None,
-        typer.Option("--log", metavar="URL", help="Also the aggregate order/77 that lives there."),
+        typer.Option(
+            "--log", metavar="URL", help="Also erase the subject's aggregate in this event log."
+        ),
     ] = None,
-    program: Annotated[
+    app_name: Annotated[
         str | None,
-        typer.Option("--app-name", metavar="NAME", help="Whose aggregate, if no database says it."),
+        typer.Option(
+            "--app-name", metavar="NAME", help="The application's name, if you pass only --log."
+        ),
     ] = None,
     with_names: Annotated[
         bool,
-        typer.Option("--names", help="Also what they are found by, such as an address as a key."),
+        typer.Option(
+            "--names",
+            help="Also erase readable identities, such as an email address used as a key.",
+        ),
     ] = False,
-    is_meant: Annotated[bool, typer.Option("--yes", help="Erase it.")] = False,
+    is_confirmed: Annotated[
+        bool, typer.Option("--yes", help="Erase the data. Without this, only show a preview.")
+    ] = False,
 ) -> CommandResult:
-    """Erase what events, effects, jobs and answers say of a person or a thing. Shows it first.
+    """Erase the payloads of all events, effects, jobs and responses that mention a subject.
 
-    All contents are looked through. Identities stay, so that nothing is handled or done twice. What is still to be
-    done keeps its content: run it again later.
+    Without --yes, this only shows a preview. All stored payloads are searched. Digests are
+    retained, so duplicates are still detected. Unfinished work keeps its payload, so run the
+    command again when it has finished.
 
     Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
     """
     from landed._internal.errors import ConfigurationError
 
-    name = program or (None if db is None else db.app_context.name)
+    name = app_name or (None if db is None else db.app_context.name)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
-            "say where to look: --database URL, --app MODULE:APP, or --log URL with --app-name NAME"
+            "Pass --database URL, --app MODULE:APP, or --log URL with --app-name NAME."
         )
     if db is None and (caller is not None or with_names):
         raise ConfigurationError("--caller and --names need --app or --database.")
@@ -76,24 +90,30 @@ def _erase(
     lines: list[str] = []
     if db is not None:
         scope = None if caller is None else (name, caller)
-        erasing = {"with_names": with_names} if is_meant else None
+        erasing = {"with_names": with_names} if is_confirmed else None
         found |= _in_database(db, action, what, scope, lines, remarks, erasing)
     if log is not None:
-        found["aggregates"] = asyncio.run(_in_log(log, name, what, lines, is_meant=is_meant))
-    told = ", ".join(
+        found["aggregates"] = asyncio.run(
+            _in_log(log, name, what, lines, is_confirmed=is_confirmed)
+        )
+    summary = ", ".join(
         f"{found[one]:,} {word}{'s' * (found[one] != 1)}" for one, word in _WORDS.items()
     )
-    remarks.append(_NOT_REACHED if log else f"{_NOT_REACHED}; nor aggregates: say --log URL")
-    if is_meant:
+    remarks.append(
+        _NOT_REACHED if log else f"{_NOT_REACHED}. To include aggregates, pass --log URL"
+    )
+    if is_confirmed:
         is_whole = not (found.get("needed") or found.get("unreadable"))
         return CommandResult(
-            found, [f"erased what was kept in {told}", *remarks], is_success=is_whole
+            found, [f"Erased the data in {summary}", *remarks], is_success=is_whole
         )
-    first = f"would erase what is kept in {told}"
-    return CommandResult(found, [first, *lines, *remarks, "to erase it: the same with --yes"])
+    first = f"Would erase the data in {summary}"
+    return CommandResult(
+        found, [first, *lines, *remarks, "To erase it, run the same command with --yes"]
+    )
 
 
-erase = with_options(_erase, why="asked for")
+erase = with_options(_erase, why="erasure request")
 
 
 def _in_database(
@@ -105,7 +125,7 @@ def _in_database(
     remarks: list[str],
     erasing: dict[str, bool] | None,
 ) -> dict[str, Any]:
-    """Events, effects, jobs and answers; returns how many of each. They are erased unless ``erasing`` is None."""
+    """Return the counts of matching rows, and erase them unless ``erasing`` is ``None``."""
     from landed._internal.mentions import reference_pattern
     from landed.db.connection import overwrite_erased
     from landed.db.migrations import version
@@ -119,57 +139,63 @@ def _in_database(
     names = () if caller is None else (caller[1], name_of(caller[1]))
     scopes = {scope_of(caller[0], name) for name in names if caller is not None}
 
-    def answers(conn: Connection) -> tuple[list[bytes], int]:
+    def find_responses(conn: Connection) -> tuple[list[bytes], int]:
         if not version(conn, TABLES):
             return [], 0
         return find_responses(conn, reference_pattern(what), scopes=scopes)
 
-    kept = db.read(lambda conn: find_mentions(conn, what))
-    given, unreadable = db.read(answers)
-    unreadable += kept.unreadable
+    mentions = db.read(lambda conn: find_mentions(conn, what))
+    given, unreadable = db.read(find_responses)
+    unreadable += mentions.unreadable
     found: dict[str, Any] = {
-        "receipts": len(kept.receipts),
-        "effects": len(kept.effects),
-        "messages": len(kept.messages),
-        "needed": len(kept.needed),
+        "receipts": len(mentions.receipts),
+        "effects": len(mentions.effects),
+        "messages": len(mentions.messages),
+        "needed": len(mentions.needed),
         "responses": len(given),
         "unreadable": unreadable,
     }
     if erasing is not None:
-        found |= db.act(forget, action, what, kept, **erasing).after
+        found |= db.act(forget, action, what, mentions, **erasing).after
         now_us = time.time_ns() // 1_000
         found["responses"] = db.transact(lambda conn: purge_responses(conn, given, now_us=now_us))
         if not overwrite_erased(db.engine):
             remarks.append(STILL_IN_FILE)
     else:
-        newest = sorted(kept.ids, reverse=True)[:SHOWN]
-        told = db.read(lambda conn: load_timelines(db.app_context.on(conn), newest))
+        newest = sorted(mentions.ids, reverse=True)[:SHOWN]
+        summary = db.read(lambda conn: load_timelines(db.app_context.on(conn), newest))
         lines += [
-            f"  {timeline.kind} {timeline.id} about {timeline.about}" for timeline in told.values()
+            f"  {timeline.kind} {timeline.id} about {timeline.subject}"
+            for timeline in summary.values()
         ]
-        lines += [f"  and {len(kept.ids) - SHOWN:,} more"] if len(kept.ids) > SHOWN else []
+        lines += [f"  and {len(mentions.ids) - SHOWN:,} more"] if len(mentions.ids) > SHOWN else []
     if found["needed"]:
         remarks.append(
-            f"still to be done or decided: {found['needed']:,} of these. They keep what they need: run it again "
-            "when they are over (landed incidents list)"
+            f"Unfinished: {found['needed']:,} of these. Their payloads are still needed. Run "
+            "this command again when they have finished (see `landed incidents list`)"
         )
     if unreadable:
-        remarks.append(f"not looked through, for their key is missing: {unreadable:,} contents")
+        remarks.append(
+            f"Not searched, because their encryption key is missing: {unreadable:,} payloads"
+        )
     return found
 
 
-async def _in_log(url: str, program: str, what: str, lines: list[str], *, is_meant: bool) -> int:
-    """The aggregate of that name; returns how many there are."""
+async def _in_log(
+    url: str, app_name: str, what: str, lines: list[str], *, is_confirmed: bool
+) -> int:
+    """Find the subject's aggregate, erase it if confirmed, and return 1, or 0 if there is none."""
     from landed import connect
     from landed.log.aggregates.records import erase_aggregate, find_aggregate
 
     async with await connect(url) as log:
-        kept = await find_aggregate(log, program, what)
-        if kept is None:
+        mentions = await find_aggregate(log, app_name, what)
+        if mentions is None:
             return 0
         lines.append(
-            f"  aggregate {kept.name} with {kept.events:,} events, and {len(kept.records):,} answers about it"
+            f"  aggregate {mentions.name} with {mentions.events:,} events and {len(mentions.records):,} "
+            "stored responses"
         )
-        if is_meant:
-            await erase_aggregate(log, program, kept)
+        if is_confirmed:
+            await erase_aggregate(log, app_name, mentions)
         return 1

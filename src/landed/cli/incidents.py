@@ -82,7 +82,7 @@ def list_(
         document: Json = {"total": len(found), "incidents": found, "next": None, "retrying": []}
     else:
         name = db.app_context.name
-        document = db.read(lambda conn: _todo(db, conn, devices).document(name, "", after))
+        document = db.read(lambda conn: _incident_list(db, conn, devices).document(name, "", after))
     total = document["total"]
     lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
     lines += [line for incident in document["incidents"] for line in _format(incident)]
@@ -131,7 +131,7 @@ def show(
         def read(conn: Connection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
             ids = subjects_of(conn, id) if id == subject else subjects_named(conn, subject)
             timelines = load_timelines(db.app_context.on(conn), ids).values()
-            return _todo(db, conn, devices).items(id)["items"], {
+            return _incident_list(db, conn, devices).items(id)["items"], {
                 one.id: one.kind for one in timelines
             }
 
@@ -207,7 +207,7 @@ def resolve(
             raise ConfigurationError("This --action-id was used for another resolution.")
         return _resolved(earlier[1], is_repeat=True)
     incident = _only(_find(db, devices, subject), subject)
-    available = {_words(way["action"]): way["action"] for way in incident["actions"]}
+    available = {_words(option["action"]): option["action"] for option in incident["actions"]}
     if words not in available:
         raise ConfigurationError(
             f"{incident['subject']} {incident['summary']}. Available: {', '.join(available) or 'none'}."
@@ -248,7 +248,7 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
     return DeviceQueues(queues or [])
 
 
-def _todo(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> IncidentList:
+def _incident_list(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> IncidentList:
     from landed.ops.incidents import IncidentList
 
     return IncidentList(db.app_context.on(conn), devices)
@@ -260,7 +260,7 @@ def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None)
     from landed.ops.incidents import format_incident
 
     if db is not None:
-        return db.read(lambda conn: _todo(db, conn, devices).named(subject or ""))
+        return db.read(lambda conn: _incident_list(db, conn, devices).named(subject or ""))
     now_us = int(SystemClock().wall_ms()) * 1000
     listed = [
         format_incident(e.id, e.since, e.size, e.info, now_us=now_us) for e in devices.entries()
@@ -282,14 +282,14 @@ def _resolved(incident: Json, *, is_repeat: bool = False) -> CommandResult:
     status = (
         f"{ended['by']} {ended['resolution']}"
         if ended
-        else "recorded; it is listed until it is done"
+        else "recorded. The incident stays open until the work has finished"
     )
     line = f"{incident['subject']} {incident['summary']}: {status}"
     return CommandResult({**incident, "is_repeat": is_repeat}, [line])
 
 
 def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
-    """Have a worker ask the provider for an effect's outcome now instead of at its next turn."""
+    """Schedule an immediate lookup of an effect's outcome at the provider."""
     from dataclasses import replace
 
     from landed._internal.task_errors import ActionRejectedError
@@ -368,8 +368,8 @@ def _format(incident: Json) -> list[str]:
         lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
     queue = "".join(incident["command"].partition(" --queue ")[1:])
     commands = [
-        (resolve_command(incident["name"], way) + queue, way["label"])
-        for way in incident["actions"]
+        (resolve_command(incident["name"], option) + queue, option["label"])
+        for option in incident["actions"]
     ]
     width = max((len(text) for text, _ in commands), default=0)
     return lines + [f"    {text:{width}}  {label}" for text, label in commands]

@@ -1,4 +1,4 @@
-"""What commands that look and decide share: ``command`` gives them a database, who acts, ``--json``."""
+"""Shared parts of the operator commands: the database, audit and ``--json`` options."""
 
 from __future__ import annotations
 
@@ -62,18 +62,18 @@ _JSON: Final = {"as_json": Annotated[bool, typer.Option("--json", help="Print JS
 
 
 class CommandResult(NamedTuple):
-    """What a command found or did."""
+    """The output of a command."""
 
     document: Any
-    """For programs: printed with ``--json``."""
+    """The output with ``--json``."""
     lines: list[str]
-    """For people."""
+    """The output without ``--json``."""
     is_success: bool = True
-    """Otherwise the command leaves with 1."""
+    """If false, the command exits with 1."""
 
 
 def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
-    """Answer with what an action changed; ``repeated`` is the line if it was done before."""
+    """Return an action's output. ``repeated`` replaces ``line`` if the action was a retry."""
     document = {**subject, "is_repeat": result.is_repeat, **result.after}
     return CommandResult(document, [repeated if result.is_repeat and repeated else line])
 
@@ -81,15 +81,16 @@ def done(result: ActionResult, line: str, repeated: str = "", **subject: object)
 def command(
     group: typer.Typer, name: str | None = None, *, why: str | None = None
 ) -> Callable[[Callable[..., CommandResult]], Callable[..., CommandResult]]:
-    """Add a function to a group of commands.
+    """Return a decorator that adds a function to a command group.
 
-    Besides its own parameters it may take ``db``, which is an ``OpenedDatabase`` (``| None`` if it can do
-    without), and ``action``: who acts and why. The options that these need are added here, so that they are the same everywhere.
+    Two parameters are injected, and their options are added to the command. ``db`` is an
+    ``OpenedDatabase``; annotate it with ``| None`` if it is optional. ``action`` holds the actor
+    and the reason.
 
     Args:
-        group: where it belongs.
-        name: of the command; the function's unless given.
-        why: a reason to note where none is said; without it ``--reason`` must be given.
+        group: The command group.
+        name: The command's name. Defaults to the function's name.
+        why: The default reason. Without it, ``--reason`` is required.
     """
 
     def add(function: Callable[..., CommandResult]) -> Callable[..., CommandResult]:
@@ -102,7 +103,7 @@ def command(
 def with_options(
     function: Callable[..., CommandResult], *, why: str | None = None
 ) -> Callable[..., None]:
-    """Make a command of a function that returns an ``CommandResult``; see ``command``."""
+    """Wrap a function as a typer command with the shared options. See ``command``."""
     parameters = dict(inspect.signature(function).parameters)
     database = parameters.pop("db", None)
     has_database = database is not None
@@ -117,15 +118,16 @@ def with_options(
                 place = target_of(given.pop("database"), given.pop("app"))
                 is_named = any(place) or not is_optional
                 given["db"] = stack.enter_context(opened(*place)) if is_named else None
-            answer = function(**given)
+            result = function(**given)
         if as_json:
-            typer.echo(json.dumps(answer.document, default=plain, ensure_ascii=False))
-        elif answer.lines:
-            typer.echo("\n".join(answer.lines))
-        if not answer.is_success:
+            typer.echo(json.dumps(result.document, default=plain, ensure_ascii=False))
+        elif result.lines:
+            typer.echo("\n".join(result.lines))
+        if not result.is_success:
             raise typer.Exit(1)
 
-    # What is injected may name types that only an extra brings: it is left out before hints are read.
+    # Injected parameters are annotated with lazily imported types, so their hints are not
+    # evaluated.
     own = {name: function.__annotations__[name] for name in parameters}
     hints = get_type_hints(
         SimpleNamespace(__annotations__=own), function.__globals__, include_extras=True
@@ -157,19 +159,19 @@ class OpenedDatabase(NamedTuple):
     app: Landed | None
 
     def transact(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
-        """Run one transaction."""
+        """Run ``work`` in a transaction and return its result."""
         from landed.db.connection import transact
 
         return transact(self.engine, work, is_durable=is_durable)
 
     def read(self, work: Callable[[Connection], T]) -> T:
-        """Run a transaction that only reads."""
+        """Run ``work`` in a read-only transaction and return its result."""
         from landed.db.connection import read
 
         return read(self.engine, work)
 
     def act(self, act: Callable[..., T], *arguments: Any, **named: Any) -> T:
-        """Call an operator's action in a transaction of its own."""
+        """Call an operator action in its own transaction and return its result."""
         return self.transact(lambda conn: act(self.app_context.on(conn), *arguments, **named))
 
     @property
@@ -252,7 +254,7 @@ def check_database_exists(engine: Engine) -> None:
     path = engine.url.database
     is_plain_path = engine.dialect.name == "sqlite" and "uri" not in engine.url.query
     if is_plain_path and path and not Path(path).exists():
-        raise ConfigurationError(f"there is no database {path}")
+        raise ConfigurationError(f"There is no database at {path}.")
 
 
 def _name_of(engine: Engine) -> str:
@@ -276,10 +278,10 @@ def _name_of(engine: Engine) -> str:
 
 
 def action_of(by: str | None, why: str, action_id: str | None) -> Action:
-    """Who acts and why.
+    """Build the audit identity of a command from its options.
 
     Raises:
-        ConfigurationError: not an id.
+        ConfigurationError: ``action_id`` is not a UUID.
     """
     from landed.ops.audit import Action
 
@@ -291,7 +293,7 @@ def action_of(by: str | None, why: str, action_id: str | None) -> Action:
 
 
 def actor_of(by: str | None) -> str:
-    """Who acts: as told, or this user."""
+    """Return the given actor, or else the operating system's user name."""
     try:
         return by or getpass.getuser()
     except (KeyError, OSError):
@@ -299,10 +301,10 @@ def actor_of(by: str | None) -> str:
 
 
 def id_of(text: str, what: str = "ID") -> UUID:
-    """Read an id.
+    """Parse a UUID option.
 
     Raises:
-        ConfigurationError: it is none.
+        ConfigurationError: The value is not a UUID.
     """
     try:
         return UUID(text)
@@ -313,10 +315,10 @@ def id_of(text: str, what: str = "ID") -> UUID:
 
 
 def key_of(text: str) -> AggregateKey:
-    """Read an aggregate's key.
+    """Parse an aggregate key.
 
     Raises:
-        ConfigurationError: it is none.
+        ConfigurationError: The value is not a valid key.
     """
     from landed.log.ids import AggregateKey
 
@@ -327,10 +329,10 @@ def key_of(text: str) -> AggregateKey:
 
 
 def digest_in(text: str, flag: str) -> bytes:
-    """Read a digest.
+    """Parse a hexadecimal digest.
 
     Raises:
-        ConfigurationError: it is none.
+        ConfigurationError: The value is not hexadecimal.
     """
     try:
         return bytes.fromhex(text)
@@ -339,7 +341,7 @@ def digest_in(text: str, flag: str) -> bytes:
 
 
 def plain(value: object) -> object:
-    """What JSON has no word for."""
+    """Convert a value that ``json.dumps`` cannot serialize."""
     if isinstance(value, bytes | memoryview):
         return bytes(value).hex()
     if isinstance(value, Mapping):
@@ -348,7 +350,7 @@ def plain(value: object) -> object:
 
 
 def when(at_us: int | None) -> str:
-    """Microseconds since 1970, for people."""
+    """Format microseconds since 1970 as a UTC time, or ``None`` as a dash."""
     if at_us is None:
         return "-"
     return (

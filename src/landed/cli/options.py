@@ -30,11 +30,11 @@ if TYPE_CHECKING:
     from landed.app import Landed
 
 
-# --- Where a command listens: HOST:PORT, and whether other machines can reach it.
+# --- Listen addresses
 
 
 class ListenAddress(NamedTuple):
-    """Where to listen."""
+    """A host and port, or the path of a Unix socket."""
 
     host: str
     port: int
@@ -46,12 +46,12 @@ class ListenAddress(NamedTuple):
 
     @property
     def is_socket_file(self) -> bool:
-        """It is a Unix socket: the file's rights say who connects."""
+        """Whether this is a Unix socket, whose file permissions control access."""
         return self.host.startswith("/")
 
     @property
     def is_local(self) -> bool:
-        """Only programs of this machine can connect."""
+        """Whether only processes on this machine can connect."""
         if self.host == "localhost" or self.is_socket_file:
             return True
         try:
@@ -61,10 +61,10 @@ class ListenAddress(NamedTuple):
 
 
 def parse_address(text: str, flag: str) -> ListenAddress:
-    """Read HOST:PORT; an IPv6 host stands in brackets.
+    """Parse ``HOST:PORT``. An IPv6 host must be in brackets.
 
     Raises:
-        ConfigurationError: it is neither.
+        ConfigurationError: The address is invalid.
     """
     from landed._internal.errors import ConfigurationError
 
@@ -75,11 +75,11 @@ def parse_address(text: str, flag: str) -> ListenAddress:
     if not colon or not bare or (":" in bare) != is_bracketed or not is_number:
         raise ConfigurationError(f"{flag} takes HOST:PORT, such as 127.0.0.1:10000: {text!r}")
     if int(port) > 65_535:
-        raise ConfigurationError(f"{flag}: there is no port {port}")
+        raise ConfigurationError(f"{flag}: port {port} is above the maximum of 65535.")
     return ListenAddress(bare, int(port))
 
 
-# --- Import of the user's application by its path, ``module:attribute``.
+# --- Loading the application
 
 _FRAMEWORKS: Final = ("fastapi", "starlette", "flask")
 
@@ -138,7 +138,7 @@ def load_app(target: str) -> Landed:
     return found
 
 
-# --- Log events, formatted as lines on standard error.
+# --- Logging
 
 FREQUENT: Final = frozenset(
     {

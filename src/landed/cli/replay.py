@@ -1,4 +1,4 @@
-"""``landed replay``: missed or quarantined events, handled by a plan that was approved."""
+"""``landed replay``: plan, approve and run backfills and replays."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ if TYPE_CHECKING:
     from landed.ops.replay import DeliveryFile, ProgressCallback, RunContext, RunProgress, RunSource
 
 
-# --- Which events a producer sent and we do not have: measured before and after a replay.
+# --- Gap reports before and after a replay
 
 
 def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
-    """What was measured for a run, oldest first."""
+    """Return a replay's gap reports, oldest first."""
     from sqlalchemy import select
 
     from landed.db.tables import gap_reports
@@ -56,7 +56,10 @@ def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
 
 
 def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
-    """Measure the gap once per phase; without a manifest the report says that it was not measured."""
+    """Store the gap report of a phase, unless it exists.
+
+    Without a manifest, it is "not measured".
+    """
     from landed.ops import gaps as ops_gaps
 
     if any(gap["phase"] == phase for gap in gaps_of(opened_database, row["replay_id"])):
@@ -86,30 +89,32 @@ def _manifest(path: Path, sha256: str) -> list[tuple[str, str]]:
         try:
             source, id = json.loads(line)
         except (ValueError, TypeError):
-            raise ConfigurationError(f"{path}, line {number}: not [source, id]") from None
+            raise ConfigurationError(
+                f"{path}, line {number}: expected a JSON array [source, id]."
+            ) from None
         listed.append((str(source), str(id)))
     return listed
 
 
 def check_digest(path: Path, sha256: str) -> None:
-    """Refuse a file that is not the one that was planned.
+    """Check that a file has not changed since the replay was planned.
 
     Raises:
-        ApprovalMissingError: it has changed.
+        ApprovalMissingError: The file has changed.
     """
     from landed._internal.task_errors import ApprovalMissingError
 
     if digest_of(path) != sha256:
         raise ApprovalMissingError(
-            f"{path} is not the file that was planned: plan the replay again"
+            f"{path} has changed since the replay was planned. Create a new replay."
         )
 
 
 def digest_of(path: Path) -> str:
-    """SHA-256 of a file, in hex.
+    """Return a file's SHA-256 digest in hexadecimal.
 
     Raises:
-        ConfigurationError: it cannot be read.
+        ConfigurationError: The file cannot be read.
     """
     from landed._internal.errors import ConfigurationError
 
@@ -120,7 +125,7 @@ def digest_of(path: Path) -> str:
         raise ConfigurationError(f"{path} cannot be read: {e.strerror}") from None
 
 
-# --- ``landed replay``: missed or quarantined events, handled by a plan that was approved.
+# --- Commands
 
 replay = typer.Typer()
 RunArgument = Annotated[UUID, typer.Argument(metavar="REPLAY", help="The replay's id.")]
@@ -128,7 +133,7 @@ _COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "r
 
 
 class RunKind(StrEnum):
-    """What a run takes."""
+    """The kinds of replays."""
 
     BACKFILL = "backfill"
     REPROCESS = "reprocess"
@@ -138,50 +143,72 @@ class RunKind(StrEnum):
 @command(replay)
 def create(
     db: OpenedDatabase,
-    namespace: Annotated[str, typer.Argument(metavar="SOURCE", help="Whose events.")],
+    namespace: Annotated[str, typer.Argument(metavar="SOURCE", help="The webhook source's name.")],
     why: WhyOption,
     by: ByOption = None,
-    label: Annotated[str, typer.Option(help="A name for people.")] = "replay",
+    label: Annotated[str, typer.Option(help="A name for the replay.")] = "replay",
     kind: Annotated[
-        RunKind, typer.Option(help="reprocess: what was set aside; rerun: what was handled.")
+        RunKind,
+        typer.Option(
+            help=(
+                "backfill: deliveries from a file. reprocess: quarantined events. rerun: handled "
+                "events."
+            )
+        ),
     ] = RunKind.BACKFILL,
     source: Annotated[
         Path | None,
-        typer.Option(help="JSON lines of stored deliveries: headers, and body or body_base64."),
+        typer.Option(
+            help=(
+                "backfill: a JSON Lines file of deliveries, each with headers and body or "
+                "body_base64."
+            )
+        ),
     ] = None,
     manifest: Annotated[
         Path | None,
-        typer.Option(help="JSON lines of [source, id]: what the producer says it sent."),
+        typer.Option(
+            help="A JSON Lines file of [source, id] for each event that the provider sent."
+        ),
     ] = None,
     since: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="rerun: events from then on, 2026-12-13T08:00."),
+        typer.Option(metavar="TIME", help="rerun: the start time, such as 2026-12-13T08:00 (UTC)."),
     ] = None,
-    until: Annotated[str | None, typer.Option(metavar="TIME", help="rerun: up to then.")] = None,
+    until: Annotated[str | None, typer.Option(metavar="TIME", help="rerun: the end time.")] = None,
     event_type: Annotated[str | None, typer.Option("--type", help="rerun: only this type.")] = None,
-    handler: Annotated[str | None, typer.Option(help="rerun: only this function.")] = None,
-    rate: Annotated[float | None, typer.Option(min=0.001, help="Items a second.")] = None,
-    events: Annotated[
-        int | None, typer.Option("--max-events", min=0, help="It pauses after so many.")
+    handler: Annotated[str | None, typer.Option(help="rerun: only this handler.")] = None,
+    rate: Annotated[
+        float | None, typer.Option(min=0.001, help="The maximum items per second.")
     ] = None,
-    receipts: Annotated[int | None, typer.Option("--max-receipts", min=0, help="Likewise.")] = None,
-    effects: Annotated[int | None, typer.Option("--max-effects", min=0, help="Likewise.")] = None,
+    events: Annotated[
+        int | None, typer.Option("--max-events", min=0, help="Pause at this many items.")
+    ] = None,
+    receipts: Annotated[
+        int | None, typer.Option("--max-receipts", min=0, help="Pause at this many new receipts.")
+    ] = None,
+    effects: Annotated[
+        int | None, typer.Option("--max-effects", min=0, help="Pause at this many new effects.")
+    ] = None,
     quarantines: Annotated[
-        int | None, typer.Option("--max-quarantines", min=0, help="Likewise.")
+        int | None,
+        typer.Option("--max-quarantines", min=0, help="Pause at this many quarantined events."),
     ] = None,
     stale: Annotated[
-        bool, typer.Option("--stale-signatures", help="Old but valid signatures pass, marked.")
+        bool,
+        typer.Option("--stale-signatures", help="Accept valid signatures with old timestamps."),
     ] = False,
     sensitive: Annotated[
-        bool, typer.Option("--sensitive", help="Another person must approve it.")
+        bool, typer.Option("--sensitive", help="Require an approver other than you.")
     ] = False,
     dry: Annotated[
-        bool, typer.Option("--dry-run", help="Only say what it would do; nothing stays.")
+        bool, typer.Option("--dry-run", help="Show what it would do, and roll back all changes.")
     ] = False,
 ) -> CommandResult:
-    """Plan a replay, for approval.
+    """Create a replay as a draft. It runs only after approval.
 
-    Example: landed replay create shop --app shop:landed --source old.jsonl --reason "outage" --dry-run
+    Example: landed replay create shop --app shop:landed --source old.jsonl --reason "outage"
+    --dry-run
     """
     from landed._internal.errors import ConfigurationError
     from landed.inbox import runs
@@ -210,12 +237,14 @@ def create(
         is_sensitive=sensitive,
     )
     if namespace not in db.registry.sources:
-        raise ConfigurationError(f"no producer {namespace} is declared")
+        raise ConfigurationError(f"The application has no webhook source {namespace}.")
     if dry:
         if again:
             return _dry_run(db, plan)
         if source is None:
-            raise ConfigurationError("--dry-run is for events from a file, or --kind rerun")
+            raise ConfigurationError(
+                "--dry-run applies only to a backfill from --source, or to --kind rerun."
+            )
         _load_secrets(db)
         return _dry_run(db, plan, DeliveryFile(source))
     replay_id = db.act(runs.create, plan, by=actor_of(by), why=why)
@@ -237,9 +266,13 @@ def _check_options(
     from landed._internal.errors import ConfigurationError
 
     if (kind is RunKind.BACKFILL) != (source is not None):
-        raise ConfigurationError("a backfill reads --source FILE; others read none")
+        raise ConfigurationError(
+            "--source FILE is required for a backfill, and applies to no other kind."
+        )
     if (kind is RunKind.RERUN) != (since is not None):
-        raise ConfigurationError('say since when: --kind rerun --since "2026-12-13T08:00"')
+        raise ConfigurationError(
+            '--kind rerun and --since must be used together: --kind rerun --since "2026-12-13T08:00"'
+        )
     if kind is not RunKind.RERUN and is_narrowed:
         raise ConfigurationError("--until, --type and --handler apply only to --kind rerun.")
     if kind is not RunKind.BACKFILL and stale:
@@ -250,7 +283,9 @@ def _check_options(
 def approve(
     db: OpenedDatabase,
     id: RunArgument,
-    plan: Annotated[str, typer.Option(metavar="DIGEST", help="Of the plan that was looked at.")],
+    plan: Annotated[
+        str, typer.Option(metavar="DIGEST", help="The digest of the plan that you reviewed.")
+    ],
     by: ByOption = None,
 ) -> CommandResult:
     """Approve a plan by its digest.
@@ -263,19 +298,20 @@ def approve(
 
     db.act(runs.approve, id, by=actor_of(by), plan_digest=digest_in(plan, "--plan"))
     is_file = db.read(lambda conn: runs.load(conn, id))["kind"] == RunKind.BACKFILL.value
-    where = f"start it where its file is: landed replay start {id} --app MODULE:APP"
-    line = f"replay {id} is approved; {where if is_file else 'a worker carries it out'}"
+    where = f"start it on the machine that has its file: landed replay start {id} --app MODULE:APP"
+    line = f"replay {id} is approved; {where if is_file else 'a worker will run it'}"
     return CommandResult({"replay_id": id, "state": "approved"}, [line])
 
 
 @command(replay)
 def start(db: OpenedDatabase, id: RunArgument) -> CommandResult:
-    """Carry out an approved replay here, until it ends or pauses.
+    """Run an approved replay in this process, until it completes or pauses.
 
-    Only a backfill needs it, where its file is: workers carry out the others.
+    Only a backfill needs this command, on the machine that has its file. Workers run the other
+    kinds.
 
-    It may be killed and started again at any time, also in several processes at once. Exits with 1 if it
-    paused.
+    You can kill and restart it at any time, or run it in several processes. Exits with 1 if the
+    replay paused.
 
     Example: landed replay start 0198… --app shop:landed
     """
@@ -284,9 +320,9 @@ def start(db: OpenedDatabase, id: RunArgument) -> CommandResult:
 
 @command(replay)
 def resume(db: OpenedDatabase, action: Action, id: RunArgument) -> CommandResult:
-    """Continue a replay that was paused, or that paused itself.
+    """Resume a paused replay in this process.
 
-    Example: landed replay resume 0198… --app shop:landed --reason "acme answers again"
+    Example: landed replay resume 0198… --app shop:landed --reason "acme has recovered"
     """
     from landed.ops import audit
 
@@ -336,18 +372,20 @@ def report(
         f"{row['namespace']}  {row['label']}"
         for row in rows
     ]
-    return CommandResult([_told(row) for row in rows], lines or ["there are no replays"])
+    return CommandResult([_replay_json(row) for row in rows], lines or ["there are no replays"])
 
 
 def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
-    """Do a run here until it ends or is paused."""
+    """Run a replay in this process until it completes or pauses."""
     from landed._internal.task_errors import ActionRejectedError
     from landed.inbox import runs
     from landed.ops.replay import run_replay
 
     row = db.read(lambda conn: runs.load(conn, id))
     if row["namespace"] not in db.registry.sources:
-        raise ActionRejectedError(f"producer {row['namespace']} is not declared any more")
+        raise ActionRejectedError(
+            f"The application no longer has the webhook source {row['namespace']}."
+        )
     assert db.app is not None, "it has a registry"
     if row["state"] in ("approved", "paused", "running"):
         measure(db, row, "before")
@@ -386,21 +424,25 @@ def _report(db: OpenedDatabase, id: UUID) -> CommandResult:
     lines = [
         f"replay {id} is {row['state']}{because}",
         f"{row['kind']} of {row['namespace']} from {row['source']}: {row['label']}",
-        f"asked for by {row['requested_by']}: {row['reason']}",
+        f"requested by {row['requested_by']}: {row['reason']}",
         f"{_approval(row)}",
         f"{counts}  {row['new_effects']} new effects",
         *[f"gap {gap['phase']}: {gap['verdict']}" for gap in gaps],
     ]
-    return CommandResult({**_told(row), "gaps": gaps}, lines)
+    return CommandResult({**_replay_json(row), "gaps": gaps}, lines)
 
 
 def _approval(row: RowMapping) -> str:
     return f"approved by {row['approved_by']}" if row["approved_by"] else "not approved yet"
 
 
-def _told(row: RowMapping) -> dict[str, Any]:
-    told = {name: value for name, value in row.items() if name not in ("plan", "plan_digest")}
-    return {**told, "plan": json.loads(row["plan"]), "plan_digest": bytes(row["plan_digest"]).hex()}
+def _replay_json(row: RowMapping) -> dict[str, Any]:
+    columns = {name: value for name, value in row.items() if name not in ("plan", "plan_digest")}
+    return {
+        **columns,
+        "plan": json.loads(row["plan"]),
+        "plan_digest": bytes(row["plan_digest"]).hex(),
+    }
 
 
 def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
@@ -421,14 +463,16 @@ def _load_secrets(db: OpenedDatabase) -> None:
 
 
 def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:
-    """The time range of a replay, microseconds since 1970."""
+    """Parse a replay's time range into microseconds since 1970."""
     from landed._internal.errors import ConfigurationError
 
     def read(text: str) -> int:
         try:
             moment = datetime.fromisoformat(text)
         except ValueError:
-            raise ConfigurationError(f"this is no time, as 2026-12-13T08:00 is: {text!r}") from None
+            raise ConfigurationError(
+                f"{text!r} is not a valid time. Use ISO 8601, such as 2026-12-13T08:00."
+            ) from None
         zoned = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
         return int(zoned.timestamp()) * 1_000_000
 
@@ -452,7 +496,7 @@ def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None
 
 @contextmanager
 def _bar() -> Iterator[ProgressCallback]:
-    """A bar on standard error, if that is a terminal."""
+    """Yield a callback that draws a progress bar, if standard error is a terminal."""
     if not sys.stderr.isatty():
         yield lambda _progress: None
         return
@@ -460,10 +504,10 @@ def _bar() -> Iterator[ProgressCallback]:
     from rich.progress import Progress as Bar
 
     with Bar(console=Console(stderr=True), transient=True) as bar:
-        task = bar.add_task("taking", total=None)
+        task = bar.add_task("replaying", total=None)
 
         def on_progress(progress: RunProgress) -> None:
-            what = "taking" if progress.why is None else f"waiting for {progress.why}"
+            what = "replaying" if progress.why is None else f"waiting for {progress.why}"
             bar.update(task, completed=progress.done, total=progress.total, description=what)
 
         yield on_progress

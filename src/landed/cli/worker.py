@@ -25,15 +25,15 @@ if TYPE_CHECKING:
     from landed.ops.worker import Worker
 
 
-# --- ``landed worker``: a worker, until SIGTERM.
+# --- ``landed worker``
 
 COUNTED_EVERY_S: Final = 15.0
 STUCK_S: Final = 5.0
-"""How long after the grace the process still waits before it exits anyway."""
+"""Seconds after the grace period at which the process exits even if it is blocked."""
 
 
 class WorkOptions(NamedTuple):
-    """What one worker was asked to do."""
+    """The options of ``landed worker``."""
 
     queues: tuple[str, ...] | None
     concurrency: int | None
@@ -50,8 +50,11 @@ def worker(
         str | None,
         typer.Option(
             envvar="LANDED_QUEUES",
-            help="Only these, by comma: handle, publish, alert, effect, reconcile, rescue, replay, "
-            "housekeeping; effect:NAME is one recipient's.",
+            help=(
+                "A comma-separated list of queues: handle, publish, alert, effect, reconcile, "
+                "rescue, replay, housekeeping. effect:NAME selects one API's effects. Default: "
+                "all."
+            ),
         ),
     ] = None,
     concurrency: Annotated[
@@ -63,9 +66,11 @@ def worker(
             "runs one at a time). Also caps the attempts per API, which Api(concurrency=) sets.",
         ),
     ] = None,
-    once: Annotated[bool, typer.Option("--once", help="Do what is due now, and leave.")] = False,
+    once: Annotated[
+        bool, typer.Option("--once", help="Process the work that is due, then exit.")
+    ] = False,
     grace: Annotated[
-        float, typer.Option(min=0, help="Seconds that open sends may take after SIGTERM.")
+        float, typer.Option(min=0, help="Seconds to wait for running work after SIGTERM.")
     ] = 10.0,
     no_migrate: Annotated[
         bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
@@ -75,13 +80,15 @@ def worker(
         typer.Option(
             envvar="LANDED_ADMIN",
             metavar="HOST:PORT",
-            help="Answer /metrics and /healthz here; port 0 picks one.",
+            help="Serve /metrics and /healthz at this address. Port 0 picks a free port.",
         ),
     ] = None,
     log_format: Annotated[
         LogFormat,
         typer.Option(
-            "--log-format", envvar="LANDED_LOG_FORMAT", help="Form of the log on standard error."
+            "--log-format",
+            envvar="LANDED_LOG_FORMAT",
+            help="The format of the log on standard error.",
         ),
     ] = LogFormat.TEXT,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log gauges as well.")] = False,
@@ -121,14 +128,14 @@ def worker(
 async def _work(app: Landed, options: WorkOptions) -> None:
     from landed.ops.worker import queue_of
 
-    # First of all, so that a signal during the start is handled too.
-    ending = _Ending(options.grace_s)
+    # Installed first, so that a signal during startup is handled too.
+    shutdown = _Shutdown(options.grace_s)
     try:
         await app.start()
         worker = app.worker(
             queues=options.queues, concurrency=options.concurrency, grace_s=options.grace_s
         )
-        ending.stops(worker)
+        shutdown.stops(worker)
         if options.is_once:
             done = await worker.run_until_idle()
             typer.echo(
@@ -141,15 +148,15 @@ async def _work(app: Landed, options: WorkOptions) -> None:
             if options.as_json
             else f"landed worker: working for {app.name}"
         )
-        async with answering(app, worker, options.admin):
+        async with serve_metrics(app, worker, options.admin):
             await worker.run()
     finally:
         await app.close()
 
 
 @asynccontextmanager
-async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
-    """Answer an operator's questions while the worker runs."""
+async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
+    """Serve ``/metrics`` and ``/healthz`` within the block, if there is an address."""
     if address is None:
         yield
         return
@@ -165,7 +172,7 @@ async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIt
         nonlocal total
         while True:
             await asyncio.sleep(COUNTED_EVERY_S)
-            with suppress(LandedError):  # the last number stands until the database answers
+            with suppress(LandedError):  # report the last count while the database is down
                 total = await asyncio.to_thread(count_incidents, app)
 
     def healthz() -> Reply:
@@ -189,18 +196,18 @@ async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIt
 
 
 def count_incidents(app: Landed) -> int:
-    """How many things need a person."""
+    """Return the number of open incidents."""
     from landed.ops.incidents import IncidentList
 
     return app.runtime.query_sync(lambda db: IncidentList(db).total())
 
 
-class _Ending:
-    """The first signal stops the worker as described above; a second one does not wait for the grace."""
+class _Shutdown:
+    """Signal handling: the first signal stops the worker gracefully, and a second one cancels it."""
 
     def __init__(self, grace_s: float) -> None:
         self._signals = 0
-        self._leave_s = grace_s + STUCK_S
+        self._exit_s = grace_s + STUCK_S
         self._worker: Worker | None = None
         self._running = asyncio.current_task()
         loop = asyncio.get_running_loop()
@@ -215,29 +222,31 @@ class _Ending:
     def _on_signal(self) -> None:
         self._signals += 1
         if self._signals == 1:
-            leave_after(self._leave_s)
+            exit_after(self._exit_s)
         if self._worker is not None:
             self._worker.stop()
         if self._signals > 1 and self._running is not None:
             self._running.cancel()
 
 
-def leave_after(seconds: float) -> None:
-    """End the process so many seconds from now if it has not ended by itself.
+def exit_after(seconds: float) -> None:
+    """Exit the process after a delay, unless it has exited by then.
 
-    A database that neither answers nor closes the connection blocks a thread, and Python waits for its
-    threads. Nothing is lost: every step is recorded before it is taken, as for a kill.
+    An unresponsive database blocks a thread, and Python waits for its threads. Exiting is as safe
+    as a crash, because every step is recorded before it is taken.
     """
 
-    def leave() -> None:
+    def force_exit() -> None:
         typer.echo(
-            f"landed worker: the database did not answer for {seconds:g} s after the stop; exited "
-            "anyway: open requests are asked about later",
+            (
+                "landed worker: exiting, because the database did not respond within "
+                f"{seconds:g} s of the stop signal. Interrupted effects are reconciled later."
+            ),
             err=True,
         )
         os._exit(1)
 
-    timer = threading.Timer(seconds, leave)
+    timer = threading.Timer(seconds, force_exit)
     timer.daemon = True
     timer.start()
 
@@ -250,7 +259,7 @@ def _both(first: EventCallback, second: EventCallback) -> EventCallback:
     return note
 
 
-# --- ``landed receive``: receive webhooks on a port.
+# --- ``landed receive``
 
 DEFAULT_LISTEN: Final = "127.0.0.1:8080"
 _GRACE_S: Final = 10
@@ -263,7 +272,10 @@ def receive(
     listen: Annotated[
         str,
         typer.Option(
-            "--listen", envvar="LANDED_LISTEN", metavar="HOST:PORT", help="Port 0 picks one."
+            "--listen",
+            envvar="LANDED_LISTEN",
+            metavar="HOST:PORT",
+            help="The address to listen on. Port 0 picks a free port.",
         ),
     ] = DEFAULT_LISTEN,
     insecure: Annotated[
@@ -271,12 +283,14 @@ def receive(
         typer.Option(
             "--insecure",
             "--trust-network",
-            help="Listen beyond loopback without TLS: a proxy in front ends it, or the network is "
-            "trusted.",
+            help=(
+                "Allow a non-loopback address without TLS. Use this behind a TLS proxy or on a "
+                "trusted network."
+            ),
         ),
     ] = False,
     group: Annotated[
-        bool, typer.Option("--group/--no-group", help="Share a commit between waiting requests.")
+        bool, typer.Option("--group/--no-group", help="Let concurrent requests share one commit.")
     ] = True,
     no_migrate: Annotated[
         bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
@@ -284,15 +298,17 @@ def receive(
     log_format: Annotated[
         LogFormat,
         typer.Option(
-            "--log-format", envvar="LANDED_LOG_FORMAT", help="Form of the log on standard error."
+            "--log-format",
+            envvar="LANDED_LOG_FORMAT",
+            help="The format of the log on standard error.",
         ),
     ] = LogFormat.TEXT,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log every delivery as well.")] = False,
 ) -> None:
-    """Receive webhooks, and keep each event once, until SIGTERM or Ctrl-C.
+    """Receive webhooks and store each event once, until SIGTERM or Ctrl-C.
 
-    Each source is served at /NAME. A 2xx means that the event is stored; `landed worker` handles it. Any number of
-    processes may receive for one application.
+    Each source is served at /NAME. A 2xx means that the event is stored; `landed worker` handles
+    it. Any number of processes may receive for one application.
 
     Example: landed receive shop:landed --listen 127.0.0.1:8080
     """
@@ -300,7 +316,7 @@ def receive(
     from landed.cli.options import log_to
 
     address = parse_address(listen, "--listen")
-    _refuse_open_address(address, is_trusted=insecure)
+    _check_listen_address(address, is_trusted=insecure)
     app = load_app(target)
     note = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
     asyncio.run(_receive(app, address, note, is_grouping=group, auto_migrate=not no_migrate))
@@ -345,46 +361,51 @@ async def _serve(app: WebhookApp, address: ListenAddress) -> None:
         )
 
 
-def _refuse_open_address(address: ListenAddress, *, is_trusted: bool) -> None:
-    """Listen on this machine only, unless the user accepts the risk."""
+def _check_listen_address(address: ListenAddress, *, is_trusted: bool) -> None:
+    """Reject a non-loopback address, unless the user has accepted the risk."""
     from landed._internal.errors import ConfigurationError
 
     if not is_trusted and not address.is_local:
         raise ConfigurationError(
-            f"{address} can be reached from other machines, and this port has no encryption: "
-            "signatures are checked, but payloads can be read on their way. Listen on 127.0.0.1 "
-            "behind a proxy, or say --trust-network (or --insecure)"
+            f"{address} is reachable from other machines, and this server has no TLS, so "
+            "payloads could be read in transit. Listen on 127.0.0.1 behind a proxy, or pass "
+            "--trust-network (or --insecure)."
         )
 
 
 def _quiet(note: EventCallback, *, is_verbose: bool) -> EventCallback:
-    def noting(name: str, fields: Any) -> None:
+    def filtered(name: str, fields: Any) -> None:
         if is_verbose or name not in ("intake.received", "crash_point"):
             note(name, fields)
 
-    return noting
+    return filtered
 
 
-# --- ``landed dev``: a program with its worker and its page, on the machine in front of you.
+# --- ``landed dev``
 
 
 def dev(
-    app: Annotated[str, typer.Argument(metavar="MODULE:APP", help="As for uvicorn.")],
+    app: Annotated[
+        str, typer.Argument(metavar="MODULE:APP", help="Your ASGI application, as for uvicorn.")
+    ],
     *,
-    port: Annotated[int, typer.Option(min=1, max=65535, help="On 127.0.0.1.")] = 8000,
-    reload: Annotated[bool, typer.Option(help="Start again when a file is saved.")] = True,
+    port: Annotated[int, typer.Option(min=1, max=65535, help="The port on 127.0.0.1.")] = 8000,
+    reload: Annotated[bool, typer.Option(help="Restart when a file is saved.")] = True,
     send: Annotated[
         str | None,
         typer.Option(
-            metavar="VENDOR:TYPE", help="Do not start: send the running program an event."
+            metavar="SOURCE:TYPE", help="Send a test event to the running application, and exit."
         ),
     ] = None,
-    data: Annotated[str, typer.Option(metavar="JSON", help="What the event is about.")] = "{}",
+    data: Annotated[
+        str, typer.Option(metavar="JSON", help="With --send: the value of event.object.")
+    ] = "{}",
 ) -> None:
-    """Run your program on this machine. It needs no account and no secret.
+    """Run your application locally, without accounts or secrets.
 
-    Webhooks without a secret are taken from the page and from --send only. Calls to an API without a key are
-    printed, and succeed. /landed/dev shows the events that arrive and what your program makes of them.
+    A source without a secret accepts webhooks only from the development page and from --send. Calls
+    to an API without a key are printed and succeed. /landed/dev shows each event and how your
+    application handled it.
 
     Example: landed dev shop:app
 
@@ -399,9 +420,7 @@ def dev(
 
     os.environ["LANDED_DEV"] = "1"
     sys.path.insert(0, str(Path.cwd()))
-    typer.echo(
-        f"your program: http://127.0.0.1:{port}   its events: http://127.0.0.1:{port}/landed/dev"
-    )
+    typer.echo(f"application: http://127.0.0.1:{port}   events: http://127.0.0.1:{port}/landed/dev")
     uvicorn.run(app, host="127.0.0.1", port=port, reload=reload, log_level="warning")
 
 
@@ -414,19 +433,19 @@ def _send(port: int, what: str, data: str) -> None:
     try:
         body: Any = {"provider": provider, "type": type, "data": json.loads(data)}
     except ValueError as e:
-        raise ConfigurationError(f"--data is no JSON: {e}") from None
+        raise ConfigurationError(f"--data is not valid JSON: {e}") from None
     url = f"http://127.0.0.1:{port}/landed/api/events"
     try:
-        answer = httpx.post(url, json=body, trust_env=False, timeout=30)
+        response = httpx.post(url, json=body, trust_env=False, timeout=30)
     except httpx.TransportError:
         raise ConfigurationError(
-            f"nothing answers on port {port}: start it first, with `landed dev MODULE:APP`"
+            f"Nothing is listening on port {port}. Run `landed dev MODULE:APP` first."
         ) from None
-    if answer.status_code != 200:
+    if response.status_code != 200:
         raise ConfigurationError(
-            f"{what} was not taken ({answer.status_code}): {answer.text[:500]}"
+            f"{what} was rejected ({response.status_code}): {response.text[:500]}"
         )
-    event = answer.json()
+    event = response.json()
     typer.echo(f"sent {what}")
     for line in event["timeline"]:
         typer.echo(f"  {line['text']}" + (f": {line['detail']}" if line["detail"] else ""))

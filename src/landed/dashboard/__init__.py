@@ -1,4 +1,4 @@
-"""``landed.asgi()``: where vendors deliver, and the page of what needs a person. Start with app.py."""
+"""The webhook endpoints and the incident dashboard of ``landed.asgi()``. Start with app.py."""
 
 from landed.dashboard.app import Dashboard
 

@@ -1,4 +1,4 @@
-"""The ASGI application that a program mounts: where vendors deliver, and the page of what needs a person."""
+"""The ASGI application that serves the webhook endpoints and the incident dashboard."""
 
 from __future__ import annotations
 
@@ -26,52 +26,63 @@ from landed.dashboard.events import Events
 from landed.db.connection import transact
 from landed.inbox.source import Intake
 from landed.ops.audit import Action, audit_timelines
-from landed.ops.dry_run import again, foresee
+from landed.ops.dry_run import preview_event, replay_event
 from landed.ops.incidents import IncidentList, metrics
 from landed.ops.replay import RunContext
 from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
 from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 
-# --- What changes while a person looks: server-sent events, read from the records every other second.
+# --- Live updates, polled from the database and sent as server-sent events
 
 Json = dict[str, Any]
-_BY_ITSELF: Final = {"at": None, "by": "It", "resolution": "has ended by itself", "reason": ""}
+_CLOSED_AUTOMATICALLY: Final = {
+    "at": None,
+    "by": "Landed",
+    "resolution": "closed it automatically",
+    "reason": "",
+}
 Read = Callable[[Callable[[IncidentList], Any]], Awaitable[Any]]
-"""Reads from the records, in a transaction of its own."""
+"""Runs a query in its own read transaction."""
 
 _PAUSE_S: Final = 2.0
 _DEVELOPERS_PAUSE_S: Final = 0.5
 _TICK_S: Final = 0.25
-"""How soon the stream ends when the server stops."""
+"""How often a stream checks whether the server is shutting down, in seconds."""
 _LENGTH_S: Final = 15.0
-"""How long one answer goes on; then the page asks again. A server that does not say that it stops waits for it."""
+"""The duration of one stream, after which the page reconnects.
+
+It bounds the shutdown delay of servers for which ``server_stops`` does not work.
+"""
 
 
 class Live:
-    """One open page.
+    """The stream of updates for one open page.
 
     Args:
-        read: from the records.
-        events: what arrives, in development; None elsewhere.
+        read: Runs a query on the incidents.
+        events: The received events in development, or ``None``.
     """
 
     def __init__(self, read: Read, events: Events | None) -> None:
         self._read = read
         self._events = events
         self._open: dict[str, Json] = {}
-        """What needs a person, as it was a moment ago, by its id."""
+        """The open incidents of the last poll, by id."""
         self._arrived: dict[str, Json] = {}
 
     async def lines(self) -> AsyncIterator[str]:
-        """The stream. The page has read everything a moment ago, so the first round tells nothing."""
+        """Yield server-sent events.
+
+        The first poll sends no updates, because the page has just loaded.
+        """
         yield "retry: 1000\n\n"
         pause_s = _PAUSE_S if self._events is None else _DEVELOPERS_PAUSE_S
         for round_ in range(int(_LENGTH_S / pause_s)):
             entries = await self._read(self._entries)
             events = await self._events.read() if self._events else []
-            told = [("incident", one) for one in _news(self._open, entries)]
-            told += [("event", one) for one in _news(self._arrived, events)]
-            for kind, document in told if round_ else ():
+            result = [("incident", one) for one in _changes(self._open, entries)]
+            result += [("event", one) for one in _changes(self._arrived, events)]
+            for kind, document in result if round_ else ():
                 yield f"event: {kind}\ndata: {json.dumps(document)}\n\n"
             yield ": still here\n\n"
             for _ in range(int(pause_s / _TICK_S)):
@@ -79,22 +90,23 @@ class Live:
                     return
                 await asyncio.sleep(_TICK_S)
 
-    def _entries(self, todo: IncidentList) -> list[Json]:
-        """What needs a person now, and how that ended which did a moment ago."""
-        entries, _ = todo.page()
+    def _entries(self, incident_list: IncidentList) -> list[Json]:
+        """Return the open incidents, and those that were closed since the last poll."""
+        entries, _ = incident_list.page()
         there = {entry["id"] for entry in entries}
         gone = [self._open.pop(id) for id in list(self._open) if id not in there]
         return entries + [
-            todo.after_all(one["id"]) or {**one, "version": todo.now_us, "ended": _BY_ITSELF}
+            incident_list.one_or_resolved(one["id"])
+            or {**one, "version": incident_list.now_us, "ended": _CLOSED_AUTOMATICALLY}
             for one in gone
         ]
 
 
-def _news(known: dict[str, Json], found: list[Json]) -> list[Json]:
-    """What is another than it was; what has ended is told once."""
-    news = [one for one in found if _plain(known.get(one["id"], {})) != _plain(one)]
+def _changes(known: dict[str, Json], found: list[Json]) -> list[Json]:
+    """Return the documents that have changed, and update ``known``."""
+    changes = [one for one in found if _plain(known.get(one["id"], {})) != _plain(one)]
     known.update({one["id"]: one for one in found if not one.get("ended")})
-    return news
+    return changes
 
 
 def _plain(document: Json) -> Json:
@@ -102,33 +114,36 @@ def _plain(document: Json) -> Json:
 
 
 def server_stops() -> bool:
-    """Whether the web server was told to stop. It waits for open answers, and tells nobody.
+    """Return whether uvicorn is shutting down.
 
-    uvicorn takes the signal by a method of the server, which has the answer.
+    uvicorn waits for open responses without notifying them. Its signal handler is a bound method,
+    through which the server's state can be read.
     """
     server = getattr(signal.getsignal(signal.SIGTERM), "__self__", None)
     return bool(getattr(server, "should_exit", False))
 
 
-# --- The ASGI application that a program mounts: where vendors deliver, and the page of what needs a person.
+# --- The ASGI application
 
 R = TypeVar("R")
 Scope = MutableMapping[str, Any]
 
 _LOG: Final = logging.getLogger("landed")
-_CLOSED: Final = "For staff only: landed.asgi(auth=…) says who that is."
+_ACCESS_DENIED: Final = (
+    "Access denied. The dashboard is open only to users whom landed.asgi(auth=…) accepts."
+)
 _PAGES: Final = {"": "index.html"}
 _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 
 class Dashboard:
-    """``POST /VENDOR`` takes deliveries; everything else is the page's.
+    """Routes ``/SOURCE`` to the webhook receiver, and all other paths to the dashboard.
 
     Args:
         intake: The application's webhook sources and runtime.
-        auth: who may see the page.
-        only: serve one of the two.
-        queues: files of devices' queues on this machine, whose refused events are listed as well.
+        auth: Returns the operator of a request, or a false value to deny access.
+        only: Serve only the webhooks or only the dashboard.
+        queues: Device queue files on this machine, whose rejected events are listed too.
     """
 
     def __init__(
@@ -164,39 +179,43 @@ class Dashboard:
             receiving = await self._intake.app()
             await receiving(scope, receive, send)
         elif self._only == "webhooks":
-            await PlainTextResponse("nobody delivers here", 404)(scope, receive, send)
+            await PlainTextResponse("There is no webhook source at this path.", 404)(
+                scope, receive, send
+            )
         else:
             try:
                 response = await self._page(Request(scope, receive), path)
             except ClientDisconnect:
-                return  # in the middle of its request: there is nobody to answer
+                return  # there is no client to respond to
             response.headers.update(PAGE_HEADERS)
             await response(scope, receive, send)
 
     async def _page(self, request: Request, path: str) -> Response:
-        who = await self._who(request)
-        if who is None:
-            return PlainTextResponse(_CLOSED, 403)
+        actor = await self._authenticate(request)
+        if actor is None:
+            return PlainTextResponse(_ACCESS_DENIED, 403)
         if request.method == "POST":
-            return await self._pressed(request, path.split("/"), who)
-        asked = request.query_params
+            return await self._post(request, path.split("/"), actor)
+        query = request.query_params
         match path.split("/"):
             case ["metrics"]:
                 total = await self._read(lambda t: t.total())
                 return PlainTextResponse(metrics(total), media_type="text/plain; version=0.0.4")
             case ["api", "incidents"]:
-                after = asked.get("after", "")
-                return JSONResponse(await self._read(lambda t: t.document(self._name, who, after)))
+                after = query.get("after", "")
+                return JSONResponse(
+                    await self._read(lambda t: t.document(self._name, actor, after))
+                )
             case ["api", "incidents", id, "items"]:
-                await self._looked(who, lambda conn: subjects_of(conn, id))
-                return JSONResponse(await self._read(lambda t: t.items(id, asked.get("after", ""))))
+                await self._audit_access(actor, lambda conn: subjects_of(conn, id))
+                return JSONResponse(await self._read(lambda t: t.items(id, query.get("after", ""))))
             case ["api", "find"]:
-                text = asked.get("q", "").strip()
-                await self._looked(who, lambda conn: subjects_named(conn, text))
+                text = query.get("q", "").strip()
+                await self._audit_access(actor, lambda conn: subjects_named(conn, text))
                 return JSONResponse({"found": await self._read(lambda t: t.find(text))})
             case ["api", "events"] if self._runtime.is_dev:
-                told = {"app": self._name, "total": await self._read(lambda t: t.total())}
-                return JSONResponse({**await Events(self._intake).all(), **told})
+                result = {"app": self._name, "total": await self._read(lambda t: t.total())}
+                return JSONResponse({**await Events(self._intake).all(), **result})
             case ["api", "live"]:
                 live = Live(self._read, Events(self._intake) if self._runtime.is_dev else None)
                 return StreamingResponse(live.lines(), media_type="text/event-stream")
@@ -204,42 +223,42 @@ class Dashboard:
                 name = self._pages.get(path) or path.removeprefix("static/")
                 found = static_file(name, shared_files())
         if found is None:
-            return PlainTextResponse("there is no such page", 404)
+            return PlainTextResponse("Not found.", 404)
         return Response(found.data, media_type=found.kind)
 
-    async def _pressed(self, request: Request, path: list[str], who: str) -> Response:
-        """A button, or in development an event to be made."""
-        if not _is_from_here(request):
-            return JSONResponse({"title": "Only this page may press its buttons"}, 403)
+    async def _post(self, request: Request, path: list[str], actor: str) -> Response:
+        """Handle a POST request to the dashboard's API."""
+        if not _is_same_origin(request):
+            return JSONResponse({"title": "Only same-origin JSON requests are accepted."}, 403)
         key = request.headers.get("idempotency-key") or secrets.token_hex(8)
         try:
-            wish = await request.json()
+            body = await request.json()
             match path:
                 case ["api", "incidents", id]:
                     resolution = ResolutionRequest(
-                        action=wish["action"],
-                        reason=wish.get("reason", "").strip(),
-                        actor=who,
+                        action=body["action"],
+                        reason=body.get("reason", "").strip(),
+                        actor=actor,
                         key=key,
-                        seen_us=int(wish["version"]),
-                        approver=wish.get("approver", "").strip() or None,
-                        no_approver=wish.get("no_approver") is True,
+                        seen_us=int(body["version"]),
+                        approver=body.get("approver", "").strip() or None,
+                        no_approver=body.get("no_approver") is True,
                     )
-                    status, told = await self._decided(id, resolution)
+                    status, result = await self._resolve(id, resolution)
                 case ["api", "handled", id]:
-                    why = wish.get("reason", "").strip()
-                    status, told = await self._handled(UUID(id), who, why, key)
+                    why = body.get("reason", "").strip()
+                    status, result = await self._replay(UUID(id), actor, why, key)
                 case ["api", "events"] if self._runtime.is_dev:
-                    status, told = await Events(self._intake).send(wish, key)
+                    status, result = await Events(self._intake).send(body, key)
                 case ["api", "events", id, "again"] if self._runtime.is_dev:
-                    status, told = await Events(self._intake).again(id)
+                    status, result = await Events(self._intake).again(id)
                 case _:
-                    status, told = 404, {"title": "there is no such button"}
+                    status, result = 404, {"title": "There is no such action."}
         except (ValueError, KeyError, TypeError, AttributeError):
-            status, told = 400, {"title": "this is not what a button of this page sends"}
-        return JSONResponse(told, status)
+            status, result = 400, {"title": "The request body is invalid."}
+        return JSONResponse(result, status)
 
-    async def _decided(self, id: str, resolution: ResolutionRequest) -> tuple[int, Json]:
+    async def _resolve(self, id: str, resolution: ResolutionRequest) -> tuple[int, Json]:
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
 
@@ -252,46 +271,51 @@ class Dashboard:
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
         except ActionRejectedError as e:
-            return 409, {"title": str(e), "incident": await self._read(lambda t: t.after_all(id))}
+            return 409, {
+                "title": str(e),
+                "incident": await self._read(lambda t: t.one_or_resolved(id)),
+            }
         runtime.notify()
         return 200, {"incident": entry}
 
-    async def _handled(self, id: UUID, who: str, why: str, key: str) -> tuple[int, Json]:
-        """An event that was handled, to be handled again; without a reason only what that would do."""
+    async def _replay(self, id: UUID, actor: str, why: str, key: str) -> tuple[int, Json]:
+        """Replay a handled event. Without a reason, return the result of a dry run instead."""
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
         context = RunContext(
             engine=runtime.engine, app_context=runtime.app_context, registry=runtime.registry
         )
-        action = Action(action_id=uuid5(id, f"{who}/{key}"), actor=who, reason=why)
+        action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
         try:
             if not why:
-                return 200, (await foresee(context, id)).to_json()
-            await again(context, action, id)
+                return 200, (await preview_event(context, id)).to_json()
+            await replay_event(context, action, id)
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
         runtime.notify()
-        return 200, {"by": who, "reason": why}
+        return 200, {"by": actor, "reason": why}
 
-    async def _looked(self, who: str, at: Callable[[Connection], Collection[UUID]]) -> None:
-        """Write down who reads which stories, where contents are encrypted: errors may quote them."""
+    async def _audit_access(self, actor: str, at: Callable[[Connection], Collection[UUID]]) -> None:
+        """Audit access to timelines if payloads are encrypted, because errors may quote them."""
         if get_encryption_keys().newest is None:
             return
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
-        action = Action(action_id=uuid4(), actor=who, reason="on the page")
+        action = Action(action_id=uuid4(), actor=actor, reason="viewed in the dashboard")
 
         def note(conn: Connection) -> None:
             db = runtime.app_context.on(conn)
-            told = load_timelines(db, at(conn))
-            audit_timelines(db, action, {story.id: story.kind for story in told.values()})
+            result = load_timelines(db, at(conn))
+            audit_timelines(
+                db, action, {timeline.id: timeline.kind for timeline in result.values()}
+            )
 
         await asyncio.to_thread(transact, runtime.engine, note)
 
     async def _read(self, work: Callable[[IncidentList], R]) -> R:
         return await self._runtime.query(lambda db: work(IncidentList(db, self._devices)))
 
-    async def _who(self, request: Request) -> str | None:
+    async def _authenticate(self, request: Request) -> str | None:
         if self._runtime.is_dev and is_local(request):
             return "you"
         found = None if self._auth is None else self._auth(request)
@@ -326,10 +350,10 @@ def _operator_name(user: object) -> str | None:
     return None
 
 
-def _is_from_here(request: Request) -> bool:
-    """Whether the page itself sent it: another site can neither send JSON nor name our host as its own.
+def _is_same_origin(request: Request) -> bool:
+    """Return whether a request passes the CSRF check: it is JSON and not from another origin.
 
-    A program that is no browser says nothing of where it comes from, and has logged in.
+    Clients other than browsers send no origin headers. They have already been authenticated.
     """
     headers = request.headers
     is_json = headers.get("content-type", "").partition(";")[0].strip() == "application/json"
@@ -341,7 +365,7 @@ def _is_from_here(request: Request) -> bool:
 
 
 def is_local(request: Request) -> bool:
-    """Whether it was sent on this machine, by a name that no other site can take."""
+    """Return whether a request is local. Checking the host name prevents DNS rebinding."""
     ends = (request.client, request.scope.get("server"))
     if request.url.hostname not in ("127.0.0.1", "localhost", "::1") or None in ends:
         return False

@@ -1,6 +1,6 @@
-"""``landed dev``: the events that arrived, what the program made of each, and ways to send more.
+"""The API of the ``landed dev`` page, which lists received events and sends test events.
 
-In development only. Nothing here is kept: it is read from the records, and told in sentences.
+It is available only in development.
 """
 
 from __future__ import annotations
@@ -36,16 +36,16 @@ R = TypeVar("R")
 SHOWN: Final = 50
 HANDLED_TRIES: Final = 40
 HANDLED_EACH_S: Final = 0.05
-"""So long the answer to a press waits for what the program makes of it."""
+"""A request waits for the event's handlers for up to ``HANDLED_TRIES`` times this many seconds."""
 _AGAIN: Final = {
-    "duplicate": ("Received again", "known: nothing ran a second time"),
-    "conflict": ("Received again, with other content", "it changed nothing: the first one counts"),
+    "duplicate": ("Received again", "a duplicate, so no handler ran"),
+    "conflict": ("Received again with a different payload", "the first payload is used"),
 }
 
 
 @dataclass
-class _Told:
-    """One event's story, while it is gathered."""
+class _EventState:
+    """An event's timeline and state, while they are being collected."""
 
     lines: list[TimelineEntry] = field(default_factory=list)
     about: str | None = None
@@ -58,10 +58,11 @@ class _Told:
 
 
 class Events:
-    """What ``api/events`` answers.
+    """The endpoints under ``api/events``.
 
-    An event has ``id`` (of its receipt), ``event_id`` (its vendor's), ``provider``, ``type``, ``subject``, ``at``,
-    ``state`` (``done``, ``failed``, ``waiting``, ``ignored``), ``description``, ``payload``, ``timeline`` and ``error``.
+    An event has the fields ``id`` (its receipt's), ``event_id`` (the provider's), ``provider``,
+    ``type``, ``subject``, ``at``, ``state`` (``done``, ``failed``, ``waiting`` or ``ignored``),
+    ``description``, ``payload``, ``timeline`` and ``error``.
     """
 
     def __init__(self, intake: Intake) -> None:
@@ -69,7 +70,7 @@ class Events:
         self._runtime = intake.runtime
 
     async def all(self) -> Json:
-        """The newest events, the newest first; the types that are handled, and an example of each."""
+        """Return the newest events, the handled types, and an example payload for each type."""
         sources = self._intake.sources
         return {
             "events": await self.read(),
@@ -83,7 +84,7 @@ class Events:
         }
 
     async def read(self, ids: Collection[UUID] | None = None) -> list[Json]:
-        """The newest events, or some of them."""
+        """Return the newest events, or those with the given receipt ids."""
 
         def work(conn: Connection) -> list[Json]:
             newest = select(receipts, payloads.c.body).outerjoin(
@@ -92,33 +93,35 @@ class Events:
             if ids is not None:
                 newest = newest.where(receipts.c.receipt_id.in_(ids))
             rows = conn.execute(newest.order_by(receipts.c.received_at.desc()).limit(SHOWN)).all()
-            told = _stories(self._runtime.app_context.on(conn), rows)
-            return [self._event(row, told[row.receipt_id]) for row in rows]
+            progress = _load_states(self._runtime.app_context.on(conn), rows)
+            return [self._event(row, progress[row.receipt_id]) for row in rows]
 
         return await self._transact(work)
 
-    async def send(self, wish: Json, key: str) -> tuple[int, Json]:
-        """Make a delivery as a vendor would; returns a status, and the event or why it was refused.
+    async def send(self, options: Json, key: str) -> tuple[int, Json]:
+        """Sign and deliver a test event. Return the HTTP status and the event or an error.
 
         Args:
-            wish: ``payload``, and whether it is ``fresh``: a new event. ``id`` says which event it was made
-                of; else ``provider`` and ``type`` say what it is, as far as the payload does not. ``data``
-                in place of ``payload`` is what the event is about.
-            key: of the press: a repeat of it is no other event.
+            wish: The request body. ``payload`` is the whole event, or ``data`` is its
+                ``event.object``. ``id`` names a stored event to copy; otherwise ``provider`` and
+                ``type`` describe it. If ``fresh`` is false, the copy keeps the stored event's id.
+            key: The request's idempotency key, from which the event id is derived.
         """
-        first = await self._first(wish.get("id"))
-        payload = wish.get("payload") or {}
-        type = first.type if first else wish.get("type") or str(payload.get("type", ""))
-        provider = first.namespace if first else wish.get("provider") or self._vendor_of(type)
+        first = await self._first(options.get("id"))
+        payload = options.get("payload") or {}
+        type = first.type if first else options.get("type") or str(payload.get("type", ""))
+        provider = first.namespace if first else options.get("provider") or self._provider_of(type)
         source = self._intake.sources.get(provider)
         if source is None:
-            there_are = ", ".join(self._intake.sources) or "none"
-            return 404, {"title": f"no webhooks of {provider!r} are taken; there are: {there_are}"}
+            available = ", ".join(self._intake.sources) or "none"
+            return 404, {
+                "title": f"There is no webhook source {provider!r}. Available sources: {available}."
+            }
         id = f"evt_dev_{hashlib.sha256(key.encode()).hexdigest()[:12]}"
-        if "data" in wish:
-            headers, body = source.provider.sign(type, wish["data"], id)
+        if "data" in options:
+            headers, body = source.provider.sign(type, options["data"], id)
         else:
-            is_same = first is not None and not wish.get("fresh", True)
+            is_same = first is not None and not options.get("fresh", True)
             sent = (
                 if_readable(first.body)
                 if is_same and _document(source, first.body) == payload
@@ -129,11 +132,13 @@ class Events:
             )
         receiving = await self._intake.app()
         lines = {name.lower(): [value] for name, value in headers.items()}
-        answer = await receiving.intake.receive(provider, lines, body)
-        if isinstance(answer, RejectedDelivery):
-            return answer.status, {"title": answer.detail}
-        (item,) = answer.items
-        assert not isinstance(item, RejectedDelivery), "a whole delivery is refused as one"
+        response = await receiving.intake.receive(provider, lines, body)
+        if isinstance(response, RejectedDelivery):
+            return response.status, {"title": response.detail}
+        (item,) = response.items
+        assert not isinstance(item, RejectedDelivery), (
+            "a delivery of one event is rejected as a whole"
+        )
         event = await self._handled(item.receipt_id)
         if (word := disposition_name(item)) in _AGAIN:
             text, detail = _AGAIN[word]
@@ -142,10 +147,10 @@ class Events:
         return 200, event
 
     async def again(self, id: str) -> tuple[int, Json]:
-        """Have done now what failed of an event; with the program as it is now."""
+        """Retry an event's unfinished tasks and effects now, with the current code."""
         first = await self._first(id)
         if first is None:
-            return 404, {"title": "there is no such event"}
+            return 404, {"title": "There is no such event."}
 
         context = self._runtime.app_context
 
@@ -166,7 +171,7 @@ class Events:
         return 200, await self._handled(first.receipt_id)
 
     async def _handled(self, id: UUID) -> Json:
-        """An event once the program has done what there is to do, or in time."""
+        """Return an event when its processing has finished, or after two seconds."""
         (event,) = await self.read([id])
         for _ in range(HANDLED_TRIES):
             if event["state"] != "waiting":
@@ -176,7 +181,7 @@ class Events:
         return event
 
     async def _first(self, id: object) -> Any:
-        """A stored event with its body."""
+        """Return a stored event with its body, or ``None``."""
         if not isinstance(id, str) or (known := _uuid(id)) is None:
             return None
         found = select(receipts, payloads.c.body).outerjoin(
@@ -186,35 +191,35 @@ class Events:
             lambda conn: conn.execute(found.where(receipts.c.receipt_id == known)).first()
         )
 
-    def _vendor_of(self, type: str) -> str:
+    def _provider_of(self, type: str) -> str:
         sources = self._intake.sources
         return next(
             (name for name, one in sources.items() if type in one.types), next(iter(sources), "")
         )
 
-    def _event(self, row: Row[Any], told: _Told) -> Json:
+    def _event(self, row: Row[Any], progress: _EventState) -> Json:
         source = self._intake.sources.get(row.namespace)
         if row.disposition == "ignored":
             state = "ignored"
-            says = f'Nothing handles it: write @{row.namespace}.on("{row.type}")'
-        elif told.failure is not None:
-            state, says = "failed", told.failure["text"]
-        elif told.is_waiting:
-            state, says = "waiting", "Not done yet"
+            description = f'No handler is registered. Add @{row.namespace}.on("{row.type}")'
+        elif progress.failure is not None:
+            state, description = "failed", progress.failure["text"]
+        elif progress.is_waiting:
+            state, description = "waiting", "In progress"
         else:
-            state, says = "done", f"Handled by {', '.join(told.handled)}"
+            state, description = "done", f"Handled by {', '.join(progress.handled)}"
         return {
             "id": str(row.receipt_id),
             "event_id": row.event_id,
             "provider": row.namespace,
             "type": row.type,
-            "subject": told.about or row.event_id,
+            "subject": progress.about or row.event_id,
             "at": moment(row.received_at),
             "state": state,
-            "description": says,
+            "description": description,
             "payload": None if source is None else _document(source, row.body),
-            "timeline": format_timeline(told.lines, self._runtime.app_context.now_us()),
-            "error": told.failure,
+            "timeline": format_timeline(progress.lines, self._runtime.app_context.now_us()),
+            "error": progress.failure,
         }
 
     async def _transact(self, work: Callable[[Connection], R]) -> R:
@@ -223,11 +228,13 @@ class Events:
         return await asyncio.to_thread(transact, engine, work, is_durable=False)
 
 
-def _stories(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told]:
+def _load_states(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _EventState]:
     """Return each event's state, and its timeline merged with those of the effects that it caused."""
     conn = db.conn
-    told = {row.receipt_id: _Told() for row in rows}
-    of = told | {effect: told[receipt] for effect, receipt in _caused(conn, list(told)).items()}
+    progress = {row.receipt_id: _EventState() for row in rows}
+    of = progress | {
+        effect: progress[receipt] for effect, receipt in _caused(conn, list(progress)).items()
+    }
     for row in conn.execute(select(outbox).where(outbox.c.cause_id.in_(of))):
         _handling(of[row.cause_id], row)
     # Read after the states, so that a handler that counts as done is also in the timeline.
@@ -242,36 +249,36 @@ def _stories(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told
     }
     for effect in sorted(views(conn, list(of)), key=lambda effect: effect.created_at):
         id = effect.effect_id
-        _effect(of[id], effect, timelines[id].about, errors.get(id))
-    return told
+        _effect(of[id], effect, timelines[id].subject, errors.get(id))
+    return progress
 
 
-def _handling(told: _Told, row: Row[Any]) -> None:
+def _handling(progress: _EventState, row: Row[Any]) -> None:
     if row.state == "done":
-        told.handled.append(function_name(row.destination))
+        progress.handled.append(function_name(row.destination))
     elif row.attempts or row.state == "parked":
-        told.fail(row.last_error, row.error_location)
+        progress.fail(row.last_error, row.error_location)
     else:
-        told.is_waiting = True
+        progress.is_waiting = True
 
 
-def _effect(told: _Told, effect: EffectView, about: str, error: str | None) -> None:
-    told.about = told.about or about
+def _effect(progress: _EventState, effect: EffectView, about: str, error: str | None) -> None:
+    progress.about = progress.about or about
     if effect.state in TERMINAL:
         # Timelines hold no payloads. In development the result is useful, so it is added here.
         if result := (if_readable(effect.result) or b"").decode(errors="replace")[:200]:
-            told.lines.append(
+            progress.lines.append(
                 TimelineEntry(effect.settled_at, f"{effect.effect_type} returned", result)
             )
     elif error:
         text, _, where = error.partition(", at ")
-        told.fail(text, where or None)
+        progress.fail(text, where or None)
     elif effect.not_before is None:
-        told.is_waiting = True
+        progress.is_waiting = True
 
 
 def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
-    """The effects that came of events, also by way of other effects; each with its event."""
+    """Map each effect that these events caused, directly or indirectly, to its event."""
     found: dict[UUID, UUID] = {}
     causes, kind = {str(id): id for id in receipt_ids}, "receipt"
     while causes:
@@ -287,11 +294,11 @@ def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
 
 
 def _document(source: Source, body: StoredPayload | None) -> Any:
-    """A payload for people; None where none was kept, as of an event that nothing handles."""
+    """Return a payload for display, or ``None`` if it is not stored."""
     if body is None:
         return None
     if isinstance(body, UnreadablePayload):
-        return f"It cannot be read: {body.why}"
+        return f"The payload cannot be read: {body.why}"
     try:
         document = source.provider.document(body)
     except (ValueError, RecursionError):
@@ -300,7 +307,7 @@ def _document(source: Source, body: StoredPayload | None) -> Any:
 
 
 def _example(source: Source, type: str) -> Any:
-    """An event to begin with, to be changed and sent."""
+    """Return an example payload that the developer can edit and send."""
     about = {"id": "1", "client_reference_id": "1", "payment_intent": "pi_1"}
     return _document(source, source.provider.sign(type, about, "evt_example")[1])
 

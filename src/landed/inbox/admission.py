@@ -1,7 +1,7 @@
-"""Verifies and parses a delivery, and derives the identity and fingerprint of each event.
+"""Verification of deliveries, and the identity and fingerprint of their events.
 
-The one way in, for live traffic and runs alike (rule H28). Does no I/O; may take as long as a user's
-own check takes, so it never runs on the event loop.
+Live traffic and replays use the same code (rule H28). Verification does no I/O. It calls the
+application's validators, which may be slow, so it must not run on the event loop.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.worker.registry import Registry
 from landed.worker.transactions import LIVE
 
-# --- From the bytes of an authentic delivery to events with an identity.
+# --- Parsing
 #
-# Called after authentication only: nothing of a body is looked at before.
+# A body is parsed only after its signature was verified.
 
 Headers = Mapping[str, Sequence[str]]
-"""By lower-case name, every line of each."""
+"""All values of each request header, by lower-case name."""
 
 
 def _texts(event: DeliveredEvent) -> list[str]:
@@ -88,14 +88,14 @@ def read_provider_events(
     return tuple(map(delivered, provider.read(headers, body)))
 
 
-# --- Which paths a producer's fingerprints leave out, kept for as long as a receipt may name them.
+# --- Fingerprint schemes
 
 WAIT_MS: Final = 500
-"""For another process that starts with the same declarations; no delivery is judged meanwhile."""
+"""The lock timeout for storing the schemes. It is short because deliveries wait in the meantime."""
 
 
 def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
-    """Write down the forms of today, and read those of all days."""
+    """Store the current fingerprint schemes, and return all schemes ever used, by name."""
     declared = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
         for source_config in registry.sources.values()
@@ -122,31 +122,40 @@ def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
     return transact(engine, _work, wait_ms=WAIT_MS)
 
 
-# --- From a delivery to arrivals: authentication, identity, disposition, fingerprint.
+# --- Verification
 
 STORED_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
-"""And ``ce-*``. Everything else, signatures and tokens above all, is forgotten (rule H7)."""
+"""Stored along with ``ce-*`` and the source's own list.
+
+Signatures and tokens are never stored (rule H7).
+"""
 OTHERS_MAX: Final = 8
-"""Producers of other endpoints that are tried, only to tell 403 from 401."""
+"""How many other sources' keys are tried, only to choose between 403 and 401."""
 _HEADER_CHARS_MAX: Final = 1024
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delivery:
-    """What arrived, before anything of it was read."""
+    """A request as it arrived, before verification."""
 
     headers: Headers
     body: bytes
     transport: str = "http"
     transport_ref: str | None = None
-    """Where the transport has it: evidence, and never an identity."""
+    """The message's location in its transport.
+
+    It is stored for diagnosis and is not part of the identity.
+    """
     origin: str = LIVE
     is_stale_approved: bool = False
-    """An approved run lets an old signed time pass, and never a false signature (rule H5)."""
+    """Whether an approved replay accepts an old timestamp.
+
+    The signature must still be valid (rule H5).
+    """
 
 
 class AdmittedDelivery(NamedTuple):
-    """An authentic delivery. A member of a batch may be refused while others are taken."""
+    """An authentic delivery. Individual events of a batch may still be rejected."""
 
     source_config: SourceConfig
     verified: Verified
@@ -162,14 +171,16 @@ class UnadmittedDelivery(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeliveryVerifier:
-    """Judges deliveries by what is declared."""
+    """Authenticates deliveries and classifies their events."""
 
     registry: Registry
     now_us: Callable[[], int]
-    """By the host's clock as it is: signed times are made by other hosts, and Landed's own time may be
-    ahead, since it never goes back."""
+    """Returns the host's time.
+
+    Landed's own clock never goes back, so it may be ahead of the sender's.
+    """
     forms: Mapping[str, Paths] = field(default_factory=dict)
-    """Paths left out of a fingerprint, by the form's name: of earlier declarations too."""
+    """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
     def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | UnadmittedDelivery:
         """Verify a delivery that arrived at one source's endpoint, and classify its events (rule H2)."""
@@ -198,9 +209,9 @@ class DeliveryVerifier:
         verified: Verified,
         delivery: Delivery,
     ) -> NewReceipt | RejectedDelivery:
-        """Judge one event of an authentic delivery.
+        """Classify and fingerprint one authentic event, or reject it as too old.
 
-        Used as it is where the transport itself is the proof, as for a log that is followed.
+        Call this directly if the transport itself is trusted, as when following an event log.
         """
         if is_beyond_floor(event, source_config.age_floor_us(self.now_us())):
             return beyond_retention(source_config.namespace)
@@ -232,7 +243,9 @@ class DeliveryVerifier:
             if isinstance(self._verify(delivery, other), Verified):
                 return UnadmittedDelivery(
                     RejectedDelivery(
-                        status=403, reason="not_allowed", detail="not this producer's endpoint"
+                        status=403,
+                        reason="not_allowed",
+                        detail="The signature belongs to another source's endpoint.",
                     ),
                     other,
                 )
@@ -252,18 +265,18 @@ class DeliveryVerifier:
         )
 
     def _is_evidence(self, event: DeliveredEvent, source_config: SourceConfig) -> bool:
-        """Whether a recipient of the producer's name has declared that such events prove effects."""
+        """Return whether the API with the source's name uses this event type to confirm effects."""
         contract = self.registry.recipients.get(source_config.namespace)
         proving = () if contract is None else contract.evidence_events
         return any(event.type == one.type for one in proving)
 
 
 def beyond_retention(namespace: str) -> RejectedDelivery:
-    """The refusal of an event that is older than its producer's replay floor."""
+    """Return the rejection of an event that is older than its source's replay floor."""
     return RejectedDelivery(
         status=400,
         reason="beyond_retention",
-        detail=f"the event is older than the retention boundary of {namespace}",
+        detail=f"The event is older than the retention boundary of {namespace}.",
     )
 
 
@@ -278,4 +291,4 @@ def headers_to_store(headers: Headers, source_config: SourceConfig) -> dict[str,
 
 
 def _limit(source_config: SourceConfig) -> str:
-    return f"a body has at most {source_config.body_bytes_max} bytes"
+    return f"The body exceeds the limit of {source_config.body_bytes_max} bytes."

@@ -1,8 +1,9 @@
-"""The receiver over HTTP: an ASGI application that runs alone or is mounted into another one.
+"""The webhook receiver as an ASGI application, which can run alone or be mounted.
 
-``POST /{endpoint}`` takes deliveries; ``OPTIONS /{endpoint}`` answers the CloudEvents webhook
-handshake; ``/.well-known/landed`` says how long repeats are recognised; ``/healthz`` says whether
-receipts can be written. What is read is bounded while it is read.
+- ``POST /{source}`` receives deliveries. The size limit applies while the body is read.
+- ``OPTIONS /{source}`` responds to the CloudEvents webhook handshake.
+- ``GET /.well-known/landed`` reports how long duplicates are detected.
+- ``GET /healthz`` reports whether the database is reachable.
 """
 
 from __future__ import annotations
@@ -24,9 +25,10 @@ from landed.inbox.receiver import Acknowledged, DeliveryResponse, Receiver, disp
 from landed.inbox.retention import periods_of, replay_floor
 from landed.worker.registry import Registry
 
-# --- What a refused sender is told, as RFC 9457 problems.
+# --- Error responses (RFC 9457)
 #
-# Never a redirect and never 410, which senders take for an order to stop for ever; never 500 (rule H6).
+# The status is never 500, a redirect or 410. Senders treat 410 as a request to stop permanently
+# (rule H6).
 
 MEDIA_TYPE: Final = b"application/problem+json"
 
@@ -34,19 +36,19 @@ TITLES: Final = {
     400: "The delivery is malformed",
     401: "The delivery is not authenticated",
     403: "The sender may not deliver here",
-    404: "Nothing is here",
+    404: "Not found",
     405: "Deliveries are sent with POST",
     413: "The delivery is too large",
-    415: "The media type is not read here",
-    429: "Deliveries come too fast",
-    503: "It cannot be kept durably now; send it again",
+    415: "The media type is not supported",
+    429: "Too many deliveries",
+    503: "The delivery cannot be stored right now; retry later",
 }
 STATUSES: Final = frozenset({400, 401, 403, 413, 415, 429, 503})
-"""What a refused delivery can be answered with; 404 and 405 answer what is none."""
+"""The statuses of rejected deliveries. 404 and 405 are for requests that are not deliveries."""
 
 
 def problem(rejected: RejectedDelivery) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-    """Status, headers and body of a refusal."""
+    """Return the status, headers and body of a rejection."""
     body = json.dumps(
         {
             "type": f"urn:landed:problem:{rejected.reason}",
@@ -67,25 +69,25 @@ def problem(rejected: RejectedDelivery) -> tuple[int, list[tuple[bytes, bytes]],
     return rejected.status, headers, body
 
 
-# --- What producers may know: how old an event may be, and how long a repeat is recognised.
+# --- The discovery document
 
 LEVELS = (
-    "0: everything is kept",
-    "1: payloads are gone; repeats are recognised",
-    "2: readable identities are gone; repeats are recognised",
+    "0: nothing is erased",
+    "1: payloads are erased; duplicates are detected",
+    "2: readable identities are erased; duplicates are detected",
 )
 
 
 def describe(
     engine: Engine, registry: Registry, name: str, now_us: int
 ) -> dict[str, object] | None:
-    """The document of ``/.well-known/landed?source_config=NAME``; None if there is no such producer.
+    """Return a source's discovery document, or ``None`` if there is no such source.
 
-    Each is told of itself only: who else delivers here is nobody's business.
+    The document does not reveal other sources.
 
-    Digests are never dropped before the replay floor has passed them, so a repeat is recognised for
-    ever, or refused as too old. ``retention_s``, in seconds after an event was settled, is how long its
-    readable identity stays at least; null: for ever.
+    Digests are retained until the replay floor has passed them, so a duplicate is always either
+    detected or rejected as too old. ``retention_s`` is the minimum time for which a completed
+    event's readable identity is retained, or null for no limit.
     """
     source_config = registry.sources.get(name)
     if source_config is None:
@@ -98,18 +100,18 @@ def describe(
     floor = transact(engine, work, is_durable=False)
     period = periods_of(registry, registry.installation).receipts[name]
     return {
-        "acknowledgement": "202 says that an event is durably held; it says nothing of later effects",
+        "acknowledgement": "202 means that the event is stored durably, not that it was handled",
         "erased_levels": list(LEVELS),
         "producer": name,
         "replay_floor_us": floor,
-        "recognises_repeats": "for ever" if floor is None else "since the replay floor",
+        "recognises_repeats": "always" if floor is None else "since the replay floor",
         "retention_s": period.length_s,
         "retention_rests_on": period.binding.name,
         "body_bytes_max": source_config.body_bytes_max,
     }
 
 
-# --- The receiver over HTTP: an ASGI application that runs alone or is mounted into another one.
+# --- The ASGI application
 
 AsgiMessage = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[AsgiMessage]]
@@ -119,16 +121,16 @@ RECEIPT_HEADER: Final = b"landed-receipt"
 DISPOSITION_HEADER: Final = b"landed-disposition"
 
 
-class _Gone(Exception):  # noqa: N818  # the sender left; there is no one to answer
-    """The sender left before its request was complete."""
+class _Disconnected(Exception):  # noqa: N818  # a disconnect is not an error
+    """The client disconnected before its request was complete."""
 
 
 class WebhookApp:
-    """An ASGI application around an ``Receiver``.
+    """The ASGI application of a ``Receiver``.
 
     Args:
-        intake: the receiver; started by the first delivery, or by the server's lifespan.
-        prefix: taken off the path, where the server does not do it.
+        intake: The receiver. The server's lifespan or the first delivery starts it.
+        prefix: A path prefix to strip, if the server does not.
     """
 
     def __init__(self, intake: Receiver, *, prefix: str = "") -> None:
@@ -142,7 +144,7 @@ class WebhookApp:
             case "lifespan":
                 await self._lifespan(receive, send)
             case _:
-                # A websocket is refused by closing it before it was accepted.
+                # Closing a WebSocket before accepting it rejects the connection.
                 await send({"type": "websocket.close", "code": 1008})
 
     async def _lifespan(self, receive: Receive, send: Send) -> None:
@@ -158,8 +160,8 @@ class WebhookApp:
 
     async def _http(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
         try:
-            status, headers, body = await self._answer(scope, receive)
-        except _Gone:
+            status, headers, body = await self._route(scope, receive)
+        except _Disconnected:
             return
         await send(
             {
@@ -174,7 +176,7 @@ class WebhookApp:
         if status in (200, 202) and scope["method"] == "POST":
             self.intake.note("crash_point", {"point": "crash-4"})
 
-    async def _answer(
+    async def _route(
         self, scope: AsgiMessage, receive: Receive
     ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
         path = self._path(scope)
@@ -202,7 +204,7 @@ class WebhookApp:
             return problem(
                 self.intake.reject(
                     RejectedDelivery(
-                        status=403, reason="no_endpoint", detail="no endpoint has this name"
+                        status=403, reason="no_endpoint", detail="No webhook source has this name."
                     )
                 )
             )
@@ -262,7 +264,7 @@ class WebhookApp:
     async def _body(
         self, endpoint: str, headers: dict[str, list[str]], receive: Receive
     ) -> bytes | RejectedDelivery:
-        """Read a body up to the endpoint's limit, and not one chunk further."""
+        """Read the request body, and stop as soon as it exceeds the source's limit."""
         limit = self.intake.registry.sources[endpoint].body_bytes_max
         too_large = _too_large(limit)
         stated = headers.get("content-length", [""])[0]
@@ -275,7 +277,7 @@ class WebhookApp:
                 while True:
                     message = await receive()
                     if message["type"] == "http.disconnect":
-                        raise _Gone
+                        raise _Disconnected
                     chunk = message.get("body", b"")
                     size += len(chunk)
                     if size > limit:
@@ -289,7 +291,7 @@ class WebhookApp:
     def _handshake(
         self, endpoint: str, scope: AsgiMessage
     ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-        """Answer for declared origins only; the request is never echoed otherwise."""
+        """Respond to the CloudEvents webhook handshake. Only configured origins are echoed."""
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.reject(headers))
@@ -313,9 +315,7 @@ class WebhookApp:
             )
         return problem(
             self.intake.reject(
-                RejectedDelivery(
-                    status=403, reason="origin", detail="this origin is not declared here"
-                )
+                RejectedDelivery(status=403, reason="origin", detail="This origin is not allowed.")
             )
         )
 
@@ -331,7 +331,7 @@ class WebhookApp:
                 RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
             )
         if described is None:
-            detail = "say which producer you are: ?producer=NAME"
+            detail = "Pass the name of your source: ?producer=NAME"
             return problem(RejectedDelivery(status=404, reason="no_route", detail=detail))
         return _json(200, described)
 
@@ -361,7 +361,7 @@ def respond_to_challenge(
     intake: Receiver, endpoint: str, headers: Headers, body: bytes
 ) -> HttpResponse | None:
     """Respond to a URL verification challenge. Return ``None`` for any other delivery."""
-    provider = _vendor_at(intake, endpoint)
+    provider = _provider_at(intake, endpoint)
     if provider is None or not provider.may_be_challenge(body):
         return None
     proof = provider.verify(headers, body, intake.now_us())
@@ -373,30 +373,30 @@ def respond_to_challenge(
     )
 
 
-def respond(intake: Receiver, endpoint: str, answer: DeliveryResponse) -> HttpResponse:
+def respond(intake: Receiver, endpoint: str, response: DeliveryResponse) -> HttpResponse:
     """Return the response that the endpoint's sender expects."""
-    if isinstance(answer, RejectedDelivery):
-        return problem(answer)
-    return acknowledged(answer, _vendor_at(intake, endpoint))
+    if isinstance(response, RejectedDelivery):
+        return problem(response)
+    return acknowledged(response, _provider_at(intake, endpoint))
 
 
-def _vendor_at(intake: Receiver, endpoint: str) -> Provider | None:
+def _provider_at(intake: Receiver, endpoint: str) -> Provider | None:
     sender = intake.registry.sources[endpoint].authentication
     return sender if isinstance(sender, Provider) else None
 
 
 def acknowledged(
-    answer: Acknowledged, provider: Provider | None = None
+    response: Acknowledged, provider: Provider | None = None
 ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-    """202: durably held. Of a single event its receipt and disposition are headers as well.
+    """Return the acknowledgement: 202, or 200 with the body that a provider expects.
 
-    A vendor takes nothing but 200 for a yes, and some show their users what they hear.
+    For a single event, the receipt id and the disposition are also returned as headers.
     """
     events = [
         {"disposition": disposition_name(item)}
         if isinstance(item, RejectedDelivery)
         else {"disposition": disposition_name(item), "receipt": str(item.receipt_id)}
-        for item in answer.items
+        for item in response.items
     ]
     status, headers, body = _json(202, {"events": events})
     if provider is not None:

@@ -21,17 +21,17 @@ from landed._internal.fingerprint import (
 from landed.inbox.events import DeliveredEvent
 from landed.inbox.signatures import Sender
 
-# --- The registry entry of a source: its event types, its authentication and its limits.
+# --- Source settings
 
 Paths = tuple[tuple[str, ...], ...]
-"""Members of a JSON document, each by the names that lead to it."""
+"""Paths of members in a JSON document. Each path is a sequence of member names."""
 
 BODY_BYTES_MAX: Final = 1024 * 1024
 HEADERS_MAX: Final = 100
 
 
-class Invalid(Exception):  # noqa: N818  # a schema's verdict, raised by a user's own check
-    """The payload does not fit the schema. The message becomes the quarantine's detail."""
+class Invalid(Exception):  # noqa: N818  # public name, raised by the application's validators
+    """The payload does not fit the schema. The event is quarantined with this message."""
 
 
 class UnsupportedVersionError(Exception):
@@ -39,12 +39,12 @@ class UnsupportedVersionError(Exception):
 
 
 SchemaCheck = Callable[[Json], object]
-"""Turn parsed JSON into the handler's data, or raise ``Invalid`` (any exception counts)."""
+"""Converts parsed JSON to the handler's data. Any exception marks the event as invalid."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EventType:
-    """One type a producer may send."""
+    """An event type that a source accepts."""
 
     name: str
     validate: Callable[[DeliveredEvent], None] | None = None
@@ -53,7 +53,7 @@ class EventType:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SourceConfig:
-    """An authenticated sender namespace."""
+    """The settings of an event source. ``namespace`` is its name, which scopes its event ids."""
 
     namespace: str
     types: Mapping[str, EventType]
@@ -68,20 +68,23 @@ class SourceConfig:
     parse: Callable[[Mapping[str, Sequence[str]], bytes], Sequence[DeliveredEvent]] | None = None
     """Returns the events of a delivery, from its headers and its body."""
     owner: str = "installation"
-    """Who owns its quarantine."""
+    """The owner recorded on the source's incidents and quarantined events."""
     excluded_paths: Paths = ()
     """Members that differ between deliveries of one event. The fingerprint omits them."""
     body_bytes_max: int = BODY_BYTES_MAX
     rate_per_s: float | None = None
     webhook_origins: frozenset[str] = frozenset()
-    """Who may ask for deliveries by the CloudEvents webhook handshake."""
+    """The origins that the CloudEvents webhook handshake allows."""
     has_signed_event_time: bool = False
     retry_s: float | None = None
-    """How long it retries one delivery; None: not known, so its receipts never age."""
+    """How long the sender retries a delivery.
+
+    If ``None`` (unknown), event identities are never erased.
+    """
     transit_s: float | None = 3600.0
-    """How long a delivery may be under way after it was sent."""
+    """How long a delivery may be in transit."""
     replay_s: float | None = 0.0
-    """How far back its own console lets a person replay."""
+    """How far back the provider's dashboard can resend events."""
     max_age_s: float | None = None
     """Deliveries of events that are older than this are rejected."""
 
@@ -90,11 +93,11 @@ class SourceConfig:
         return None if self.max_age_s is None else now_us - int(self.max_age_s * 1_000_000)
 
 
-# --- What becomes of an authentic event: accepted, ignored, or set aside with an immutable reason.
+# --- Classification and fingerprints
 
 
 class QuarantineReason(StrEnum):
-    """Why an authentic event cannot be processed as it is. A closed list."""
+    """The reasons for quarantining an authentic event."""
 
     UNPARSEABLE = "unparseable"
     UNSUPPORTED_TYPE = "unsupported_type"
@@ -108,18 +111,20 @@ class QuarantineReason(StrEnum):
 
 
 class AcceptedEvent(NamedTuple):
-    """Work may begin. ``data`` is what the handlers get."""
+    """An event that is enqueued for its handlers."""
 
     data: object
 
 
 class IgnoredEvent(NamedTuple):
-    """Receipted and never handled."""
+    """An event that is stored but not handled."""
 
     reason: str
 
 
 class QuarantinedEvent(NamedTuple):
+    """An event that is stored but not handled until an operator releases it."""
+
     reason: QuarantineReason
     detail: str
 
@@ -130,7 +135,7 @@ TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
 
 
 def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
-    """Say what becomes of an authentic event, live or stored (rules H17, H28)."""
+    """Return whether to accept, ignore or quarantine an authentic event (rules H17, H28)."""
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
     declared = source_config.types.get(event.type)
@@ -166,10 +171,10 @@ def fingerprint_event(event: DeliveredEvent, excluded_paths: Paths = ()) -> Fing
 
 
 def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
-    """Fingerprint a payload: canonical JSON where it is exact, else the raw bytes.
+    """Fingerprint a payload as canonical JSON, or as raw bytes if it is not unambiguous JSON.
 
-    A declaration of excluded paths is part of the form's name, so that fingerprints made under
-    different declarations are never compared.
+    The scheme's name includes the excluded paths, so fingerprints with different exclusions are
+    never compared.
     """
     try:
         document = parse_json(data)
@@ -180,7 +185,7 @@ def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
 
 
 def form_name(excluded_paths: Paths) -> str:
-    """``jcs-1``, or that with the digest of the paths left out."""
+    """Return the fingerprint scheme's name: ``jcs-1``, followed by a digest of any excluded paths."""
     if not excluded_paths:
         return JCS
     declared: Json = sorted("/".join(path) for path in excluded_paths)
@@ -188,7 +193,10 @@ def form_name(excluded_paths: Paths) -> str:
 
 
 def _without(document: Json, paths: Paths) -> Json:
-    """A document without the members at some paths; a path goes through each item of a list."""
+    """Return a document without the members at ``paths``.
+
+    In a list, a path applies to each item.
+    """
     if paths and isinstance(document, list):
         return [_without(item, paths) for item in document]
     if not paths or not isinstance(document, dict):

@@ -15,28 +15,31 @@ from urllib.parse import parse_qsl
 
 from landed._internal.fingerprint import DEPTH_MAX, Json, NotExactError, parse_json
 
-# --- One event as its producer means it, whatever transport and mode brought it.
+# --- Delivered events
 
 QUERY: Final = ":query"
 """The pseudo-header that carries a request's raw query string. No HTTP header can have this name."""
 
 
 class IdentityRule(StrEnum):
-    """Which rule produced an event's identity, in order of preference."""
+    """The origin of an event's identity, in order of preference."""
 
     CLOUDEVENTS = "cloudevents"
     WEBHOOK_ID = "webhook-id"
     FIELD = "field"
     DERIVED = "derived"
-    """Digest of the signed bytes, for a producer without any id; repeats of equal events merge."""
+    """A digest of the signed bytes, for a source without event ids.
+
+    Identical events count as duplicates.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeliveredEvent:
-    """An event with an identity, before anything is known of its meaning.
+    """A parsed event with its identity, before classification.
 
-    ``source`` and ``id`` are text exactly as received: no trimming, no case folding, no
-    normalisation (rule H13).
+    ``source`` and ``id`` are used exactly as received, without trimming, case folding or Unicode
+    normalization (rule H13).
     """
 
     source: str
@@ -46,11 +49,11 @@ class DeliveredEvent:
     schema_version: str | None = None
     subject: str | None = None
     occurred_us: int | None = None
-    """The producer's own time of the event, microseconds since 1970, if it states one."""
+    """The sender's time of the event in microseconds since 1970, if there is one."""
     sequence: str | None = None
     content_type: str | None = None
     data: bytes = b""
-    """The payload alone, exactly as received (structured mode: as it stands in the document)."""
+    """The payload as received. In structured mode, it is the document's ``data`` member."""
     extensions: dict[str, str] = field(default_factory=dict)
     headers: Mapping[str, str] = field(default_factory=dict)
     """The request headers that are stored with the event, including ``QUERY``."""
@@ -60,25 +63,29 @@ class DeliveredEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verified:
-    """What authentication proved of a delivery. Everything else in it is a claim."""
+    """The authenticated properties of a delivery."""
 
     namespace: str
     key_id: str
     method: str
-    """``standard-webhooks``, ``hmac``, ..."""
+    """The signature scheme, such as ``standard-webhooks`` or ``hmac``."""
     signed_us: int | None = None
-    """Time of the signed attempt, microseconds since 1970."""
+    """The signed timestamp of this delivery attempt, in microseconds since 1970."""
     result: str = "verified"
-    """``verified``, or ``verified-stale-approved`` in an approved run."""
+    """``verified``, or ``verified-stale-approved`` if an approved replay accepted an old timestamp.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RejectedDelivery:
-    """Rejected before receipt: no record but a count, no payload kept."""
+    """The rejection of a delivery.
+
+    It is counted, but neither a receipt nor the payload is stored.
+    """
 
     status: int
     reason: str
-    """A fixed word, counted: unauthenticated, timestamp_out_of_range, bad_syntax, too_large, ..."""
+    """A fixed error code, such as ``unauthenticated``, ``bad_syntax`` or ``too_large``."""
     detail: str = ""
     retry_after_s: int | None = None
 
@@ -89,18 +96,18 @@ def split_query(stored: Mapping[str, str]) -> tuple[dict[str, str], dict[str, st
     return headers, dict(parse_qsl(headers.pop(QUERY, ""), keep_blank_values=True))
 
 
-# --- CloudEvents 1.0 over HTTP: binary, structured and batch mode to ``DeliveredEvent``; nothing else is read.
+# --- The CloudEvents 1.0 HTTP binding: binary, structured and batch mode
 #
-# Called only after authentication. What breaks the transport's syntax is refused before any receipt;
-# what is well formed but unknown is not judged here (classification.py).
+# Parsing happens after authentication. A syntax error rejects the delivery without a receipt.
+# classification.py handles events that are well-formed but unknown.
 
 STRUCTURED: Final = "application/cloudevents+json"
 BATCH: Final = "application/cloudevents-batch+json"
 SPEC_VERSIONS: Final = frozenset({"1.0"})
 BATCH_EVENTS_MAX: Final = 1000
-"""Events of one batch delivery; a batch is one body and bounded by its size as well."""
+"""The maximum number of events in a batch. The body size limit applies as well."""
 TEXT_CHARS_MAX: Final = 2048
-"""Length of one attribute. An identity longer than this is a payload."""
+"""The maximum length of one attribute."""
 
 _EXTENSION: Final = re.compile(r"[a-z0-9]{1,64}\Z")
 _QUOTED: Final = re.compile(r'"((?:[^"\\]|\\.)*)"?')
@@ -115,12 +122,12 @@ _DATA: Final = frozenset({"data", "data_base64"})
 
 
 def is_binary(headers: Mapping[str, Sequence[str]]) -> bool:
-    """Say whether a CloudEvent's attributes are headers, which a signature of the body leaves out."""
+    """Return whether a CloudEvent's attributes are in headers, outside the signed body."""
     return "ce-specversion" in headers and media_type(headers) not in (STRUCTURED, BATCH)
 
 
 def media_type(headers: Mapping[str, Sequence[str]]) -> str:
-    """The media type without parameters, lower case; empty where there is none."""
+    """Return the lower-case media type without parameters, or an empty string."""
     lines = headers.get("content-type", ())
     return lines[0].partition(";")[0].strip().lower() if lines else ""
 
@@ -128,7 +135,7 @@ def media_type(headers: Mapping[str, Sequence[str]]) -> str:
 def read(
     headers: Mapping[str, Sequence[str]], body: bytes, *, depth_max: int = DEPTH_MAX
 ) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
-    """Read the events of one delivery: one in binary and structured mode, any number in a batch."""
+    """Parse the CloudEvents of a delivery. Return a rejection if the syntax is invalid."""
     kind = media_type(headers)
     if kind == BATCH:
         return _batch(body, depth_max)
@@ -138,7 +145,9 @@ def read(
     if "ce-specversion" in headers:
         event = _binary(headers, body)
         return event if isinstance(event, RejectedDelivery) else (event,)
-    return _bad("not a CloudEvent: no ce-specversion, and not its media type")
+    return _bad(
+        "not a CloudEvent: it has neither a ce-specversion header nor a CloudEvents media type"
+    )
 
 
 def _binary(headers: Mapping[str, Sequence[str]], body: bytes) -> DeliveredEvent | RejectedDelivery:
@@ -162,8 +171,8 @@ def _structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDe
     except NotExactError as e:
         if e.reason not in ("repeated_member", "number_out_of_domain"):
             return _bad(f"the body is not a JSON document ({e.reason})")
-    # It parses, but its data mean two things at once. If the envelope itself is exact the event has
-    # an identity and can be receipted and quarantined, with the whole document as its data.
+    # The JSON is valid but ambiguous. If the envelope is unambiguous, the event has an identity and
+    # can be stored and quarantined, with the whole document as its data.
     outermost: list[tuple[str, Json]] = []
 
     def keep_last(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
@@ -173,7 +182,7 @@ def _structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDe
     try:
         envelope: Json = json.loads(body, object_pairs_hook=keep_last)
     except (ValueError, RecursionError):
-        # The reader above stopped at the first fault, and this one came after it.
+        # The strict parser stopped at the first problem, before this syntax error.
         return _bad("the body is not a JSON document (syntax)")
     if not isinstance(envelope, dict) or len(envelope) != len(outermost):
         return _bad("an attribute occurs twice")
@@ -183,7 +192,7 @@ def _structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDe
 
 def _structured(document: Json) -> DeliveredEvent | RejectedDelivery:
     if not isinstance(document, dict):
-        return _bad("a structured CloudEvent is a JSON object")
+        return _bad("a structured CloudEvent must be a JSON object")
     attributes: dict[str, str] = {}
     for name, value in document.items():
         if name in _DATA or value is None:
@@ -193,11 +202,11 @@ def _structured(document: Json) -> DeliveredEvent | RejectedDelivery:
         elif isinstance(value, str | int):
             attributes[name] = str(value)
         else:
-            return _bad(f"attribute {name[:64]!r} is not a text, an integer or a boolean")
+            return _bad(f"attribute {name[:64]!r} is not a string, an integer or a boolean")
         if isinstance(value, int) and name in _KNOWN:
-            return _bad(f"attribute {name!r} is a text")
+            return _bad(f"attribute {name!r} must be a string")
     if "data" in document and "data_base64" in document:
-        return _bad("data and data_base64 exclude each other")
+        return _bad("data and data_base64 are mutually exclusive")
     content_type = attributes.get("datacontenttype")
     if "data_base64" in document:
         data = _from_base64(document["data_base64"])
@@ -218,7 +227,7 @@ def _batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | Rejected
     if isinstance(document, RejectedDelivery):
         return document
     if not isinstance(document, list):
-        return _bad("a batch is a JSON array")
+        return _bad("a batch must be a JSON array")
     if len(document) > BATCH_EVENTS_MAX:
         return RejectedDelivery(
             status=413, reason="too_large", detail=f"more than {BATCH_EVENTS_MAX} events"
@@ -227,7 +236,7 @@ def _batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | Rejected
     for item in document:
         event = _structured(item)
         if isinstance(event, RejectedDelivery):
-            # One member that is no event makes the delivery's syntax broken; none is kept.
+            # One invalid member rejects the whole batch.
             return event
         events.append(event)
     return tuple(events)
@@ -239,7 +248,7 @@ def _event(
     for name, value in attributes.items():
         if name not in _KNOWN and not _EXTENSION.match(name):
             return _bad(
-                f"attribute name {name[:64]!r} has other than lower-case letters and digits"
+                f"attribute name {name[:64]!r} may contain only lower-case letters and digits"
             )
         if len(value) > TEXT_CHARS_MAX:
             return _bad(f"attribute {name!r} is longer than {TEXT_CHARS_MAX} characters")
@@ -291,7 +300,7 @@ def _document(body: bytes, depth_max: int) -> Json | RejectedDelivery:
     try:
         return parse_json(body, depth_max=depth_max)
     except NotExactError as e:
-        # The envelope itself must be exact: an identity that can be read in two ways is none.
+        # An ambiguous envelope has no reliable identity.
         return _bad(f"the body is not an exact JSON document ({e.reason})")
 
 
@@ -302,6 +311,7 @@ def _data_bytes(data: Json, content_type: str | None) -> bytes:
 
 
 def is_json(content_type: str) -> bool:
+    """Return whether a content type is JSON."""
     kind = content_type.partition(";")[0].strip().lower()
     return kind.endswith(("/json", "+json"))
 
@@ -316,9 +326,10 @@ def _from_base64(value: Json) -> bytes | None:
 
 
 def header_value(text: str) -> str | None:
-    """An attribute's value by the HTTP binding: without its quotes, then percent-decoded.
+    """Unquote and percent-decode an attribute's header value.
 
-    None where the result is no UTF-8, which the binding says to reject.
+    Return ``None`` if the result is not valid UTF-8. The HTTP binding requires rejecting such a
+    value.
     """
     plain = _QUOTED.sub(lambda quoted: _ESCAPED.sub(r"\1", quoted[1]), text.strip(" \t"))
     try:
@@ -329,7 +340,7 @@ def header_value(text: str) -> str | None:
 
 
 def _is_unicode(text: str) -> bool:
-    """Whether a text can be written at all: JSON's escapes can spell half of a character."""
+    """Return whether a string can be encoded. JSON escapes can produce unpaired surrogates."""
     try:
         text.encode()
     except UnicodeEncodeError:
@@ -338,9 +349,8 @@ def _is_unicode(text: str) -> bool:
 
 
 def _not_unicode(what: str) -> RejectedDelivery:
-    """JSON allows half of a surrogate pair; nothing can store it, and nothing means it."""
     return RejectedDelivery(
-        status=400, reason="not_unicode", detail=f"{what} holds half of a surrogate pair"
+        status=400, reason="not_unicode", detail=f"{what} contains an unpaired surrogate"
     )
 
 

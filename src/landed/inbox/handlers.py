@@ -1,7 +1,7 @@
-"""The worker loop for event handlers, jobs and ``done`` functions.
+"""Execution of event handlers, jobs and ``done`` functions, and scheduling of cron jobs.
 
-A handler's changes, the effects it enqueued, and the mark that it is done commit together or not at all
-(rule H21): see handlers.py. tasks.py decides what follows a failure.
+A handler's changes, the effects that it enqueues and its completion mark commit atomically (rule
+H21). tasks.py loads the tasks and records their failures.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ from landed.worker.transactions import (
     in_managed_transaction,
 )
 
-# --- The ``concurrency`` limit of handlers, jobs and ``done`` functions within one worker process.
+# --- Concurrency limits within one worker process
 
 
 @dataclass(eq=False)
@@ -85,7 +85,7 @@ class Slots:
     """All slot pools of a worker. A function at its limit does not delay other functions."""
 
     def __init__(self, registry: Registry, settings: HandlingSettings, *, is_serial: bool) -> None:
-        """``is_serial``: the database has a single writer, so only one function runs at a time."""
+        """Create the pools. Set ``is_serial`` if the database has a single writer."""
         writer = asyncio.Semaphore(1) if is_serial else None
         self._shared = SlotPool(
             settings.batch,
@@ -120,12 +120,15 @@ class Slots:
         return not all(pool.room for pool in self._pools)
 
     def claimable(self) -> Destinations:
-        """Return the functions that have room. Work that only another release can do is never claimed (rule H52)."""
+        """Return the functions that have a free slot.
+
+        Tasks of other releases are never claimed (rule H52).
+        """
         names = tuple(name for pool in self._pools if pool.room for name in pool.destinations)
         return Destinations(names)
 
 
-# --- Landed's own statements in a handler's transaction, before and after the application's code.
+# --- Landed's statements in a handler's transaction
 
 _READ_SETTINGS: Final = (
     "SELECT pg_catalog.current_setting('role'), pg_catalog.current_setting('search_path'),"
@@ -194,14 +197,14 @@ class HandlerTransaction:
         return {"role": row[0], "search_path": row[1]}
 
 
-# --- Async functions of the program, run where the program runs: on its event loop, in its own sessions.
+# --- Async handlers
 #
-# What marks the work as done is written in the same transaction, through the same connection. A loop or a
-# pool of ours would break the program's own: its connections belong to the loop that opened them.
+# They run on the application's event loop and in its own sessions, because pooled async connections
+# belong to the loop that opened them. The completion mark is written through the same connection.
 
 
 class HandlerError(Exception):
-    """A user's handler raised; whatever it was, even a cancellation."""
+    """A wrapper for any exception that an application's handler raised."""
 
     def __init__(self, cause: BaseException) -> None:
         super().__init__(f"{type(cause).__name__}: {cause}")
@@ -234,9 +237,9 @@ async def run_in_session(
         async with asyncio.timeout(timeout_s):
             begun, transaction, is_new = await session.run_sync(begin)
             if is_new:
-                with job.traced() as tell:
+                with job.traced() as update_span:
                     await _call(handler, begun.conn, session, job.argument)
-                    tell(outcome="returned")
+                    update_span(outcome="returned")
         await session.run_sync(lambda _: transaction.finish())
         if is_new:
             note("crash_point", {"point": "crash-7"})
@@ -245,7 +248,8 @@ async def run_in_session(
     except DBAPIError as e:
         raise (as_retry(e) or failure_of(e, is_committing=is_committing)) from e
     finally:
-        # Also when the worker is stopped: a connection that is not given back is lost to the program.
+        # Shielded from the worker's shutdown, so that the connection always returns to the
+        # application's pool.
         await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
     return is_new
 
@@ -292,7 +296,7 @@ async def _call(
     try:
         with in_managed_transaction(), CommitGuard(conn):
             await handler.function(session, argument)
-            await session.run_sync(commit_session)  # of its savepoint
+            await session.run_sync(commit_session)  # releases its savepoint
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
         raise
     except (Exception, SystemExit) as e:
@@ -306,10 +310,14 @@ async def _close(session: AsyncSession, under: Callable[[], OuterTransaction | N
     await session.close()
 
 
-# --- Runs one handler in one transaction. A synchronous handler gets a thread, which is abandoned on timeout.
+# --- The handler runner
+#
+# A synchronous handler gets its own thread, which is abandoned on timeout.
 
 _GRACE_S: Final = 1.0
-"""Lets PostgreSQL's own timeouts fire first, since their errors say more."""
+"""Extra time that lets PostgreSQL's own timeouts fire first, because their errors are more
+specific.
+"""
 
 
 class HandlerRunner:
@@ -388,7 +396,7 @@ class _Cancellation:
 
     @contextmanager
     def covering(self, conn: Connection) -> Iterator[None]:
-        """Within the block, ``cancel`` makes every further statement on the connection fail."""
+        """Within the block, make the connection's statements fail after ``cancel``."""
         with self._lock:
             self._check()
             if not is_postgres(conn.dialect):
@@ -420,9 +428,9 @@ class _Cancellation:
 def _call_running(job: Job, tx: Tx) -> None:
     """Call the application's function, and wrap its exceptions in ``HandlerError``."""
     try:
-        with job.traced() as tell:
+        with job.traced() as update_span:
             job.handler.function(tx, job.argument)
-            tell(outcome="returned")
+            update_span(outcome="returned")
     except (RetryTransactionError, SQLAlchemyError):
         raise  # transact() decides which of these to retry
     except BaseException as e:  # even SystemExit must not end the worker
@@ -434,7 +442,7 @@ def _discard_outcome(work: asyncio.Future[Any]) -> None:
         work.exception()
 
 
-# --- The worker loop for event handlers, jobs and ``done`` functions.
+# --- The worker loop
 
 _SCAN_PAUSE_FACTOR: Final = 4
 """A filtered claim that finds nothing has scanned the whole backlog. Pause this many times as long."""
@@ -466,14 +474,17 @@ class HandlerAgent(QueueRunner[Job]):
         self._paused_scan: tuple[queue.Destinations, float] | None = None
 
     def room(self, held: int) -> int:
+        """Return how many more tasks may be claimed."""
         del held  # counted per pool
         return self._slots.room()
 
     async def run(self, worker_run: WorkerRun) -> None:
+        """Process tasks until the worker stops, and renew their leases."""
         async with self._leases.kept():
             await super().run(worker_run)
 
     async def run_once(self) -> int:
+        """Process the tasks that are due, and return their number."""
         async with self._leases.kept():
             return await super().run_once()
 
@@ -513,16 +524,16 @@ class HandlerAgent(QueueRunner[Job]):
     def _release_excess(self, db: AppConnection, jobs: list[Job]) -> list[Job]:
         """Return the jobs that fit their pools. The others keep their place in the queue."""
         added: Counter[SlotPool] = Counter()
-        kept, excess = [], []
+        accepted, excess = [], []
         for job in jobs:
             pool = self._slots.pool_of(job.handler)
             added[pool] += 1
             if pool.held + added[pool] <= pool.capacity:
-                kept.append(job)
+                accepted.append(job)
             else:
                 excess.append(job.claim)
         queue.release(db.conn, excess)
-        return kept
+        return accepted
 
     async def work(self, job: Job) -> None:
         """Wait for a slot, then run the job. After a long wait, leave it to another worker instead."""
@@ -560,7 +571,9 @@ class HandlerAgent(QueueRunner[Job]):
         except HandlerError as e:
             return await self._failed.refused(job, e.cause)
         except RetryTransactionError as e:
-            return await self._failed.put_off(job, f"the database asked to begin again: {e}")
+            return await self._failed.put_off(
+                job, f"The database requested a retry of the transaction: {e}"
+            )
         except StorageError as e:
             return await self._record_storage_error(job, e)
         except (SQLAlchemyError, ConfigurationError) as e:
@@ -575,9 +588,10 @@ class HandlerAgent(QueueRunner[Job]):
         return await self._failed.refused(job, error)
 
 
-# --- Enqueues the ticks of cron jobs.
+# --- Cron jobs
 #
-# Every worker does this, without a leader. A tick is the job's key, so it is enqueued once.
+# Every worker enqueues ticks, without leader election. The tick is the job's key, so it is enqueued
+# once.
 
 _LOG: Final = logging.getLogger("landed")
 _CURSOR: Final = "cron/"

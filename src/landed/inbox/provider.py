@@ -1,7 +1,7 @@
-"""What all vendors have in common: secrets, signatures, and events read from an authentic body.
+"""The base class of webhook providers: secrets, signature verification and event parsing.
 
-A vendor is made where the program is imported, which needs no secret; it gets its secrets when the
-program starts, by ``load``.
+Creating a provider needs no secret, so it can happen at import time. ``load`` reads the secrets at
+startup.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.signatures import Authentication
 
 Headers = Mapping[str, Sequence[str]]
-"""By lower-case name, every line of each."""
+"""All values of each request header, by lower-case name."""
 
 
 class ProviderEvent(NamedTuple):
@@ -35,11 +35,11 @@ class ProviderEvent(NamedTuple):
     id: str
     type: str
     source: str = ""
-    """Where ids are unique only within a source, as with CloudEvents."""
+    """The scope of ``id``, if ids are unique only within a source, as in CloudEvents."""
     data: bytes | None = None
-    """Its own part of the body; None: all of it."""
+    """The event's part of the body, or ``None`` for the whole body."""
     subject: str | None = None
-    """What the program's people call the thing that it is about, such as ``order/77``."""
+    """The name under which operators find the event, such as ``order/77``."""
     version: str | None = None
     """The schema version of the payload."""
     occurred_us: int | None = None
@@ -51,26 +51,28 @@ class ProviderEvent(NamedTuple):
 
 
 class Provider:
-    """A sender of webhooks.
+    """A sender of webhooks, such as Stripe or GitHub.
 
     Args:
-        secret: as the vendor issued it; several while one is replaced. None: ``load`` takes them from
-            the environment, such as ``STRIPE_WEBHOOK_SECRET`` and ``STRIPE_WEBHOOK_SECRET_OLD``.
-        url: the address that the vendor was given, where it signs that as well. None: it is in the
-            environment, such as ``SQUARE_WEBHOOK_URL``.
-        subject: how people call what an event is about, made of what the vendor sends of it:
-            ``order/{metadata.order_id}``. Several: the first one whose places are all there. An event is
-            shown and found under it.
+        secret: The signing secret, or several during a rotation. By default, it is read from the
+            environment, for example from ``STRIPE_WEBHOOK_SECRET`` and
+            ``STRIPE_WEBHOOK_SECRET_OLD``.
+        url: The endpoint's public URL, for providers that sign it. By default, it is read from the
+            environment, for example from ``SQUARE_WEBHOOK_URL``.
+        subject: A template over ``event.object``, such as ``order/{metadata.order_id}``. Operators
+            find the event under the resulting name. If there are several templates, the first one
+            whose fields all exist is used.
         name: The source's name, for a second endpoint of one provider. See ``Landed.webhooks``.
-        headers: Names of further request headers to store and to pass to handlers in ``event.headers``.
+        headers: Names of further request headers to store and to pass to handlers in
+            ``event.headers``.
     """
 
     name: str
     id_headers: ClassVar[tuple[str, ...]] = ()
-    """Where the id is a header: its name, and older ones."""
+    """The header that carries the event id, followed by its older names."""
     type_header: ClassVar[str] = ""
     id_member: ClassVar[str] = "id"
-    """Where the id is in the body; empty: there is none, and what is signed identifies an event."""
+    """The body's member with the event id. If empty, a digest of the signed bytes is the id."""
     type_member: ClassVar[str] = "type"
     version_member: ClassVar[str] = ""
     version_header: ClassVar[str] = ""
@@ -84,17 +86,17 @@ class Provider:
     max_body_bytes: ClassVar[int] = BODY_BYTES_MAX
     origins: frozenset[str] = frozenset()
     object_path: ClassVar[tuple[str, ...]] = ()
-    """Where the body has what the event is about."""
+    """The path of ``event.object`` in the body."""
     subjects: ClassVar[tuple[str, ...]] = ()
-    """``subject``, where the program says nothing."""
+    """The default ``subject`` templates."""
     _check_ed25519: signatures.Ed25519Check | None = None
     volatile_paths: ClassVar[Paths] = ()
-    """What differs between two deliveries of one event."""
+    """Members that differ between deliveries of one event. The fingerprint omits them."""
     signs_url: ClassVar[bool] = False
     challenge_type: ClassVar[str | None] = None
-    """The type of a delivery that is no event and is answered with its ``challenge``."""
+    """The type of a URL verification request, whose ``challenge`` is echoed in the response."""
     reply: ClassVar[tuple[str, bytes]] = ("text/plain", b"")
-    """What it wants to hear when an event is kept: media type and body."""
+    """The media type and body of the acknowledgement that the provider expects."""
 
     def __init__(
         self,
@@ -116,8 +118,9 @@ class Provider:
         ) or self.subjects
         if plain := [text for text in self._subjects if not _PLACE.search(text)]:
             raise ConfigurationError(
-                f"{self.name}: subject={plain[0]!r} names no place in an event: write it in braces, as in "
-                '"order/{metadata.order_id}"'
+                f"{self.name}: subject={plain[0]!r} names no field of the event. Put the "
+                "field in braces, as in "
+                '"order/{metadata.order_id}".'
             )
         self._authentication: Authentication | None = None
 
@@ -132,10 +135,10 @@ class Provider:
         return f"{self.name.upper().replace('-', '_')}_WEBHOOK"
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Find and check the secrets, when the program starts.
+        """Load and validate the secrets. Landed calls this at startup.
 
         Raises:
-            ConfigurationError: there is none, or anybody could sign with it.
+            ConfigurationError: A secret is missing or insecure, or a required URL is missing.
         """
         variable = self._variable
         given = self._given
@@ -144,14 +147,14 @@ class Provider:
             given = [environ[name] for name in names if environ.get(name)]
         if not given:
             raise ConfigurationError(
-                f"{self.name}: no secret; set {variable}_SECRET, or write "
-                f"{type(self).__name__}(secret=…)"
+                f"{self.name}: no secret is configured. Set {variable}_SECRET, or pass "
+                f"{type(self).__name__}(secret=…)."
             )
         self.url = self.url or environ.get(f"{variable}_URL", "")
         if self.signs_url and not self.url:
             raise ConfigurationError(
-                f"{self.name} signs the address that it sends to: set {variable}_URL to what you told "
-                f"it, or write {type(self).__name__}(url=…)"
+                f"{self.name} signs the endpoint's URL. Set {variable}_URL to the URL that "
+                f"you registered with the provider, or pass {type(self).__name__}(url=…)."
             )
         self._authentication = self._scheme(
             tuple(
@@ -161,7 +164,7 @@ class Provider:
         )
 
     def with_test_secret(self) -> dict[str, str]:
-        """An environment for ``load`` where there is no account: tests and development."""
+        """Return environment variables with a random secret, for tests and development."""
         variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"
         return {f"{variable}_SECRET": self._test_secret(), f"{variable}_URL": url}
@@ -203,11 +206,14 @@ class Provider:
         return tuple(events)
 
     def may_be_challenge(self, body: bytes) -> bool:
-        """Whether a delivery may be a question, by its bytes alone."""
+        """Return ``True`` if the body might be a URL verification challenge.
+
+        Does not parse the body.
+        """
         return self.challenge_type is not None and self.challenge_type.encode() in body
 
     def challenge(self, body: bytes) -> str | None:
-        """What an authentic delivery wants to hear at once, where it is a question and no event."""
+        """Return the value to echo if the body is a URL verification challenge, or else ``None``."""
         try:
             document = json.loads(body)
         except (ValueError, RecursionError):
@@ -217,15 +223,15 @@ class Provider:
         return str(document.get("challenge", ""))
 
     def document(self, data: bytes) -> Any:
-        """An event as its handlers see it.
+        """Parse an event's bytes into ``event.body``.
 
         Raises:
-            ValueError: it is no JSON.
+            ValueError: The bytes are not valid JSON.
         """
         return json.loads(data)
 
     def object_of(self, document: Any) -> Any:
-        """What an event is about, in its document: all of it, where that is not apart."""
+        """Return the member at ``object_path``, or the whole document if there is none."""
         found = document
         for name in self.object_path:
             if not isinstance(found, dict) or name not in found:
@@ -234,7 +240,7 @@ class Provider:
         return found
 
     def subject_of(self, document: Any) -> str | None:
-        """What people call the thing that an event is about; None where it does not say that."""
+        """Return an event's subject, such as ``order/77``, or ``None`` if no template applies."""
         found = self.object_of(document)
         for form in self._subjects:
             texts = [_plain(found, path) for path in _PLACE.findall(form)]
@@ -249,13 +255,13 @@ class Provider:
     def sign(
         self, type: str, data: Any, id: str, *, now_s: int | None = None
     ) -> tuple[dict[str, str], bytes]:
-        """Make a delivery as the vendor would, for tests: its headers and its body.
+        """Build a signed delivery for a test, and return its headers and body.
 
         Args:
-            type: of the event.
-            data: what the event is about.
-            id: of the event, where the vendor gives it one.
-            now_s: when it is sent, seconds since 1970.
+            type: The event type.
+            data: The value of ``event.object``.
+            id: The event id.
+            now_s: The signed timestamp in seconds since 1970. Defaults to the current time.
         """
         for name in reversed(self.object_path):
             data = {name: data}
@@ -270,23 +276,26 @@ class Provider:
         body: bytes | None = None,
         now_s: int | None = None,
     ) -> tuple[dict[str, str], bytes]:
-        """Likewise for an event as ``document`` has it, with this type and id; ``body``: its very bytes."""
+        """Build a signed delivery like ``sign``, but from the whole document.
+
+        If ``body`` is given, sign those bytes.
+        """
         headers, made = self._delivery(type, document, id)
         body = made if body is None else body
         return headers | self.signature(body, id, now_s=now_s), body
 
     def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
-        """The headers that prove a body, for tests that write it themselves."""
+        """Return the signature headers for a body that a test built itself."""
         now_s = int(SystemClock().wall_ms()) // 1000 if now_s is None else now_s
         return signatures.sign(self.authentication, self._signed(body), id=id, now_s=now_s)
 
-    # --- What a vendor says of itself -----------------------------------------------------------
+    # --- Hooks for subclasses
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         raise NotImplementedError
 
     def _signed(self, body: bytes) -> bytes:
-        """What of a body is signed."""
+        """Return the bytes that the signature covers."""
         return body
 
     def _test_secret(self) -> str:
@@ -321,15 +330,15 @@ class Provider:
         return ProviderEvent(line(headers, found[0]), line(headers, self.type_header))
 
     def _event(self, data: bytes, document: Any) -> ProviderEvent:
-        """Read one event by its own part of the body."""
+        """Read the id and type from an event's body."""
         id = text(document[self.id_member]) if self.id_member else digest(self._signed(data))
         return ProviderEvent(id, text(document[self.type_member]))
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
-        """An event as the vendor would send it: the headers that are not signed, and the body."""
+        """Return the headers, without the signature, and the body of a test delivery."""
         if self.id_headers:
             return {self.id_headers[0]: id, self.type_header: type}, json.dumps(document).encode()
-        # Where events have no id, two that a test makes differ all the same.
+        # For providers without event ids, test_id keeps two test events distinct.
         named = {self.id_member or "test_id": id, self.type_member: type}
         return {}, json.dumps({**document, **named}).encode()
 
@@ -356,10 +365,10 @@ def _first(headers: Headers, name: str) -> str:
 
 
 def members(body: bytes) -> tuple[bytes, ...]:
-    """The events of a body, each as it was sent: the items of a JSON array, or the body itself.
+    """Split a JSON array into the exact bytes of its items. Return any other body as the only item.
 
     Raises:
-        ValueError: it is an empty array, or none.
+        ValueError: The array is empty or invalid.
     """
     if not body.lstrip().startswith(b"["):
         return (body,)
@@ -367,7 +376,7 @@ def members(body: bytes) -> tuple[bytes, ...]:
     found: list[bytes] = []
     at = sent.index("[") + 1
     for _ in range(len(json.loads(sent))):
-        at = _GAP.match(sent, at).end()  # type: ignore[union-attr]  # it matches nothing as well
+        at = _GAP.match(sent, at).end()  # type: ignore[union-attr]  # it always matches
         _, end = _DECODER.raw_decode(sent, at)
         found.append(sent[at:end].encode())
         at = end
@@ -377,7 +386,7 @@ def members(body: bytes) -> tuple[bytes, ...]:
 
 
 def _plain(document: Any, path: str) -> str:
-    """The text or the number at a path; empty if there is none."""
+    """Return the string or integer at a dotted path as a string, or ``""`` if there is none."""
     for name in path.split("."):
         document = document.get(name) if isinstance(document, dict) else None
     is_plain = isinstance(document, str | int) and not isinstance(document, bool)
@@ -393,27 +402,33 @@ _DECODER: Final = json.JSONDecoder()
 
 
 def form(body: bytes) -> dict[str, str]:
-    """The fields of a form.
+    """Parse a URL-encoded form.
 
     Raises:
-        ValueError: it is none.
+        ValueError: The body is not a valid form.
     """
     return dict(parse_qsl(body.decode(), keep_blank_values=True, strict_parsing=True))
 
 
 def digest(signed: bytes) -> str:
-    """What identifies an event that has no id: two that say the same are one."""
+    """Return the id of an event that has none.
+
+    Events with the same signed bytes count as duplicates.
+    """
     return hashlib.sha256(signed).hexdigest()
 
 
 def line(headers: Headers, name: str) -> str:
-    """A header that is there once."""
+    """Return the value of a header that must occur exactly once."""
     (found,) = headers[name]
     return text(found)
 
 
 def text(value: object) -> str:
-    """An id or a type."""
+    """Return an event's id or type as a string.
+
+    Raise ``ValueError`` if it is empty or not a string or integer.
+    """
     if isinstance(value, bool) or not isinstance(value, str | int) or value == "":
         raise ValueError(
             f"an id or a type must be a non-empty string or an integer, not {value!r:.50}"

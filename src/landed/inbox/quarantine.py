@@ -1,4 +1,4 @@
-"""Events set aside: what they are, and the one decision that each gets."""
+"""Listing, releasing and rejecting quarantined events, and accepting conflicting payloads."""
 
 from __future__ import annotations
 
@@ -37,15 +37,15 @@ from landed.inbox.receipts import (
 )
 from landed.inbox.retention import replay_floor
 
-# --- Events set aside: what they are, and the one decision that each gets.
+# --- Quarantined events
 
 PARSED: Final = "parsed later, and stored as new events"
 BULK_MAX: Final = 1000
-"""Events that one act releases at most: it is one transaction."""
+"""The maximum number of events in a bulk release, which is one transaction."""
 
 
 class Released(NamedTuple):
-    """The event goes the way of every other: its handlings are queued. None if it is now ignored."""
+    """A released event and the ids of its new tasks. There are none if its type is now ignored."""
 
     receipt_id: UUID
     handlings: tuple[UUID, ...]
@@ -58,7 +58,7 @@ def open_events(
     reason: str | None = None,
     limit: int = 100,
 ) -> list[RowMapping]:
-    """Events that wait for a decision, oldest first, without their payloads."""
+    """Return the unresolved quarantined events, oldest first, without their payloads."""
     statement = (
         select(
             quarantine.c.receipt_id,
@@ -82,21 +82,21 @@ def open_events(
 
 
 class Preview(NamedTuple):
-    """An exact set of events that wait for a decision. ``digest`` names it."""
+    """A set of unresolved quarantined events, identified by ``digest``."""
 
     receipt_ids: tuple[UUID, ...]
     digest: bytes
 
 
 def preview(conn: Connection, namespace: str, *, reason: str | None = None) -> Preview:
-    """The events of a producer that wait for a decision, oldest first, ``BULK_MAX`` at most."""
+    """Return a source's oldest unresolved quarantined events, at most ``BULK_MAX``."""
     rows = open_events(conn, namespace=namespace, reason=reason, limit=BULK_MAX)
     ids = tuple(row["receipt_id"] for row in rows)
     return Preview(ids, digest_parts(*(str(receipt_id).encode() for receipt_id in sorted(ids))))
 
 
 def find(conn: Connection, receipt_id: UUID) -> RowMapping | None:
-    """One quarantined event with its receipt, without its payload."""
+    """Return a quarantined event without its payload, or ``None`` if there is none."""
     columns = [column for column in quarantine.c if column.name != "payload"]
     return (
         conn.execute(
@@ -119,15 +119,15 @@ def release(
     routes: Routes,
     replay_id: UUID | None = None,
 ) -> Released:
-    """Let a quarantined event be handled, if the declarations of today accept it (rule H18).
+    """Enqueue a quarantined event, if the current handlers accept it (rule H18).
 
-    Transaction: decision, receipt, payload, outbox rows, schedule rows, closed review; or nothing
-    (with the caller's action row). Effects are not touched: a key that exists already
-    is found, as always.
+    The decision, the receipt, the payload, the tasks and the closed incident commit atomically with
+    the caller's audit record. Existing effects are not changed, and are deduplicated by key as
+    usual.
 
     Raises:
-        ActionRejectedError: it is decided, unknown, erased, or still not acceptable.
-        TooOldError: it is older than its producer's replay floor.
+        ActionRejectedError: The event is unknown, already resolved, erased or still not acceptable.
+        TooOldError: The event is older than its source's replay floor.
     """
     row = (
         db.conn.execute(
@@ -150,8 +150,8 @@ def release(
     floor_us = replay_floor(db.conn, source_config.namespace)
     if any(is_beyond_floor(event, floor_us) for event in events):
         raise TooOldError(
-            f"the event is older than the replay floor of {source_config.namespace}: a repeat could not "
-            "be told from a first"
+            f"The event is older than the replay floor of {source_config.namespace}, so a "
+            "duplicate could not be detected."
         )
     arrivals = route(db.conn, [reclassify(row, event, source_config, routes) for event in events])
     for arrival in arrivals:
@@ -160,7 +160,7 @@ def release(
         is_new_event = was_unparseable and arrival.event.parse_error is None
         if isinstance(found, QuarantinedEvent) and not is_new_event:
             raise ActionRejectedError(
-                f"it is still not acceptable: {found.reason.value}: {found.detail}"
+                f"The event is still not acceptable: {found.reason.value}: {found.detail}"
             )
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
         raise _not_open(db.conn, receipt_id, "release")
@@ -177,10 +177,10 @@ def release(
 
 
 def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
-    """Decide that an event is never handled. Its repeats stay duplicates.
+    """Reject a quarantined event permanently. Redeliveries still count as duplicates.
 
     Raises:
-        ActionRejectedError: it is decided already, or was never set aside.
+        ActionRejectedError: The event is already resolved or was never quarantined.
     """
     if not close_quarantine(db, receipt_id, to="rejected", by=by, why=why):
         raise _not_open(db.conn, receipt_id, "reject")
@@ -235,15 +235,15 @@ def _settle(db: AppConnection, receipt_id: UUID, *, disposition: str, reason: st
 def _not_open(conn: Connection, receipt_id: UUID, verb: str) -> ActionRejectedError:
     found = find(conn, receipt_id)
     if found is None:
-        return ActionRejectedError(f"cannot {verb}: no event {receipt_id} was set aside")
+        return ActionRejectedError(f"Cannot {verb}: event {receipt_id} is not quarantined.")
     if found["decision"] == "open":
-        return ActionRejectedError(f"cannot {verb}: the payload of {receipt_id} was erased")
+        return ActionRejectedError(f"Cannot {verb}: the payload of event {receipt_id} was erased.")
     return ActionRejectedError(
-        f"cannot {verb}: it was {found['decision']} by {found['decided_by']}; a decision stands"
+        f"Cannot {verb}: the event was already {found['decision']} by {found['decided_by']}."
     )
 
 
-# --- A second content under the id of an event that is held: handled too, if a person says so.
+# --- Conflicting payloads
 
 _OWN: Final = (
     "receipt_id",
@@ -253,18 +253,19 @@ _OWN: Final = (
     "erased_level",
     "headers",
 )
-"""What a receipt does not share with the second one of its event."""
+"""The columns that are not copied from the first receipt to the second."""
 
 
 def accept(
     db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
 ) -> UUID:
-    """Have the newest other content of an event handled as an event of its own; returns its receipt's id.
+    """Enqueue the newest conflicting payload as a separate event. Return its receipt's id.
 
-    It has the id of the first, so effects that were asked for under the same keys are not done again.
+    It has the same event id as the first payload. Effects with the same keys are not executed
+    again.
 
     Raises:
-        ActionRejectedError: its content was not kept, or the declarations of today refuse it.
+        ActionRejectedError: The payload was erased, or the current handlers do not accept it.
     """
     first = (
         db.conn.execute(
@@ -282,7 +283,7 @@ def accept(
         .limit(1)
     ).one()
     if second.body is None or first["event_id"] is None:
-        raise ActionRejectedError("the second content was not kept, so it cannot be handled")
+        raise ActionRejectedError("The second payload was erased, so it cannot be handled.")
     body = bytes(second.body)
     values: dict[str, Any] = {name: value for name, value in first.items() if name not in _OWN}
     own_id = db.new_id()
@@ -301,7 +302,7 @@ def accept(
     event = replace(stored_event(first, body), schema_version=second.schema_version)
     (arrival,) = route(db.conn, [reclassify(first, event, source_config, routes)])
     if not isinstance(arrival.disposition, AcceptedEvent):
-        raise ActionRejectedError(f"the second content cannot be handled: {arrival.disposition}")
+        raise ActionRejectedError(f"The second payload cannot be handled: {arrival.disposition}")
     db.conn.execute(insert(receipts).values(values))
     restore_payload(db.conn, own_id, arrival)
     enqueue(db, [(own_id, arrival)], take_positions(db, [(own_id, arrival)]))

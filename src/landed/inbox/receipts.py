@@ -1,7 +1,8 @@
-"""Receipts: the durable record that one event was accepted, with its evidence.
+"""Storage of receipts, feed cursors and rejection counts.
 
-One function takes a whole group, so that requests that wait together share one transaction; the
-statements do not grow with the group.
+A receipt is the durable record that an event was received. Receipts are stored in groups, so that
+concurrent requests share one transaction. The number of statements does not depend on the group's
+size.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from landed.inbox.events import DeliveredEvent, Verified
 from landed.worker import incidents, queue, tasks
 from landed.worker.tasks import Subscribers, event_topic
 
-# --- Receipts: the durable record that one event was accepted, with its evidence.
+# --- Receipts
 
 RECEIPT = "receipt"
 HANDLE_QUEUE = "handle"
@@ -57,16 +58,17 @@ _NO_HANDLER: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewReceipt:
-    """One verified, classified event on its way into the records."""
+    """A verified and classified event that is not stored yet."""
 
     event: DeliveredEvent
     verified: Verified
     disposition: Disposition
     fingerprint: Fingerprint
     fingerprint_under: Callable[[str], Fingerprint | None]
-    """Fingerprint the payload under a stored form's name; None if that form is not known."""
+    """Returns the payload's fingerprint under a named scheme, or ``None`` if the scheme is unknown.
+    """
     handlers: tuple[str, ...]
-    """Names of the handlers of its type; one outbox row each."""
+    """The names of the event's handlers. Each gets one outbox row."""
     owner: str
     transport: str = "http"
     transport_ref: str | None = None
@@ -163,21 +165,24 @@ def _lacks_handler(disposition: Disposition) -> bool:
 
 
 class StoredReceipt(NamedTuple):
-    """The event is durably held once the caller has committed. It says nothing of later effects."""
+    """A new receipt. It is durable once the caller commits. Its handlers have not run yet."""
 
     receipt_id: UUID
     disposition: str
 
 
 class DuplicateReceipt(NamedTuple):
-    """The same event with the same payload was kept before; no row was written (rule H10)."""
+    """A duplicate of a stored event, with the same payload. No row was written (rule H10)."""
 
     receipt_id: UUID
     disposition: str
 
 
 class ConflictingReceipt(NamedTuple):
-    """The same event identity with another payload; the first receipt stands (rule H11)."""
+    """An event with a stored identity but a different payload.
+
+    The first receipt is unchanged (rule H11).
+    """
 
     receipt_id: UUID
     is_new: bool
@@ -187,13 +192,13 @@ ReceiptResult = StoredReceipt | DuplicateReceipt | ConflictingReceipt
 
 
 def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
-    """Take a group of events, each at most once, in the order given.
+    """Store a group of events in order, each at most once, and return one result per event.
 
-    Transaction: every receipt with its payload and its outbox rows, or its quarantine, review and
-    alert; or nothing.
+    Each receipt commits atomically with its payload and either its outbox rows or its quarantine
+    record, incident and alert.
 
-    The insert comes first and the look-up second, so that two deliveries of one event can never both be
-    first (rule H9).
+    The insert precedes the duplicate lookup, so that two concurrent deliveries of one event cannot
+    both be stored (rule H9).
     """
     if not arrivals:
         return []
@@ -213,9 +218,9 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     taken: list[ReceiptResult] = []
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
-            taken.append(StoredReceipt(ids[index], _word(arrival.disposition)))
+            taken.append(StoredReceipt(ids[index], _disposition_name(arrival.disposition)))
         else:
-            taken.append(_repeat(db, arrival, known[digests[index]]))
+            taken.append(_classify_redelivery(db, arrival, known[digests[index]]))
     return taken
 
 
@@ -256,7 +261,7 @@ def _insert_receipts(
             "auth_result": a.verified.result,
             "transport": a.transport,
             "transport_ref": a.transport_ref,
-            "disposition": _word(a.disposition),
+            "disposition": _disposition_name(a.disposition),
             "disposition_reason": _reason(a.disposition),
             "origin": a.origin,
             "sequence": a.event.sequence,
@@ -264,7 +269,7 @@ def _insert_receipts(
         }
         for a, digest, receipt_id in zip(arrivals, digests, ids, strict=True)
     ]
-    # In one order everywhere, or two groups that share two events could wait for each other.
+    # A consistent order prevents a deadlock between two groups that share events.
     rows.sort(key=lambda row: str(row["identity_digest"]))
     return {row.receipt_id for row in _RECEIVE.returned(db, rows)}
 
@@ -552,7 +557,7 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> boo
 def handling(
     receipt_id: UUID, handler: str, *, event_type: str, origin: str, position: Position | None
 ) -> tasks.OutboxMessage:
-    """The outbox row that hands one receipt to one handler."""
+    """Return the outbox message that delivers one receipt to one handler."""
     domain, key, seq = position or (None, None, None)
     return tasks.OutboxMessage(
         kind="handle",
@@ -570,8 +575,8 @@ def handling(
     )
 
 
-def _repeat(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
-    """Compare a repeat with the first, under the form that was stored with the first (rule H12)."""
+def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
+    """Classify a redelivery by comparing fingerprints under the stored scheme (rule H12)."""
     again = (
         arrival.fingerprint
         if arrival.fingerprint.form == known.form
@@ -609,7 +614,7 @@ def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncid
         subject_id=str(known.receipt_id),
         severity="critical",
         owner=arrival.owner,
-        description="the same event arrived with another payload; the first one stands",
+        description="The same event arrived again with a different payload. The first payload is used.",
     )
     if arrival.event.schema_version == known.schema_version:
         return incident
@@ -624,7 +629,7 @@ def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncid
     )
 
 
-def _word(disposition: Disposition) -> str:
+def _disposition_name(disposition: Disposition) -> str:
     match disposition:
         case AcceptedEvent():
             return "accepted"
@@ -644,11 +649,11 @@ def _reason(disposition: Disposition) -> str | None:
             return reason.value
 
 
-# --- How far the follower of some feed has come, moved together with what it kept of it.
+# --- Feed cursors
 
 
 def load(conn: Connection, name: str) -> str | None:
-    """A follower's position, as it wrote it; None before its first page."""
+    """Return a cursor's position, or ``None`` if it was never saved."""
     return conn.execute(select(cursors.c.position).where(cursors.c.name == name)).scalar()
 
 
@@ -664,7 +669,10 @@ def lock(db: AppConnection, name: str) -> str:
 
 
 def save(db: AppConnection, name: str, position: str) -> None:
-    """Move a follower on, in the transaction that keeps what it read up to here."""
+    """Store a cursor's position.
+
+    Call this in the transaction that stores the events up to that position.
+    """
     at = db.now
     db.conn.execute(
         insert_into(db.conn, cursors)
@@ -675,23 +683,24 @@ def save(db: AppConnection, name: str, position: str) -> None:
     )
 
 
-# --- What was refused before receipt: counted by the hour, no payload kept.
+# --- Hourly counts of rejected deliveries
 
 UNVERIFIED: Final = "unverified"
-"""The namespace of senders that proved nothing: never a name that a message claims."""
+"""The namespace for rejections without a known source. A name from the request is never used."""
 SAMPLE_CHARS_MAX: Final = 200
 KEPT_US: Final = 90 * 24 * 3_600_000_000
 HOUR_US: Final = 3_600_000_000
 
 
 def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times: int = 1) -> None:
-    """Count a refusal. One row per namespace, reason and hour, whatever is sent.
+    """Add to the rejection count. There is one row per namespace, reason and hour.
 
     Args:
-        namespace: a declared producer's, or ``UNVERIFIED``; so the number of rows is bounded.
-        reason: a fixed word.
-        sample: one redacted line of the first in the hour; holds nothing of the payload.
-        times: how many refusals this is.
+        namespace: A registered source or ``UNVERIFIED``, which bounds the number of rows.
+        reason: A fixed error code.
+        sample: The error detail, stored for the hour's first rejection. It must not quote the
+            payload.
+        times: The number of rejections to add.
     """
     at = db.now
     statement = insert_into(db.conn, rejections).values(
@@ -712,5 +721,5 @@ def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times:
 
 
 def forget_old(db: AppConnection) -> None:
-    """Drop counts that are older than ``KEPT_US``."""
+    """Delete the rejection counts that are older than 90 days."""
     db.conn.execute(delete(rejections).where(rejections.c.hour < db.now - KEPT_US))

@@ -1,6 +1,6 @@
-"""Stores the receipts of a delivery and returns the acknowledgement.
+"""The webhook receiver: rate limits, group commit and acknowledgements.
 
-An acknowledgement says that the event is durably held. It says nothing of later effects.
+An acknowledgement means that the event is stored durably. It does not mean that a handler has run.
 """
 
 from __future__ import annotations
@@ -61,18 +61,24 @@ from landed.worker.registry import Registry
 __all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "disposition_name"]
 
 
-# --- How fast a producer may send: a bucket for each, of this process.
+# --- Rate limits
 
 
 class TokenBuckets:
-    """Buckets that hold one second's worth, full at first."""
+    """Per-source token buckets of this process.
+
+    A bucket starts full and holds one second of tokens.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._buckets: dict[str, tuple[float, float]] = {}
 
     def take(self, source_config: SourceConfig) -> int | None:
-        """Take one token. None: there was one; else how many whole seconds to wait."""
+        """Take one token and return ``None``.
+
+        If the bucket is empty, return the seconds to wait.
+        """
         rate = source_config.rate_per_s
         if rate is None:
             return None
@@ -87,15 +93,19 @@ class TokenBuckets:
         return None
 
 
-# --- Counts of what was refused, gathered in memory and written now and then.
+# --- Rejection counts
 #
-# A flood of refusals costs memory for one number per producer and reason, and one transaction a second.
+# They are buffered in memory, so a flood costs one counter per source and reason, and one
+# transaction per second.
 
 REASONS_MAX: Final = 256
-"""Pairs of producer and reason in memory; both are declared or fixed words."""
+"""The maximum number of buffered (source, reason) pairs. A sender cannot choose either value."""
 
 WAIT_MS: Final = 100
-"""For another process that counts the same refusals; receipts wait meanwhile."""
+"""The lock timeout for writing the counts.
+
+It is short because receipts wait for the same thread.
+"""
 
 
 class _Key(NamedTuple):
@@ -104,7 +114,7 @@ class _Key(NamedTuple):
 
 
 class RejectionCounter:
-    """Counts refusals. Safe to use from several threads."""
+    """A thread-safe buffer of rejection counts."""
 
     def __init__(self, engine: Engine, app_context: AppContext, *, note: EventCallback) -> None:
         self._engine = engine
@@ -114,7 +124,7 @@ class RejectionCounter:
         self._counts: dict[_Key, tuple[int, str]] = {}
 
     def count(self, namespace: str | None, reason: str, detail: str) -> None:
-        """Count one. ``detail`` is ours, never text of the delivery."""
+        """Count one rejection. ``detail`` must not quote the delivery."""
         key = _Key(namespace or receipts.UNVERIFIED, reason)
         with self._lock:
             if key in self._counts or len(self._counts) < REASONS_MAX:
@@ -124,10 +134,11 @@ class RejectionCounter:
 
     @property
     def is_empty(self) -> bool:
+        """Whether there are no buffered counts."""
         return not self._counts
 
     def write(self) -> None:
-        """Write down what was counted; what cannot be written now stays counted."""
+        """Write the buffered counts to the database. If that fails, they stay in the buffer."""
         with self._lock:
             counts, self._counts = self._counts, {}
         if not counts:
@@ -152,29 +163,34 @@ class RejectionCounter:
                     self._counts[key] = (times + more, sample)
 
 
-# --- Receipts in groups: requests that wait together share one transaction and one commit.
+# --- Group commit
 #
-# One group at a time is committed, on a thread of its own, while the next one forms. No request is
-# answered before the commit of its group (rule H8).
+# Concurrent requests share one transaction. A dedicated thread commits one group while the next one
+# forms. No request is acknowledged before its group has committed (rule H8).
 
 ALONE_S: Final = 2.0
-"""After a group failed its members are tried alone for so long; the rest is told to come again."""
+"""The time limit for retrying a failed group's deliveries one by one.
+
+The remaining ones get a 503.
+"""
 GROUP_WAIT_MS: Final = 500
-"""How long a group waits for a lock on PostgreSQL. Another transaction that is still open may hold the
-identity of one event, and the other events must not wait for its end."""
+"""A group's lock timeout on PostgreSQL.
+
+Another open transaction may have inserted one of the events. The other events must not wait for it.
+"""
 ALONE_WAIT_MS: Final = 100
 HELD_S: Final = 5
-"""For so long a delivery that had to wait is told to come again, without another wait for it."""
+"""After a lock timeout, retries of that delivery get an immediate 503 for this many seconds."""
 
 DeliveryOutcome = tuple[ReceiptResult | RejectedDelivery, ...] | RejectedDelivery
-"""By event of a delivery, in its order; or one answer for the whole delivery."""
+"""One result per event, in order, or one rejection of the whole delivery."""
 
 
 _Identities = tuple[tuple[str, str, str], ...]
 
 
-class TooManyWaiting(Exception):  # noqa: N818  # an answer on its way, not a failure
-    """More waits than is bounded."""
+class TooManyWaiting(Exception):  # noqa: N818  # backpressure, not a failure
+    """The queue of deliveries that wait for a commit is full."""
 
 
 @dataclass(slots=True)
@@ -185,7 +201,7 @@ class _Waiting:
 
 
 class GroupLimits(NamedTuple):
-    """The bounds of groups."""
+    """The maximum deliveries and bytes in one group, and in the queue that waits for a group."""
 
     members: int = 64
     size: int = 4 * 1024 * 1024
@@ -194,7 +210,7 @@ class GroupLimits(NamedTuple):
 
 
 class ReceiptGroups:
-    """Takes admitted deliveries and answers each after its commit."""
+    """Stores verified deliveries with group commit."""
 
     def __init__(
         self,
@@ -217,13 +233,13 @@ class ReceiptGroups:
         self._waiting_size = 0
         self._committing: asyncio.Task[None] | None = None
         self._held: dict[_Identities, float] = {}
-        """Until when, by the monotonic clock in milliseconds."""
+        """Recently blocked deliveries, and when their block expires, in monotonic milliseconds."""
 
     async def take(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
-        """Keep a delivery's events in the next group.
+        """Store a delivery in the next group, and return its outcome after the commit.
 
         Raises:
-            TooManyWaiting: too much waits already.
+            TooManyWaiting: The queue is full.
         """
         if self._held.get(_identities(admitted), 0.0) > self._app_context.clock.monotonic_ms():
             return held()
@@ -242,11 +258,11 @@ class ReceiptGroups:
         return await member.done
 
     async def on_thread(self, work: Callable[[], None]) -> None:
-        """Run something of ours between two groups."""
+        """Run a function on the commit thread, between two groups."""
         await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     async def close(self) -> None:
-        """Finish what was begun."""
+        """Commit the waiting deliveries and stop the thread."""
         if self._committing is not None:
             await self._committing
         self._thread.shutdown(wait=False)
@@ -282,10 +298,10 @@ class ReceiptGroups:
     def _commit(
         self, group: Sequence[AdmittedDelivery], wait_ms: int = GROUP_WAIT_MS
     ) -> list[DeliveryOutcome]:
-        """Commit a group; if that fails and nothing of it was kept, every member alone (rule H15)."""
+        """Commit a group. If it is rolled back, retry each delivery separately (rule H15)."""
         try:
             outcomes = self._transact(group, wait_ms)
-        except Exception as e:  # noqa: BLE001  # whatever it is, no sender gets a 2xx for it
+        except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
             self._failed(e, len(group))
             if len(group) == 1 and is_held(e):
                 self._remember_held(group[0])
@@ -294,10 +310,10 @@ class ReceiptGroups:
         else:
             self._note("crash_point", {"point": "crash-3"})
             return outcomes
-        began_ms = self._app_context.clock.monotonic_ms()
+        started_ms = self._app_context.clock.monotonic_ms()
         alone: list[DeliveryOutcome] = []
         for admitted in group:
-            if self._app_context.clock.monotonic_ms() - began_ms > ALONE_S * 1000:
+            if self._app_context.clock.monotonic_ms() - started_ms > ALONE_S * 1000:
                 alone.append(unavailable())
             else:
                 alone += self._commit([admitted], ALONE_WAIT_MS)
@@ -327,17 +343,17 @@ class ReceiptGroups:
 def store_deliveries(
     db: AppConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
 ) -> list[DeliveryOutcome]:
-    """Keep a group of deliveries in the caller's transaction; one outcome for each."""
+    """Store deliveries in the caller's transaction, and return one outcome for each."""
     floors = {
         source_config.namespace: replay_floor(db.conn, source_config.namespace)
         for source_config in {
             admitted.source_config.namespace: admitted.source_config for admitted in group
         }.values()
-        # No other producer has a floor that is raised while the program runs.
+        # Only these sources can have a replay floor.
         if source_config.has_signed_event_time
     }
 
-    def _judged(
+    def _apply_floor(
         admitted: AdmittedDelivery, arrival: NewReceipt | RejectedDelivery
     ) -> NewReceipt | RejectedDelivery:
         if isinstance(arrival, RejectedDelivery):
@@ -347,14 +363,16 @@ def store_deliveries(
             return beyond_retention(admitted.source_config.namespace)
         return arrival
 
-    judged = [[_judged(admitted, arrival) for arrival in admitted.arrivals] for admitted in group]
-    arrivals = [a for each in judged for a in each if isinstance(a, NewReceipt)]
+    checked = [
+        [_apply_floor(admitted, arrival) for arrival in admitted.arrivals] for admitted in group
+    ]
+    arrivals = [a for each in checked for a in each if isinstance(a, NewReceipt)]
     note("crash_point", {"point": "crash-6"})
     taken = iter(store_receipts(db, arrivals))
     if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
         note("crash_point", {"point": "crash-5"})
     outcomes: list[DeliveryOutcome] = []
-    for each in judged:
+    for each in checked:
         outcome = tuple(a if isinstance(a, RejectedDelivery) else next(taken) for a in each)
         is_whole = len(outcome) == 1 and isinstance(outcome[0], RejectedDelivery)
         outcomes.append(outcome[0] if is_whole else outcome)  # type: ignore[arg-type]  # just checked
@@ -363,33 +381,39 @@ def store_deliveries(
 
 
 def unavailable(
-    detail: str = "it cannot be kept durably now", retry_after_s: int = 1
+    detail: str = "The delivery cannot be stored right now. Retry later.", retry_after_s: int = 1
 ) -> RejectedDelivery:
-    """Durability cannot be promised: come again."""
+    """Return a 503 that tells the sender to retry."""
     return RejectedDelivery(
         status=503, reason="temporarily_unavailable", detail=detail, retry_after_s=retry_after_s
     )
 
 
 def held() -> RejectedDelivery:
-    """Whether it was received before is decided in a transaction that is still open: come again."""
-    return unavailable("another transaction that is still open holds this event", HELD_S)
+    """Return the 503 for an event that another open transaction has inserted."""
+    return unavailable("Another open transaction is storing this event. Retry later.", HELD_S)
 
 
 def rejection_for(error: Exception) -> RejectedDelivery:
-    """What a sender is told of a failure: never a 2xx, and never a 500."""
+    """Return the rejection for a storage error. Its status is never 2xx or 500."""
     if is_held(error):
         return held()
     if isinstance(error, StorageError):
         if isinstance(error.__cause__, DataError):
-            return RejectedDelivery(status=400, reason="not_storable", detail="it cannot be stored")
+            return RejectedDelivery(
+                status=400,
+                reason="not_storable",
+                detail="The database cannot store this delivery's content.",
+            )
         if not error.is_outcome_known:
-            return unavailable("it is not known whether it was kept; a repeat is recognised")
+            return unavailable(
+                "The outcome of the commit is unknown. Retry; duplicates are detected."
+            )
     return unavailable()
 
 
 def _identities(admitted: AdmittedDelivery) -> _Identities:
-    """Which events a delivery brings, as far as they have an identity."""
+    """Return the identities of a delivery's events."""
     return tuple(
         (admitted.source_config.namespace, a.event.source, a.event.id)
         for a in admitted.arrivals
@@ -398,7 +422,7 @@ def _identities(admitted: AdmittedDelivery) -> _Identities:
 
 
 def _is_work(outcome: DeliveryOutcome) -> bool:
-    """Whether something new was kept; of a repeat nothing follows."""
+    """Return whether anything other than a duplicate was stored."""
     return not isinstance(outcome, RejectedDelivery) and any(
         isinstance(item, StoredReceipt | ConflictingReceipt) for item in outcome
     )
@@ -408,7 +432,7 @@ def _is_outcome_known(error: Exception) -> bool:
     return not isinstance(error, StorageError) or error.is_outcome_known
 
 
-# --- A receipt inside a user's own transaction, together with the change that it belongs to.
+# --- Receiving in the application's transaction
 
 
 class Acknowledged(NamedTuple):
@@ -429,10 +453,9 @@ def receive_in_transaction(
     *,
     note: EventCallback,
 ) -> DeliveryResponse:
-    """Take one delivery in the caller's transaction. Commits nothing; the answer is provisional.
+    """Verify and store a delivery in the caller's transaction, without committing.
 
-    The commit is made as durable as an acknowledgement needs it, which is the one setting that is
-    touched in a user's transaction.
+    The transaction's commit is made durable. No other setting is changed.
     """
     verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
     admitted = verifier.admit(Delivery(headers=headers, body=body), namespace)
@@ -458,9 +481,10 @@ def store_in_transaction(
 
 @contextmanager
 def bounded_waits(conn: Connection, wait_ms: int) -> Iterator[None]:
-    """Bound the waits for locks on PostgreSQL, within a savepoint.
+    """Limit lock waits on PostgreSQL within the block.
 
-    A wait that ends does not spoil the caller's transaction, and its own setting comes back.
+    The block runs in a savepoint, so a timeout does not abort the caller's transaction. The
+    caller's ``lock_timeout`` is restored afterwards.
     """
     if not is_postgres(conn.dialect):
         yield
@@ -472,23 +496,26 @@ def bounded_waits(conn: Connection, wait_ms: int) -> Iterator[None]:
         conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{before}'")
 
 
-# --- ``Receiver``: from the raw bytes of a delivery to an acknowledgement that is true.
+# --- The receiver
 
 BEAT_S: Final = 20.0
-"""How often the ingest clock is told that we can receive; well under ``receiving_time.HEARTBEAT_GAP_MAX_US``."""
+"""Seconds between heartbeats of the ingest clock. It must be well below ``database.HEARTBEAT_GAP_MAX_US``."""
 FLUSH_REJECTIONS_S: Final = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReceiverLimits:
-    """What one receiver takes. Sizes in bytes, times in seconds."""
+    """The request limits of a receiver. Sizes are in bytes and times in seconds."""
 
     headers: int = HEADERS_MAX
     header_bytes: int = 32 * 1024
     body_s: float = 30.0
-    """A body that is not here by then is given up."""
-    judging: int = 2
-    """Threads that authenticate and check; a user's slow check holds up one of them."""
+    """The timeout for reading a request body."""
+    verifier_threads: int = 2
+    """The number of threads that verify and validate deliveries.
+
+    A slow validator blocks one of them.
+    """
     sizes: GroupLimits = field(default_factory=GroupLimits)
 
 
@@ -496,12 +523,12 @@ class Receiver:
     """Verifies and stores the deliveries of one application.
 
     Args:
-        engine: of the records.
-        registry: what is declared, after the start.
-        note: takes events for logs and metrics.
-        bounds: what is taken at most.
-        is_grouping: share one commit between requests that wait together.
-        notify: tells the workers of this process that something was kept.
+        engine: The application's database.
+        registry: The registered sources and handlers.
+        note: The callback for log events and metrics.
+        bounds: The request limits.
+        is_grouping: Whether concurrent requests share one commit.
+        notify: Wakes this process's workers after an event was stored.
     """
 
     def __init__(
@@ -521,7 +548,9 @@ class Receiver:
         self.note = note
         self._app_context = app_context
         self._verifier: DeliveryVerifier | None = None
-        self._judges = ThreadPoolExecutor(self.bounds.judging, thread_name_prefix="landed-intake")
+        self._verifier_pool = ThreadPoolExecutor(
+            self.bounds.verifier_threads, thread_name_prefix="landed-intake"
+        )
         self._groups = ReceiptGroups(
             engine,
             app_context,
@@ -532,47 +561,47 @@ class Receiver:
         )
         self._rejections = RejectionCounter(engine, app_context, note=note)
         self._rates = TokenBuckets(app_context.clock)
-        self._chores: asyncio.Task[None] | None = None
+        self._maintenance: asyncio.Task[None] | None = None
         self._writing: Future[None] | None = None
         self._notify = notify
         self._is_closed = False
 
     async def receive(self, endpoint: str, headers: Headers, body: bytes) -> DeliveryResponse:
-        """Take one delivery, and answer only once it is durable (or will never be taken).
+        """Verify and store a delivery. Return an acknowledgement after the commit, or a rejection.
 
         Args:
-            endpoint: the path name it was sent to.
-            headers: by lower-case name, every line of each.
-            body: the raw bytes.
+            endpoint: The source's name.
+            headers: All values of each header, by lower-case name.
+            body: The raw request body.
         """
-        with span("landed.receive", endpoint=endpoint) as tell:
-            answer = await self._receive(endpoint, headers, body, tell)
-            _trace(tell, answer)
-            return answer
+        with span("landed.receive", endpoint=endpoint) as update_span:
+            response = await self._receive(endpoint, headers, body, update_span)
+            _trace(update_span, response)
+            return response
 
     async def _receive(
-        self, endpoint: str, headers: Headers, body: bytes, tell: SpanUpdater
+        self, endpoint: str, headers: Headers, body: bytes, update_span: SpanUpdater
     ) -> DeliveryResponse:
-        self._do_chores()
+        self._start_maintenance()
         if endpoint not in self.registry.sources:
             return self.reject(
                 RejectedDelivery(
-                    status=403, reason="no_endpoint", detail="no endpoint has this name"
+                    status=403, reason="no_endpoint", detail="No webhook source has this name."
                 )
             )
         loop = asyncio.get_running_loop()
         try:
             if self._verifier is None:
-                await loop.run_in_executor(self._judges, self.verifier)
+                await loop.run_in_executor(self._verifier_pool, self.verifier)
             verifier = self.verifier()
             admitted = await loop.run_in_executor(
-                self._judges,
+                self._verifier_pool,
                 partial(verifier.admit, Delivery(headers=headers, body=body), endpoint),
             )
         except LandedError as e:
             self.note("intake.failed", {"error": str(e), "members": 1})
             return unavailable()
-        except Exception as e:  # noqa: BLE001  # a bug of ours is no verdict on the event
+        except Exception as e:  # noqa: BLE001  # the sender should retry after a bug in Landed
             self.note("intake.failed", {"error": type(e).__name__, "members": 1})
             return unavailable()
         if isinstance(admitted, UnadmittedDelivery):
@@ -580,14 +609,18 @@ class Receiver:
         if (rate_limited := self._throttle(admitted)) is not None:
             return self.reject(rate_limited, admitted.source_config.namespace)
         events = [one.event for one in admitted.arrivals if isinstance(one, NewReceipt)]
-        tell(event=[event.id for event in events], key=[event.subject or "" for event in events])
+        update_span(
+            event=[event.id for event in events], key=[event.subject or "" for event in events]
+        )
         try:
             outcome = await self._groups.take(admitted)
         except TooManyWaiting:
-            return unavailable("too much waits to be kept")
+            return unavailable("Too many deliveries are waiting to be stored. Retry later.")
         if isinstance(outcome, RejectedDelivery):
             return self.reject(outcome, admitted.source_config.namespace)
-        tell(receipt=[one.receipt_id for one in outcome if not isinstance(one, RejectedDelivery)])
+        update_span(
+            receipt=[one.receipt_id for one in outcome if not isinstance(one, RejectedDelivery)]
+        )
         for item in outcome:
             if isinstance(item, RejectedDelivery):
                 self.reject(item, admitted.source_config.namespace)
@@ -604,32 +637,32 @@ class Receiver:
     def receive_sync(
         self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
     ) -> DeliveryResponse:
-        """Take one delivery on this thread, in the caller's transaction or in one of its own."""
+        """Verify and store a delivery synchronously, in ``conn`` or in a new transaction."""
         context = self._app_context
         # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
         verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
-        with span("landed.receive", endpoint=endpoint) as tell:
+        with span("landed.receive", endpoint=endpoint) as update_span:
             admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
-            answer: DeliveryResponse
+            response: DeliveryResponse
             if isinstance(admitted, UnadmittedDelivery):
-                answer = admitted.rejected
+                response = admitted.rejected
             elif (rate_limited := self._throttle(admitted)) is not None:
-                answer = rate_limited
+                response = rate_limited
             elif conn is not None:
-                answer = store_in_transaction(context.on(conn), admitted, note=self.note)
+                response = store_in_transaction(context.on(conn), admitted, note=self.note)
             else:
-                answer = self._commit_alone(admitted)
-            _trace(tell, answer)
-        if isinstance(answer, RejectedDelivery):
-            self.reject(answer, endpoint)
+                response = self._commit_alone(admitted)
+            _trace(update_span, response)
+        if isinstance(response, RejectedDelivery):
+            self.reject(response, endpoint)
             # On another thread: on SQLite, the caller's open transaction may block the write.
             if self._writing is None or self._writing.done():
-                self._writing = self._judges.submit(self._rejections.write)
-        return answer
+                self._writing = self._verifier_pool.submit(self._rejections.write)
+        return response
 
     def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryResponse:
         try:
-            answer = transact(
+            response = transact(
                 self.engine,
                 lambda conn: store_in_transaction(
                     self._app_context.on(conn), admitted, note=self.note
@@ -639,44 +672,44 @@ class Receiver:
             self.note("intake.failed", {"error": str(e), "members": 1})
             return rejection_for(e)
         self._notify()
-        return answer
+        return response
 
     def _throttle(self, admitted: AdmittedDelivery) -> RejectedDelivery | None:
         """Count an authentic delivery against its source's rate limit. Return a 429 if it exceeds the limit."""
         wait_s = self._rates.take(admitted.source_config)
         if wait_s is None:
             return None
-        detail = "more than this producer may send"
+        detail = "The source's rate limit was exceeded."
         return RejectedDelivery(
             status=429, reason="rate_limited", detail=detail, retry_after_s=wait_s
         )
 
     def now_us(self) -> int:
-        """By the host's clock, which signed times are compared with."""
+        """Return the host's time in microseconds since 1970, for checking signed timestamps."""
         return self._app_context.wall_us()
 
     def reject(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:
-        """Count a refusal. What may succeed when it comes again is not one."""
+        """Count a rejection, unless it is a 503, and return it."""
         if rejected.status != 503:
             self._rejections.count(namespace, rejected.reason, rejected.detail)
         return rejected
 
     async def flush_rejections(self) -> None:
-        """Write down at once what was refused; else it happens within a second or two."""
+        """Write the rejection counts now. Otherwise they are written about once per second."""
         await self._groups.on_thread(self._rejections.write)
 
     async def close(self) -> None:
-        """Answer what was taken, write down what was counted, and let go of the threads."""
+        """Finish the deliveries in progress, write the rejection counts and stop the threads."""
         self._is_closed = True
-        if self._chores is not None:
-            self._chores.cancel()
-            await asyncio.gather(self._chores, return_exceptions=True)
+        if self._maintenance is not None:
+            self._maintenance.cancel()
+            await asyncio.gather(self._maintenance, return_exceptions=True)
         if self._writing is not None:
             await asyncio.wrap_future(self._writing)
         if not self._rejections.is_empty:
             await self.flush_rejections()
         await self._groups.close()
-        self._judges.shutdown(wait=False)
+        self._verifier_pool.shutdown(wait=False)
 
     def verifier(self) -> DeliveryVerifier:
         """Return the verifier. The first call writes to the database."""
@@ -691,23 +724,23 @@ class Receiver:
             forms=forms,
         )
 
-    def _do_chores(self) -> None:
+    def _start_maintenance(self) -> None:
         if self._is_closed:
             return
-        if self._chores is None or self._chores.done():
-            self._chores = asyncio.create_task(self._keep_house(), name="landed intake")
+        if self._maintenance is None or self._maintenance.done():
+            self._maintenance = asyncio.create_task(self._maintain(), name="landed intake")
 
     def start(self) -> None:
-        """Begin to tell the ingest clock that we can receive; the first delivery does so as well."""
-        self._do_chores()
+        """Start the heartbeat of the ingest clock. The first delivery also starts it."""
+        self._start_maintenance()
 
-    async def _keep_house(self) -> None:
-        """Beat, and write refusals, as long as the receiver is open."""
-        beaten_ms: float | None = None
+    async def _maintain(self) -> None:
+        """Send heartbeats and write rejection counts until the receiver is closed."""
+        heartbeat_ms: float | None = None
         while True:
             now_ms = float(self._app_context.clock.monotonic_ms())
-            if beaten_ms is None or now_ms - beaten_ms >= BEAT_S * 1000:
-                beaten_ms = now_ms
+            if heartbeat_ms is None or now_ms - heartbeat_ms >= BEAT_S * 1000:
+                heartbeat_ms = now_ms
                 await self._groups.on_thread(self._beat)
             if not self._rejections.is_empty:
                 await self.flush_rejections()
@@ -725,15 +758,15 @@ class Receiver:
             self.note("intake.failed", {"error": str(e), "members": 0})
 
 
-def _trace(tell: SpanUpdater, answer: DeliveryResponse) -> None:
-    if isinstance(answer, RejectedDelivery):
-        tell(outcome=answer.reason, error=answer.detail)
+def _trace(update_span: SpanUpdater, response: DeliveryResponse) -> None:
+    if isinstance(response, RejectedDelivery):
+        update_span(outcome=response.reason, error=response.detail)
     else:
-        tell(outcome=[disposition_name(item) for item in answer.items])
+        update_span(outcome=[disposition_name(item) for item in response.items])
 
 
 def disposition_name(item: ReceiptResult | RejectedDelivery) -> str:
-    """One word for what became of an event, as answers and logs carry it."""
+    """Return an event's disposition as it appears in responses and logs, such as ``duplicate``."""
     match item:
         case StoredReceipt(disposition=disposition):
             return disposition

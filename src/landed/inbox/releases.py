@@ -1,7 +1,7 @@
-"""Tracks the function names of each release, and reports tasks that no function handles.
+"""Tracking of each release's function names, and incidents for tasks that no function handles.
 
-What was asked for is known by the name of its function. Under another name it would be done again for every
-key, and what waits under the old one would never be done.
+Stored work refers to a function by name. After a rename, the function would run again for every
+key, and tasks under the old name would never run.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from landed.worker import incidents, tasks
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
-# --- The names of a program's functions, as its database has seen them.
+# --- Function names
 
 _LOG: Final = logging.getLogger("landed")
 _PREFIX: Final = "function/"
@@ -36,13 +36,16 @@ _IN_USE, _RETIRED = "in use", "retired"
 
 
 def release() -> str:
-    """What people call the program that runs now."""
+    """Return the running release's name for messages, from ``LANDED_RELEASE``."""
     name = os.environ.get("LANDED_RELEASE")
-    return f"release {name}" if name else "the program"
+    return f"release {name}" if name else "the application"
 
 
 class Renamed(NamedTuple):
-    """What a program no longer has, and what it has for the first time. Both: perhaps a new name."""
+    """The functions that a release has removed and added.
+
+    If there are both, one may have been renamed.
+    """
 
     gone: tuple[str, ...]
     new: tuple[str, ...]
@@ -90,7 +93,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
 
 
 def compare(conn: Connection, declared: Collection[str]) -> Renamed:
-    """Compare what a program declares, each as ``effect refund``, with what the database remembers."""
+    """Compare a release's functions, such as ``effect refund``, with those stored in the database."""
     rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_PREFIX)))
     known = {row.name.removeprefix(_PREFIX): row.value for row in rows}
     return Renamed(
@@ -100,19 +103,22 @@ def compare(conn: Connection, declared: Collection[str]) -> Renamed:
 
 
 def remember(conn: Connection, declared: Collection[str]) -> None:
-    """The program has these functions."""
+    """Mark functions as in use."""
     for name in sorted(declared):
         migrations.write(conn, _PREFIX + name, _IN_USE)
 
 
 def store_subjects(conn: Connection, abouts: Mapping[str, str]) -> None:
-    """What the keys of effects and jobs are about: ``order``, by the name of the function."""
+    """Store the subject prefix of each effect and job, such as ``order``, by function name."""
     for name, about in sorted(abouts.items()):
         migrations.write(conn, _ABOUT + name, about)
 
 
 def abouts(conn: Connection) -> Mapping[str, str]:
-    """What the keys of effects and jobs are about; the same for tools that do not load the program."""
+    """Return the stored subject prefixes by function name.
+
+    Commands can use them without the application.
+    """
     rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_ABOUT)))
     return {row.name.removeprefix(_ABOUT): row.value for row in rows}
 
@@ -142,7 +148,7 @@ def retire_aliases(conn: Connection, aliases: Collection[str]) -> None:
         conn.execute(update(meta).where(meta.c.name == _PREFIX + name).values(value=_RETIRED))
 
 
-# --- Incidents for work that the running release has no function for, or cannot read.
+# --- Incidents for tasks that the running release cannot run
 
 UNREADABLE: Final = "unreadable"
 """The kind of these incidents."""

@@ -1,7 +1,7 @@
-"""Computes retention periods, and erases the payloads and identities that have passed them.
+"""Retention periods, and erasure of the payloads and identities that have passed them.
 
-Duplicate detection never depends on what is erased here: digests and fingerprints stay where they
-are (rule H39).
+Erasure has two levels: payloads (1) and readable identities (2). Digests and fingerprints are
+retained, so duplicate detection does not depend on erased data (rule H39).
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ from landed.inbox.classification import SourceConfig
 from landed.worker.incidents import IS_OPEN
 from landed.worker.registry import Registry
 
-# --- Readable data, removed in place: payloads (level 1), then identities (level 2). Digests stay.
+# --- Erasing rows in place
 
 DIGEST_PREFIX: Final = "sha256:"
 _STANDING: Final = (
@@ -72,11 +72,13 @@ _STANDING: Final = (
     effects.c.is_contradicted.is_(False),
     effects.c.held_by.is_(None),
 )
-"""The conditions of the reading, once more in the update: it never overwrites a later change."""
+"""The selection's conditions, repeated in the update so that it skips an effect that changed in
+between.
+"""
 
 
 def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
-    """Level 1 of receipts: bodies, headers, recovery payloads, evidence, and what was passed on."""
+    """Erase the bodies, headers, conflicting payloads and finished messages of receipts (level 1)."""
     if not ids:
         return
     db.conn.execute(
@@ -101,7 +103,10 @@ def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
 
 
 def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Level 2 of receipts: the readable identity. The keyed digest goes on recognising repeats."""
+    """Erase the readable identities of receipts (level 2).
+
+    Their keyed digests still detect duplicates.
+    """
     if not ids:
         return
     conn.execute(
@@ -119,7 +124,7 @@ def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Level 1 of effects: what was sent and what came back; their digests stay."""
+    """Erase the arguments, results and errors of effects (level 1). Their digests are retained."""
     if not ids:
         return
     conn.execute(
@@ -135,7 +140,7 @@ def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Level 2 of effects: key, correlation and the recipient's reference, which leaves its digest."""
+    """Erase the keys, correlations and recipient references of effects (level 2)."""
     if not ids:
         return
     refs = conn.execute(
@@ -167,14 +172,14 @@ def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def reference_digest(reference: str) -> str:
-    """What stays of a recipient's reference, so that a late answer can still be compared."""
+    """Return the digest of a recipient's reference, for comparison with late responses."""
     if reference.startswith(DIGEST_PREFIX):
         return reference
     return DIGEST_PREFIX + hashlib.sha256(reference.encode()).hexdigest()
 
 
 def notes(conn: Connection, ids: Sequence[UUID]) -> None:
-    """What people and checks wrote about these subjects, where a review is closed."""
+    """Erase the descriptions and resolution notes of these subjects' closed incidents."""
     if not ids:
         return
     conn.execute(
@@ -185,7 +190,7 @@ def notes(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def _passed_on(conn: Connection, cause_ids: Sequence[UUID]) -> None:
-    """Bodies of outbox rows that went out; one that is still open keeps what it will send."""
+    """Erase the bodies of the finished outbox messages that these receipts or effects caused."""
     conn.execute(
         update(outbox)
         .where(
@@ -196,7 +201,9 @@ def _passed_on(conn: Connection, cause_ids: Sequence[UUID]) -> None:
     )
 
 
-# --- What may be forgotten: settled things only (rule H37), in place, with a report.
+# --- Scheduled erasure
+#
+# Only completed work is erased (rule H37), and each batch is reported.
 
 DAY_US: Final = 24 * 3_600_000_000
 BATCH: Final = 500
@@ -206,20 +213,20 @@ _TERMINAL = [state.value for state in TERMINAL]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetentionPolicy:
-    """Ages, microseconds since settlement, at which readable data go. None or absent: never.
+    """The ages at which data is erased, in microseconds. ``None`` or no entry means never.
 
-    They are computed by ``declaring.retention``, not typed in.
+    ``policy_of`` computes them from the application's configuration.
     """
 
     payload_us: int | None = 14 * DAY_US
-    """Payloads and results: as long as a person may still need to look or release."""
+    """The age for payloads and results. It covers the time in which an operator may need them."""
     receipts_us: Mapping[str, int | None] = field(default_factory=dict)
     """Identities of receipts, by namespace."""
     effects_us: Mapping[str, int | None] = field(default_factory=dict)
     """Identities of effects, by recipient."""
 
     def declaration(self) -> bytes:
-        """The policy as canonical bytes, kept with every report."""
+        """Return the policy as canonical JSON, which is stored with every report."""
         return canonical_json(
             {
                 "payload_us": self.payload_us,
@@ -241,13 +248,15 @@ class Erased(NamedTuple):
 
     @property
     def total(self) -> int:
+        """The total number of erased rows."""
         return sum(self)
 
 
 def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
-    """Note which receipts have nothing open left; their age starts here.
+    """Mark completed receipts, which starts their retention period, and return their number.
 
-    Settled: every handling is done or given up, and every effect that it caused is terminal.
+    A receipt is completed when all its tasks are done or cancelled, and all its effects are in a
+    final state.
     """
     due = (
         select(receipts.c.receipt_id)
@@ -279,10 +288,10 @@ def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
 
 
 def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH) -> Erased:
-    """Erase one batch of whatever is old enough, with its report; call again until nothing is left.
+    """Erase one batch of expired data and return the counts. Call this again until they are zero.
 
-    Transaction: rows erased and the report, or nothing. Guards are those of every
-    other update: what became open meanwhile is left alone.
+    The erasure and its report commit atomically. Rows that have been reopened in the meantime are
+    skipped.
     """
     first = _due_receipts(db, [(None, policy.payload_us)], level=0, limit=limit)
     second = _due_receipts(db, list(policy.receipts_us.items()), level=1, limit=limit)
@@ -301,12 +310,13 @@ def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH)
 
 
 def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID], list[UUID]]:
-    """Erase what is readable of a subject at once; its repeats stay duplicates.
+    """Erase a subject's payloads and identities now. Redeliveries still count as duplicates.
 
-    Returns the receipts and the effects that were erased.
+    Returns:
+        The ids of the erased receipts and of the erased effects.
 
     Raises:
-        ActionRejectedError: something of it is still open; the message says what.
+        ActionRejectedError: One of the subject's events is not completed.
     """
     found = db.conn.execute(
         select(receipts.c.receipt_id, receipts.c.settled_at, receipts.c.disposition).where(
@@ -316,8 +326,8 @@ def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID
     waiting = [row.receipt_id for row in found if row.settled_at is None]
     if waiting:
         raise ActionRejectedError(
-            f"{len(waiting)} events of it are not settled, the first is {waiting[0]}: finish or "
-            "reject them, then erase"
+            f"{len(waiting)} events of this subject are not completed, starting with "
+            f"{waiting[0]}. Complete or reject them, then erase again."
         )
     ids = [row.receipt_id for row in found]
     caused = _effects_of(db.conn, ids)
@@ -332,32 +342,32 @@ def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID
 
 
 def replay_floor(conn: Connection, namespace: str) -> int | None:
-    """Events of a producer older than this are refused, microseconds since 1970; None: no floor."""
+    """Return the oldest event time that a source accepts, in microseconds, or ``None``."""
     value = migrations.read(conn, f"replay_floor/{namespace}")
     return None if value is None else int(value)
 
 
 def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) -> None:
-    """Raise a producer's replay floor, which alone allows digests to go.
+    """Raise a source's replay floor. Only digests of events before the floor may be deleted.
 
     Raises:
-        ActionRejectedError: its events carry no signed time, or the floor would sink.
+        ActionRejectedError: The source signs no event time, or the new floor is lower.
     """
     if not source_config.has_signed_event_time:
         raise ActionRejectedError(
-            f"{source_config.namespace} signs no event time: old events could not be told from new ones, "
-            "so their digests stay"
+            f"{source_config.namespace} signs no event time, so old events cannot be "
+            "distinguished from new ones. It cannot have a replay floor."
         )
     known = replay_floor(conn, source_config.namespace)
     if known is not None and floor_us < known:
         raise ActionRejectedError(
-            f"the replay floor of {source_config.namespace} is {known} and never sinks"
+            f"The replay floor of {source_config.namespace} is {known} and cannot be lowered."
         )
     migrations.write(conn, f"replay_floor/{source_config.namespace}", str(floor_us))
 
 
 def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
-    """Write down what was erased under which policy (rule H41)."""
+    """Store a report of the erased rows and the policy that applied (rule H41)."""
     db.conn.execute(
         insert(erasure_reports).values(
             report_id=db.new_id(),
@@ -371,12 +381,16 @@ def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]
 
 
 _Ages = Sequence[tuple[str, int | None]] | Sequence[tuple[None, int | None]]
-"""Ages by name; the one under None holds for every name."""
+"""Ages by name. The age for ``None`` applies to every name."""
 _Age = Callable[[int], ColumnElement[bool]]
 
 
 def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
-    """Payloads age by the wall clock. Identities age only while late duplicates could be received."""
+    """Return a builder of age conditions.
+
+    Payloads age by the wall clock. Identities age only while the receiver is running, because
+    duplicates may be waiting while it is down.
+    """
     at = db.now
 
     def holds(age_us: int) -> ColumnElement[bool]:
@@ -391,7 +405,7 @@ def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
 
 
 def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElement[bool]]:
-    """For each age that is known, whether a row has that name and is so old."""
+    """Return one condition for each finite age, which matches the rows of that name and age."""
     return [
         old_enough(age) if name is None else and_(column == name, old_enough(age))
         for name, age in ages
@@ -442,36 +456,35 @@ def _due(
     level: int,
     limit: int,
 ) -> list[UUID]:
-    """What is settled and looked at by nobody, the eldest of each age first."""
+    """Return completed rows that are old enough and have no open incident, oldest first."""
     settled = select(id).where(
         table.c.settled_at.is_not(None),
-        table.c.erased_level == literal_column(str(level)),  # as its index has it
+        table.c.erased_level == literal_column(str(level)),  # a literal, to match the index
         _has_no_open_incident(conn, id),
         condition,
     )
     found: list[UUID] = []
-    for is_old in ages:  # one by one: for all at once, what is still young would be walked through
-        eldest = settled.where(is_old).order_by(table.c.settled_at).limit(limit - len(found))
-        found += conn.execute(eldest).scalars()
+    for is_old in ages:  # a combined query would scan the rows that are too young
+        oldest = settled.where(is_old).order_by(table.c.settled_at).limit(limit - len(found))
+        found += conn.execute(oldest).scalars()
     return found
 
 
 def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
-    """Something that it caused is still to be handed on.
+    """Return the condition that a receipt or effect has an unfinished outbox row.
 
-    Not in the words of the index of what is open: PostgreSQL would walk through all that is open, for
-    each row, instead of asking for what this one caused.
+    It deliberately does not match the partial index of open rows. PostgreSQL would scan that index
+    for each row instead of looking up the cause.
     """
     return exists().where(outbox.c.cause_id == cause, outbox.c.state.not_in(["done", "cancelled"]))
 
 
 def _has_no_open_incident(conn: Connection, column: Column[UUID]) -> ColumnElement[bool]:
-    """No review of it is open."""
     return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, column))
 
 
 def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:
-    """Terminal effects that these receipts, and nothing else, asked for."""
+    """Return the effects in a final state that only these receipts enqueued."""
     if not receipt_ids:
         return []
     causes = [str(receipt_id) for receipt_id in receipt_ids]
@@ -493,14 +506,15 @@ def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:
     )
 
 
-# --- How long what is declared must be remembered, and what follows.
+# --- Retention periods
 #
-# Limits that would erase records too early are refused; what is old enough is erased after its retention period, or at the limit.
+# Data is erased after its computed period, or at a configured limit. A limit that is too short is
+# rejected.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetentionPeriods:
-    """Return all of the application's retention periods."""
+    """All retention periods of an application."""
 
     receipts: Mapping[str, RetentionPeriod] = field(default_factory=dict)
     """By namespace."""
@@ -509,9 +523,10 @@ class RetentionPeriods:
 
 
 def periods_of(registry: Registry, installation: InstallationDelays) -> RetentionPeriods:
-    """Compute the retention periods of what is declared.
+    """Compute the retention periods of the registered sources and recipients.
 
-    Any producer may cause an effect at any recipient: handlers say which only when they run.
+    Any source is assumed to cause effects at any recipient, because that is known only when
+    handlers run.
     """
     sources = {name: spans_of(source_config) for name, source_config in registry.sources.items()}
     return RetentionPeriods(
@@ -524,7 +539,7 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
 
 
 def spans_of(source_config: SourceConfig) -> SourceDelays:
-    """What a producer's declaration says of late deliveries."""
+    """Return how late a source's deliveries can arrive."""
     return SourceDelays(
         retry_s=source_config.retry_s,
         transit_s=source_config.transit_s,
@@ -533,7 +548,10 @@ def spans_of(source_config: SourceConfig) -> SourceDelays:
 
 
 def memory_of(contract: Contract) -> RecipientDelays:
-    """What a contract says of the recipient's memory; without keys there is none to outlast."""
+    """Return how long a recipient retries and retains keys.
+
+    Without idempotency keys, the key retention is zero.
+    """
     controls = [
         control.retention_s
         for control in (contract.fence, contract.tombstone)
@@ -548,7 +566,7 @@ def memory_of(contract: Contract) -> RecipientDelays:
 
 
 def policy_of(registry: Registry) -> RetentionPolicy:
-    """At which ages the housekeeper may erase: the declared limits, or the computed periods."""
+    """Return the ages at which data is erased: the configured limits, or else the computed periods."""
     installation, limits = registry.installation, registry.limits
     periods = periods_of(registry, installation)
     return RetentionPolicy(
@@ -559,23 +577,23 @@ def policy_of(registry: Registry) -> RetentionPolicy:
 
 
 def check_retention(registry: Registry) -> None:
-    """Refuse to work under settings that forget what may still arrive (rule H36).
+    """Check that no retention limit erases a record while a duplicate can still arrive (rule H36).
 
     Raises:
-        ConfigurationError: one sentence with every limit that is too low, and the numbers.
+        ConfigurationError: A limit is too short. The message lists all such limits.
     """
-    refused = list(unsafe(registry, registry.installation, registry.limits))
-    if refused:
+    problems = list(unsafe(registry, registry.installation, registry.limits))
+    if problems:
         raise ConfigurationError(
-            f"Landed would erase records too early: {'; '.join(refused)}. Change the limits or the "
-            "declarations; 'landed retention explain' shows every path"
+            f"Landed would erase records too early: {'; '.join(problems)}. Change these "
+            "settings. `landed retention explain` shows how each period is computed."
         )
 
 
 def unsafe(
     registry: Registry, installation: InstallationDelays, limits: RetentionLimits
 ) -> Iterator[str]:
-    """Say which limits would forget something that may still arrive; each line names the numbers."""
+    """Yield a message for each retention limit that is too short."""
     periods = periods_of(registry, installation)
     for kind, limit, found in (
         ("receipts of", limits.receipts_s, periods.receipts),
@@ -590,26 +608,26 @@ def unsafe(
             source_config.retry_s > limits.receipts_s  # type: ignore[operator]  # neither is None here
         ):
             yield (
-                f"{name} retries for {days(source_config.retry_s)}, longer than the "
-                f"{days(limits.receipts_s)} that its receipts would live"
+                f"{name} retries for {days(source_config.retry_s)}, but its receipts would be "
+                f"retained for only {days(limits.receipts_s)}"
             )
     operator_s = 0.0 if installation.operator_s is None else installation.operator_s
     if limits.payloads_s is not None and limits.payloads_s < operator_s:
         yield (
-            f"payloads would go after {days(limits.payloads_s)}, but a person may need them for "
-            f"{days(operator_s)}"
+            f"payloads would be erased after {days(limits.payloads_s)}, but an operator may "
+            f"need them for {days(operator_s)}"
         )
     for name, contract in sorted(registry.recipients.items()):
         retention_s = None if contract.key is None else contract.key.retention_s
         if retention_s is not None and contract.retry_window_s > retention_s:
             yield (
-                f"{name} forgets a key after {days(retention_s)}, but attempts go on for "
-                f"{days(contract.retry_window_s)}"
+                f"{name} retains idempotency keys for {days(retention_s)}, but retries "
+                f"continue for {days(contract.retry_window_s)}"
             )
 
 
 def days(seconds: float | None) -> str:
-    """A span for people."""
+    """Format a duration in days."""
     if seconds is None:
         return "an unknown time"
     return f"{seconds / DAY_S:.2f} days"
@@ -623,9 +641,12 @@ def _us(limit_s: float | None, computed_s: float | None) -> int | None:
 def _below(what: str, limit: float, period: RetentionPeriod) -> Iterator[str]:
     if period.length_s is None:
         unknown = ", ".join(period.unknown_inputs)
-        yield f"{what} may not be forgotten after {days(limit)}: nobody knows {unknown}"
+        yield (
+            f"{what} cannot be erased after {days(limit)}, because these values are unknown: "
+            f"{unknown}"
+        )
     elif limit < period.length_s:
         yield (
-            f"{what} would be forgotten after {days(limit)}, but the path "
+            f"{what} would be erased after {days(limit)}, but the path "
             f"{period.binding.name!r} needs {days(period.length_s)}"
         )

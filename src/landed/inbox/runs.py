@@ -1,7 +1,7 @@
-"""Runs: labelled, approved, rate-limited batches of events.
+"""The stored state of replays: their plans, approvals, rate limits and counters.
 
-A run never bypasses anything: its items go through the functions of live traffic, and are counted in
-the transaction that keeps them.
+A replay (called a run in this module) passes its items through the same code as live traffic. Items
+are counted in the transaction that stores them.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ REPROCESS: Final = "reprocess"
 RERUN: Final = "rerun"
 _MILLI: Final = 1000
 _MILLITOKEN_US: Final = 1000
-"""At one token a second, one thousandth of it takes a thousand microseconds."""
+"""Microseconds per thousandth of a token, at a rate of one token per second."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ceilings:
-    """What a run may do at most; None: no bound."""
+    """The limits at which a replay pauses. ``None`` means no limit."""
 
     events: int | None = None
     receipts: int | None = None
@@ -44,25 +44,26 @@ class Ceilings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunPlan:
-    """What a run would do. Its digest is what a person approves; another plan needs another one."""
+    """The plan of a replay. An operator approves its digest, so any change needs a new approval."""
 
     kind: str
-    """``backfill``: events from outside that we may not have; ``reprocess``: events that were set aside;
-    ``rerun``: events that were handled."""
+    """``backfill`` for deliveries from a file, ``reprocess`` for quarantined events, or ``rerun``
+    for handled events.
+    """
     label: str
     namespace: str
     source: str
     selection: Mapping[str, Json] = field(default_factory=dict)
     ceilings: Ceilings = field(default_factory=Ceilings)
     rate_per_s: float | None = None
-    """Items a second over all workers, with bursts of one second."""
+    """Items per second across all workers, with bursts of up to one second."""
     is_stale_approved: bool = False
-    """Old attempt times pass, marked as such. A signature that does not verify never does."""
+    """Accept old signed timestamps and mark those receipts. Signatures must still be valid."""
     is_sensitive: bool = False
-    """Another person than the requester must approve it."""
+    """Require an approver other than the requester."""
 
     def declaration(self) -> bytes:
-        """The plan as canonical bytes."""
+        """Return the plan as canonical JSON."""
         bounds = self.ceilings
         return canonical_json(
             {
@@ -79,21 +80,23 @@ class RunPlan:
         )
 
     def digest(self) -> bytes:
-        """SHA-256 over the plan, 32 bytes."""
+        """Return the plan's SHA-256 digest."""
         return fingerprint_raw(self.declaration()).digest
 
 
 def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
-    """Write down a run as a draft. It does nothing before it is approved."""
+    """Store a replay as a draft and return its id. It does not run until it is approved."""
     if plan.kind not in (BACKFILL, REPROCESS, RERUN):
-        raise ActionRejectedError(f"a run is {BACKFILL}, {REPROCESS} or {RERUN}, not {plan.kind!r}")
+        raise ActionRejectedError(
+            f"A replay's kind must be {BACKFILL}, {REPROCESS} or {RERUN}, not {plan.kind!r}."
+        )
     replay_id = db.new_id()
     at = db.now
     db.conn.execute(
         insert(replays).values(
             replay_id=replay_id,
             requested_by=by,
-            reason=_stated(why),
+            reason=_checked_reason(why),
             state="draft",
             created_at=at,
             changed_at=at,
@@ -104,33 +107,36 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
 
 
 def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) -> None:
-    """Approve exactly the plan with this digest (rule H29).
+    """Approve a draft, if its plan has this digest (rule H29).
 
     Raises:
-        ApprovalMissingError: the plan is another one, or its requester may not approve it.
-        ActionRejectedError: it is not a draft.
+        ApprovalMissingError: The digest differs, or the requester may not approve a sensitive
+            replay.
+        ActionRejectedError: The replay is not a draft.
     """
     run = load(db.conn, replay_id)
     if run["plan_digest"] != plan_digest:
         raise ApprovalMissingError(
-            f"the plan of run {replay_id} is {run['plan_digest'].hex()[:16]} now; look at it again"
+            f"The plan of replay {replay_id} has the digest {run['plan_digest'].hex()[:16]}. "
+            "Review the plan again."
         )
     if json.loads(run["plan"])["is_sensitive"] and by == run["requested_by"]:
         raise ApprovalMissingError(
-            f"{run['namespace']} is sensitive: another person than {by} must approve the run"
+            f"This replay of {run['namespace']} is sensitive, so someone other than {by} "
+            "must approve it."
         )
     _change(db, replay_id, frm=("draft",), to="approved", approved_by=by, verb="be approved")
 
 
 def start(db: AppConnection, replay_id: UUID) -> None:
-    """Let an approved or paused run go on.
+    """Start an approved replay, or resume a paused one.
 
     Raises:
-        ApprovalMissingError: it is not approved.
-        ActionRejectedError: it is over.
+        ApprovalMissingError: The replay is not approved.
+        ActionRejectedError: The replay is completed or aborted.
     """
     if load(db.conn, replay_id)["state"] == "draft":
-        raise ApprovalMissingError(f"run {replay_id} is a draft: it must be approved first")
+        raise ApprovalMissingError(f"Replay {replay_id} is a draft. It must be approved first.")
     _change(
         db,
         replay_id,
@@ -142,7 +148,7 @@ def start(db: AppConnection, replay_id: UUID) -> None:
 
 
 def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapping]:
-    """Runs that are approved or go on, and read no file; the oldest first."""
+    """Return the approved and running replays that need no file, oldest first."""
     found = select(replays).where(
         replays.c.state.in_(("approved", "running")),
         replays.c.kind != BACKFILL,
@@ -152,7 +158,10 @@ def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapp
 
 
 def begin(db: AppConnection, replay_id: UUID) -> None:
-    """Let an approved run begin; no other, for it may have been paused since it was looked at."""
+    """Start a replay only if its state is still ``approved``.
+
+    It may have been paused since it was read.
+    """
     db.conn.execute(
         update(replays)
         .where(replays.c.replay_id == replay_id, replays.c.state == "approved")
@@ -161,7 +170,7 @@ def begin(db: AppConnection, replay_id: UUID) -> None:
 
 
 def pause(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
-    """Stop a run until it is started again. Returns whether it was running."""
+    """Pause a replay, and return whether it was running."""
     paused = db.conn.execute(
         update(replays)
         .where(replays.c.replay_id == replay_id, replays.c.state == "running")
@@ -171,7 +180,7 @@ def pause(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
 
 
 def pause_all(db: AppConnection, *, because: str) -> int:
-    """Stop every running run, until it is started again; returns how many went."""
+    """Pause all running replays, and return their number."""
     paused = db.conn.execute(
         update(replays)
         .where(replays.c.state == "running")
@@ -181,12 +190,12 @@ def pause_all(db: AppConnection, *, because: str) -> int:
 
 
 def complete(db: AppConnection, replay_id: UUID) -> None:
-    """Note that every item was taken."""
+    """Mark a running replay as completed."""
     _change(db, replay_id, frm=("running",), to="completed", verb="be completed")
 
 
 def abort(db: AppConnection, replay_id: UUID, *, because: str) -> None:
-    """Give a run up for good; what it did stays, labelled."""
+    """Abort a replay permanently. Items that it has processed are not rolled back."""
     _change(
         db,
         replay_id,
@@ -198,35 +207,35 @@ def abort(db: AppConnection, replay_id: UUID, *, because: str) -> None:
 
 
 def load(conn: Connection, replay_id: UUID) -> RowMapping:
-    """One run as it stands.
+    """Return a replay's row.
 
     Raises:
-        ActionRejectedError: there is none.
+        ActionRejectedError: The replay does not exist.
     """
     row = conn.execute(select(replays).where(replays.c.replay_id == replay_id)).mappings().first()
     if row is None:
-        raise ActionRejectedError(f"there is no run {replay_id}")
+        raise ActionRejectedError(f"There is no replay {replay_id}.")
     return row
 
 
 def selection_of(run: RowMapping) -> Mapping[str, Json]:
-    """Which events a run takes, as its plan says."""
+    """Return the event selection from a replay's plan."""
     selection: Mapping[str, Json] = json.loads(run["plan"])["selection"]
     return selection
 
 
 def all_runs(conn: Connection, *, limit: int = 100) -> list[RowMapping]:
-    """Runs, the newest first."""
+    """Return the replays, newest first."""
     return list(
         conn.execute(select(replays).order_by(replays.c.created_at.desc()).limit(limit)).mappings()
     )
 
 
 def take_tokens(db: AppConnection, replay_id: UUID, *, wanted: int) -> int:
-    """Take leave for so many items from the run's bucket; returns how many were given.
+    """Take up to ``wanted`` tokens from a replay's rate limit, and return how many were granted.
 
-    The bucket lives in the database and is shared by all workers; a restart does not refill it. It
-    holds one second's worth at most, and starts empty.
+    The bucket is stored in the database and shared by all workers, so a restart does not refill it.
+    It starts empty and holds at most one second of tokens.
     """
     statement = select(
         replays.c.state,
@@ -263,19 +272,19 @@ def count_items(
     taken: Sequence[ReceiptResult],
     rejected: int = 0,
 ) -> None:
-    """Count items and move the cursor, in the transaction that keeps them (rule H30).
+    """Update a replay's counters and cursor in the transaction that stores the items (rule H30).
 
     Args:
-        db: the transaction of ``receipts.store_receipts``.
-        replay_id: whose items they are.
-        cursor_from: where the caller read from: another worker's progress refuses it.
-        cursor_to: the first item that is still to be taken.
-        taken: what ``receipts.store_receipts`` returned.
-        rejected: items refused before receipt.
+        db: The transaction that stored the receipts.
+        replay_id: The replay.
+        cursor_from: The cursor at which the caller started reading.
+        cursor_to: The position of the next unprocessed item.
+        taken: The results of storing the receipts.
+        rejected: The number of items that were rejected without a receipt.
 
     Raises:
-        CeilingReachedError: roll back, then pause the run.
-        ActionRejectedError: the run does not run, or another worker moved its cursor.
+        CeilingReachedError: A limit is exceeded. Roll back, then pause the replay.
+        ActionRejectedError: The replay is not running, or another worker has moved its cursor.
     """
     tally = tally_of(taken)
     counted = db.conn.execute(
@@ -306,7 +315,7 @@ def count_items(
     ).first()
     if counted is None:
         raise ActionRejectedError(
-            f"run {replay_id} does not run, or its cursor is not {cursor_from}"
+            f"Replay {replay_id} is not running, or its cursor is no longer {cursor_from}."
         )
     receipts_made = counted.accepted + counted.ignored + counted.quarantined
     for name, done, most in (
@@ -316,12 +325,12 @@ def count_items(
     ):
         if most is not None and done > most:
             raise CeilingReachedError(
-                f"run {replay_id} may have {most} {name}; this would be {done}"
+                f"Replay {replay_id} is limited to {most} {name}, and this would be {done}."
             )
 
 
 def tally_of(taken: Sequence[ReceiptResult]) -> dict[str, int]:
-    """Count what became of items, in the words of a run's counters."""
+    """Count results by the names of a replay's counters."""
     tally = dict.fromkeys(("accepted", "duplicates", "ignored", "quarantined", "conflicts"), 0)
     for item in taken:
         if isinstance(item, DuplicateReceipt):
@@ -364,16 +373,16 @@ def _change(
         .values(state=to, changed_at=db.now, **values)
     )
     if changed.rowcount != 1:
-        raise _refused(db.conn, replay_id, verb)
+        raise _state_error(db.conn, replay_id, verb)
 
 
-def _refused(conn: Connection, replay_id: UUID, verb: str) -> ActionRejectedError:
+def _state_error(conn: Connection, replay_id: UUID, verb: str) -> ActionRejectedError:
     return ActionRejectedError(
-        f"run {replay_id} is {load(conn, replay_id)['state']}: it cannot {verb}"
+        f"Replay {replay_id} is {load(conn, replay_id)['state']}, so it cannot {verb}."
     )
 
 
-def _stated(why: str) -> str:
+def _checked_reason(why: str) -> str:
     if not why.strip():
-        raise ActionRejectedError("say why: a reason is kept with every run")
+        raise ActionRejectedError("A replay needs a reason. Pass --reason.")
     return why

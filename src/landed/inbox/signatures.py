@@ -1,8 +1,8 @@
-"""Who sent it: signatures over the raw bytes, before anything of them is parsed (rule H1).
+"""Verification of webhook signatures over the raw body, before it is parsed (rule H1).
 
-Standard Webhooks (``v1`` HMAC-SHA-256 and ``v1a`` Ed25519) and a configurable HMAC scheme for vendors
-with a header of their own. Work is bounded (rule H4), comparison is constant-time, and a malformed token
-is skipped.
+Supports Standard Webhooks (``v1`` HMAC-SHA-256 and ``v1a`` Ed25519) and a configurable HMAC scheme
+for providers with their own header. The work per delivery is bounded (rule H4). Comparisons take
+constant time, and malformed tokens are skipped.
 """
 
 from __future__ import annotations
@@ -20,25 +20,28 @@ from landed._internal.keys import SigningKey, check_secret
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 
 TOKENS_MAX: Final = 16
-"""Signature tokens looked at in one delivery."""
+"""The maximum number of signature tokens that are checked per delivery."""
 KEYS_MAX: Final = 8
-"""Keys tried for one delivery."""
+"""The maximum number of keys that are tried per delivery."""
 PUBLIC_CHECKS_MAX: Final = 16
-"""Ed25519 checks for one delivery, each of which reads the whole body: four tokens by four keys."""
+"""The maximum number of Ed25519 checks per delivery. Each reads the whole body."""
 _SECOND_US: Final = 1_000_000
 
 Ed25519Check = Callable[[bytes, bytes, bytes], bool]
-"""(public key of 32 bytes, signature of 64, message) -> does it verify. Handed in: this package needs no
-library for it."""
+"""Takes a 32-byte public key, a 64-byte signature and a message, and returns whether the signature
+is valid.
+
+It is injected, because ``cryptography`` is optional.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StandardScheme:
-    """The Standard Webhooks scheme: ``id.timestamp.body`` under one or more keys."""
+    """The Standard Webhooks scheme, which signs ``id.timestamp.body`` with one or more keys."""
 
     keys: tuple[SigningKey, ...]
     tolerance_s: int = 300
-    """How far the signed time may lie from now, either way, seconds."""
+    """The maximum difference between the signed timestamp and the current time, in seconds."""
     headers: tuple[str, str, str] = ("webhook-id", "webhook-timestamp", "webhook-signature")
     """Svix names them ``svix-id``, ``svix-timestamp`` and ``svix-signature``."""
 
@@ -49,43 +52,53 @@ class StandardScheme:
 
 
 class PublicKey(Protocol):
-    """A signature that is made with another key than it is checked with; handed in, as ``Ed25519Check``."""
+    """An asymmetric signature algorithm."""
 
-    def sign(self, secret: bytes, message: bytes) -> bytes: ...
-    def verify(self, public: bytes, signature: bytes, message: bytes) -> bool: ...
+    def sign(self, secret: bytes, message: bytes) -> bytes:
+        """Return the signature of a message, for tests."""
+
+    def verify(self, public: bytes, signature: bytes, message: bytes) -> bool:
+        """Return whether a signature is valid."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HmacScheme:
-    """A vendor's own header with one or more hex or base64 HMAC values.
+    """A provider-specific header with one or more hex or base64 HMAC values.
 
-    The header is either bare (``sha256=<hex>``) or a list (``t=1700000000,v1=<hex>,v1=<hex>``).
+    The header is either a single value (``sha256=<hex>``) or a list
+    (``t=1700000000,v1=<hex>,v1=<hex>``).
     """
 
     keys: tuple[SigningKey, ...]
     header: str
     prefixes: tuple[str, ...] = ("v1=",)
-    """What stands in front of a value; an empty text takes a bare value."""
+    """The prefixes of signature values. An empty string accepts a value without a prefix."""
     timestamp_prefix: str | None = "t="
-    """What stands in front of the time, seconds since 1970 or ISO 8601. None: the scheme signs no time."""
+    """The prefix of the timestamp (seconds since 1970 or ISO 8601).
+
+    ``None`` if ``header`` has no timestamp.
+    """
     timestamp_header: str | None = None
-    """The header that holds nothing but the time, where it is not in ``header``."""
+    """A separate header that carries the timestamp."""
     intro: bytes = b""
-    """What stands in front of everything else in what is signed."""
+    """A constant prefix of the signed bytes."""
     separator: str = ","
     encoding: str = "hex"
     """``hex`` or ``base64``."""
     joiner: bytes = b"."
-    """Between time and body in what is signed."""
+    """The separator between the timestamp and the body in the signed bytes."""
     algorithm: str = "sha256"
-    """Of the HMAC, as hashlib names it."""
+    """The HMAC's hash algorithm, as ``hashlib`` names it."""
     public_key: PublicKey | None = None
-    """In place of an HMAC; ``secret`` of each key is then the public half, as it was issued."""
+    """An asymmetric algorithm to use instead of HMAC.
+
+    Each key's ``secret`` is then the public key.
+    """
     tolerance_s: int = 300
 
     def __post_init__(self) -> None:
         for key in self.keys:
-            # A key with a public half only has the empty secret, which everybody knows.
+            # A key that has only a public part has an empty secret, with which anyone could sign.
             check_secret(key.secret, f"HmacScheme of {self.header}, key {key.id}: secret=")
 
 
@@ -93,7 +106,7 @@ Authentication = StandardScheme | HmacScheme
 
 
 class Sender(Protocol):
-    """Who checks deliveries by rules of its own: see ``landed.providers``."""
+    """An object that verifies deliveries, such as those in ``landed.providers``."""
 
     def verify(
         self,
@@ -102,7 +115,8 @@ class Sender(Protocol):
         now_us: int,
         *,
         is_stale_approved: bool = False,
-    ) -> Verified | RejectedDelivery: ...
+    ) -> Verified | RejectedDelivery:
+        """Verify a delivery's signature. Return the authenticated properties or a rejection."""
 
 
 def verify(
@@ -115,21 +129,22 @@ def verify(
     is_stale_approved: bool = False,
     check_ed25519: Ed25519Check | None = None,
 ) -> Verified | RejectedDelivery:
-    """Say who signed a delivery, or why it is refused.
+    """Verify a delivery's signature and timestamp, and return the result.
 
     Args:
-        authentication: the producer's scheme and keys.
-        namespace: our name for the holder of those keys; never taken from the message.
-        headers: by lower-case name, every line of each.
-        body: the raw bytes received.
-        now_us: microseconds since 1970.
-        is_stale_approved: an approved run lets an old attempt time pass; a signature, never.
-        check_ed25519: for ``v1a`` tokens; without it they are skipped.
+        authentication: The source's scheme and keys.
+        namespace: The source's name. It is never taken from the request.
+        headers: All values of each header, by lower-case name.
+        body: The raw request body.
+        now_us: The current time in microseconds since 1970.
+        is_stale_approved: Accept a timestamp outside the tolerance. The signature must still be
+            valid.
+        check_ed25519: Verifies ``v1a`` tokens. Without it, they are skipped.
     """
     if isinstance(authentication, StandardScheme):
         found = _standard(authentication, headers, body, now_us, check_ed25519)
     else:
-        found = _vendor(authentication, headers, body, now_us)
+        found = _provider_hmac(authentication, headers, body, now_us)
     if isinstance(found, RejectedDelivery):
         return found
     key, signed_us, method = found
@@ -137,7 +152,9 @@ def verify(
     if signed_us is not None and abs(now_us - signed_us) > authentication.tolerance_s * _SECOND_US:
         if not is_stale_approved:
             return RejectedDelivery(
-                status=401, reason="timestamp_out_of_range", detail="the signed time is too far off"
+                status=401,
+                reason="timestamp_out_of_range",
+                detail="The signed timestamp is too far from the current time.",
             )
         result = "verified-stale-approved"
     return Verified(
@@ -146,7 +163,7 @@ def verify(
 
 
 def sign(scheme: Authentication, body: bytes, *, id: str, now_s: int) -> dict[str, str]:
-    """The headers with which a producer would sign a body by its first key, for tests."""
+    """Sign a body with the scheme's first key and return the headers, for tests."""
     key, time = scheme.keys[0], str(now_s)
     if isinstance(scheme, StandardScheme):
         signed = f"{id}.{time}.".encode() + body
@@ -183,13 +200,13 @@ def _standard(
         return RejectedDelivery(
             status=400,
             reason="bad_syntax",
-            detail=f"{id_name}, {time_name} and {signature_name} are needed, each once",
+            detail=f"{id_name}, {time_name} and {signature_name} must each occur exactly once",
         )
     (message_id,), (time_text,), (signature,) = lines
     signed_us = _seconds(time_text)
     if signed_us is None:
         return RejectedDelivery(
-            status=400, reason="bad_syntax", detail=f"{time_name} is not a time"
+            status=400, reason="bad_syntax", detail=f"{time_name} is not a valid timestamp"
         )
     signed = f"{message_id}.{time_text}.".encode() + body
     keys = _usable(scheme.keys, now_us)
@@ -205,7 +222,7 @@ def _standard(
     return _unauthenticated() if found is None else (found, signed_us, "standard-webhooks")
 
 
-def _vendor(
+def _provider_hmac(
     scheme: HmacScheme, headers: Mapping[str, Sequence[str]], body: bytes, now_us: int
 ) -> _Found | RejectedDelivery:
     lines = headers.get(scheme.header.lower(), ())
@@ -222,7 +239,9 @@ def _vendor(
     if times is not None:
         if len(times) != 1 or (signed_us := _seconds(times[0]) or timestamp_us(times[0])) is None:
             return RejectedDelivery(
-                status=400, reason="bad_syntax", detail=f"{scheme.header} states no one time"
+                status=400,
+                reason="bad_syntax",
+                detail=f"{scheme.header} needs exactly one valid timestamp",
             )
         signed = scheme.intro + times[0].encode() + scheme.joiner + body
     decode = _hex if scheme.encoding == "hex" else _base64
@@ -244,7 +263,7 @@ def _vendor(
 def _times(
     scheme: HmacScheme, headers: Mapping[str, Sequence[str]], tokens: Sequence[str]
 ) -> Sequence[str] | None:
-    """The times that a delivery states; None where the scheme signs none."""
+    """Return the delivery's timestamps, or ``None`` if the scheme signs none."""
     if scheme.timestamp_header is not None:
         return headers.get(scheme.timestamp_header.lower(), ())
     prefix = scheme.timestamp_prefix
@@ -263,7 +282,7 @@ def _matching(
     values: Sequence[bytes | None],
     algorithm: str = "sha256",
 ) -> SigningKey | None:
-    """The key that made one of the values. The body is read once for a key, whatever was sent."""
+    """Return the key that produced one of the signatures. The body is hashed once per key."""
     given = [value for value in values if value is not None]
     for key, secret in secrets if given else ():
         right = hmac.digest(secret, signed, algorithm)
@@ -275,7 +294,7 @@ def _matching(
 def _matching_public(
     pairs: Sequence[tuple[SigningKey, bytes, bytes]], signed: bytes, check: Ed25519Check
 ) -> SigningKey | None:
-    """The key whose private half made one of the values, within a bound of checks."""
+    """Return the key that verifies one of the signatures, within ``PUBLIC_CHECKS_MAX``."""
     for key, public, value in pairs[:PUBLIC_CHECKS_MAX]:
         if check(public, value, signed):
             return key
@@ -283,11 +302,13 @@ def _matching_public(
 
 
 def _unauthenticated() -> RejectedDelivery:
-    return RejectedDelivery(status=401, reason="unauthenticated", detail="no signature verifies")
+    return RejectedDelivery(
+        status=401, reason="unauthenticated", detail="The signature is missing or invalid."
+    )
 
 
 def _seconds(text: str) -> int | None:
-    """Microseconds of a whole number of seconds, or None for anything else."""
+    """Convert a string of whole seconds to microseconds. Return ``None`` if it is invalid."""
     if not (text.isascii() and text.isdigit() and len(text) <= 12):
         return None
     return int(text) * _SECOND_US

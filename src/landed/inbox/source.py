@@ -1,4 +1,4 @@
-"""A source of webhooks and its handlers."""
+"""Webhook sources, their handlers, and the conversion of events to the handlers' models."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.tasks import Subscription, event_topic
 
-# --- Conversion of an event's JSON to the model in a handler's annotation.
+# --- Model conversion
 
 
 def check_of(payload: Any) -> SchemaCheck:
@@ -97,7 +97,7 @@ def _pydantic(validate: Any) -> SchemaCheck:
     return _convert
 
 
-# --- A source of webhooks and its handlers.
+# --- Sources and handlers
 
 F = TypeVar("F", bound=Callable[..., Any])
 OrderBy = str | Callable[[ReceivedEvent[Any]], object]
@@ -109,7 +109,8 @@ _FIELD: Final = re.compile(r"\{([^{}]+)\}")
 class RequestHeaders(Protocol):
     """The request headers of any web framework, or a ``dict``."""
 
-    def items(self) -> Iterable[tuple[str, str]]: ...
+    def items(self) -> Iterable[tuple[str, str]]:
+        """Return the (name, value) pairs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,7 +207,7 @@ class Source:
             ConfigurationError: An option or the function's signature is invalid.
         """
         if not types or callable(types[0]):
-            raise ConfigurationError(f'name the event: @{self.name}.on("…")')
+            raise ConfigurationError(f'Pass at least one event type: @{self.name}.on("…")')
         for type in check_strings(self.name, "types", types):
             if type in self._ignore:
                 raise ConfigurationError(
@@ -393,7 +394,7 @@ class Source:
         return None if key is None else str(key)
 
     def _unstored(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
-        """Present an event that has no receipt yet."""
+        """Build a ``ReceivedEvent`` for an event that has no receipt yet."""
         headers, query = split_query(event.headers)
         return ReceivedEvent(
             namespace=self.name,

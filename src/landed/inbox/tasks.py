@@ -1,4 +1,7 @@
-"""Loads claimed tasks and records their failures."""
+"""Loading of claimed tasks, and the retry policy for those that fail.
+
+A task is one pending call of an event handler, a job or a ``done`` function.
+"""
 
 from __future__ import annotations
 
@@ -45,12 +48,15 @@ from landed.worker.loops import LEASE_S
 from landed.worker.registry import Handler, ReceivedEvent, Registry, TransportRef
 from landed.worker.transactions import Cause, replay_id_of
 
-# --- How handlings go: how many, how long, and how often again.
+# --- Default limits
 
 TRIES_MAX: Final = 10
-"""Failures of a handler on one event before it is set aside (``handler_poison``)."""
+"""Attempts of a handler for one event before it becomes an incident (``handler_poison``)."""
 LIMIT_S: Final = 30.0
-"""How long one handler may take; on PostgreSQL also one of its statements, or a pause between."""
+"""A handler's timeout in seconds.
+
+On PostgreSQL, it also limits each statement and the idle time between two.
+"""
 BACKOFF_US: Final = 1_000_000
 BACKOFF_MAX_US: Final = 600_000_000
 
@@ -60,22 +66,28 @@ class HandlingSettings:
     """The worker's defaults for functions that set no limits of their own."""
 
     batch: int = 16
-    """Claims held at most. More than run at once, so that a free slot never waits for a claim."""
+    """The maximum number of claims.
+
+    It exceeds ``concurrency``, so that a free slot never waits for a claim.
+    """
     concurrency: int = 8
     """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
     tries_max: int = TRIES_MAX
     limit_s: float = LIMIT_S
     takeover_s: float = LEASE_S
-    """How soon others take up the work of a worker that was killed; its leases are renewed till then."""
+    """The lease duration in seconds.
+
+    Other workers take over a killed worker's tasks after this time.
+    """
     backoff_us: int = BACKOFF_US
     backoff_max_us: int = BACKOFF_MAX_US
 
 
-# --- Stored rows turned into what handlers see: events and settlements.
+# --- Stored events
 
 
 class StoredEvent(Struct, frozen=True):
-    """The columns of a receipt that a handler is told of, and its payload."""
+    """The receipt columns and the payload from which a ``ReceivedEvent`` is built."""
 
     receipt_id: UUID
     namespace: str
@@ -93,7 +105,7 @@ class StoredEvent(Struct, frozen=True):
 
 
 def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, StoredEvent]:
-    """Receipts with their payloads, in one statement."""
+    """Load receipts with their payloads in one statement, and return them by receipt id."""
     if not receipt_ids:
         return {}
     rows: Sequence[Any] = _STORED.execute(conn, ids=list(set(receipt_ids))).all()
@@ -114,16 +126,17 @@ _STORED: Final = Prepared(
 
 
 def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> ReceivedEvent[Any]:
-    """The event of a receipt, its data read by the check of today.
+    """Build the event that a handler receives, and convert its payload to the handler's model.
 
-    ``data`` is None if its payload was erased.
+    ``data`` is ``None`` if the payload was erased.
 
     Raises:
-        PayloadUnreadableError: the key of its payload is missing.
-        ConfigurationError: its producer or type is no longer declared, or its payload does not fit.
+        PayloadUnreadableError: The payload's encryption key is missing.
+        ConfigurationError: The source is no longer registered, or the payload does not fit the
+            model.
     """
     if row.namespace not in registry.sources:
-        raise ConfigurationError(f"producer {row.namespace} is no longer declared")
+        raise ConfigurationError(f"The webhook source {row.namespace} is no longer registered.")
     headers, query = split_query(stored_headers(row.headers))
     event: ReceivedEvent[Any] = ReceivedEvent(
         namespace=row.namespace,
@@ -144,32 +157,32 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
     try:
         return event if handler.decode is None or row.body is None else handler.decode(event)
     except Invalid as e:  # another release accepted it, or the model has changed since
-        raise ConfigurationError(f"the payload does not fit the handler's model: {e}") from None
+        raise ConfigurationError(f"The payload does not fit the handler's model: {e}") from None
 
 
-# --- What was claimed to be handled, events, settlements and the program's own jobs: read in a few statements, and matched with its handlers.
+# --- Loading claimed tasks
 
 LATER_US: Final = 60_000_000
-"""How long work waits whose payload does not fit this release."""
+"""The delay in microseconds for a task whose payload does not fit this release."""
 
 
 class Job(Struct, frozen=True):
-    """One handling: its claim, its outbox row, and how to call its handler."""
+    """A claimed task with its outbox row, its handler and the handler's argument."""
 
     claim: queue.Claim
     row: tasks.OutboxRow
     handler: Handler
     cause: Cause
     event: Any
-    """An event, or None for a settlement or a job."""
+    """The event, or ``None`` for a job or a ``done`` function."""
     argument: Any
     owner: str
     claimed_ms: float
-    """On the monotonic clock."""
+    """The time of the claim on the monotonic clock."""
 
     @property
     def about(self) -> str:
-        """What a person calls the event, effect or job that it is about."""
+        """The name of the event, effect or job as operators see it."""
         if self.row.kind == "settled":
             return f"{self.argument.effect_type}/{self.argument.effect_key}"
         if self.row.kind == "job":
@@ -178,7 +191,7 @@ class Job(Struct, frozen=True):
         return f"{self.event.id or self.event.receipt_id}{subject}"
 
     def traced(self) -> AbstractContextManager[SpanUpdater]:
-        """The span of one call of its function."""
+        """Return a tracing span for one call of the handler."""
         is_event = self.row.kind == "handle"
         return span(
             "landed.handle",
@@ -198,7 +211,7 @@ def load(
     claimed_ms: float,
     note: EventCallback,
 ) -> list[Job]:
-    """Read all that was claimed; what cannot be handled is put off, with its reason."""
+    """Load claimed tasks and return those that can run. Defer the others and record the reason."""
     tasks.count_expired_leases(db.conn, claims)
     rows = {row.outbox_id: row for row in tasks.rows(db.conn, [c.subject_id for c in claims])}
     rows = {outbox_id: row for outbox_id, row in rows.items() if row.state == "queued"}
@@ -217,21 +230,21 @@ def load(
         if row is None:
             continue
         if row.not_before is not None and row.not_before > now_us:
-            # A schedule that was made anew knows no delays.
+            # A rebuilt queue has lost its delays.
             queue.requeue(db, claim, delay_us=row.not_before - now_us)
             continue
         try:
             if row.kind == "job":
-                job = _own(claim, row, registry)
+                job = _job_task(claim, row, registry)
             elif row.kind == "settled":
-                job = _settlement(claim, row, settled, ended)
+                job = _done_task(claim, row, settled, ended)
             else:
-                job = _event(claim, row, registry, events)
+                job = _handler_task(claim, row, registry, events)
         except PayloadUnreadableError as e:
             wait_for_key(db, claim, e.why)
         except ConfigurationError as e:
-            # Nothing was tried: it waits for the declaration. While a release is rolled out another
-            # worker may have it; a minute later a person is asked.
+            # No attempt is counted. During a rolling deploy, another worker may be able to run the
+            # task. An incident is opened if the same error occurs again a minute later.
             if row.last_error == str(e):
                 report_unrunnable(db, row.outbox_id, row.destination, str(e))
             tasks.record_failure(db.conn, row.outbox_id, str(e), attempts=0)
@@ -242,14 +255,14 @@ def load(
     return jobs
 
 
-def _settlement(
+def _done_task(
     claim: queue.Claim,
     row: tasks.OutboxRow,
     settled: Mapping[str, Handler],
     ended: Mapping[UUID, records.EffectView],
 ) -> Job:
     name = row.destination.removeprefix("handler:")
-    assert row.cause_id is not None, "a settlement has a cause"
+    assert row.cause_id is not None, "a done function's task refers to its effect"
     handler = settled[name]
     cause = Cause(kind="settlement", id=str(row.cause_id), handler=name)
     argument = ended[row.cause_id]
@@ -258,7 +271,7 @@ def _settlement(
     return Job(claim, row, handler, cause, None, argument, "installation", 0.0)
 
 
-def _own(claim: queue.Claim, row: tasks.OutboxRow, registry: Registry) -> Job:
+def _job_task(claim: queue.Claim, row: tasks.OutboxRow, registry: Registry) -> Job:
     handler = registry.jobs[row.type]
     mismatch = handler.mismatch and handler.mismatch(readable(row.body) or b"{}")
     if mismatch:
@@ -267,11 +280,11 @@ def _own(claim: queue.Claim, row: tasks.OutboxRow, registry: Registry) -> Job:
     return Job(claim, row, handler, cause, None, readable(row.body), "installation", 0.0)
 
 
-def _event(
+def _handler_task(
     claim: queue.Claim, row: tasks.OutboxRow, registry: Registry, events: Mapping[UUID, Any]
 ) -> Job:
     name = row.destination.removeprefix("handler:")
-    assert row.cause_id is not None, "a handling has a cause"
+    assert row.cause_id is not None, "a handler's task refers to its receipt"
     handler = registry.handler_named(name)
     assert handler is not None, "only the work of known handlers is claimed"
     stored = events[row.cause_id]
@@ -285,32 +298,38 @@ def _causes(rows: Iterable[tasks.OutboxRow], kind: str) -> list[UUID]:
     return [row.cause_id for row in rows if row.kind == kind and row.cause_id is not None]
 
 
-# --- What a failure is called, and where in the program's own code it arose.
+# --- Error descriptions
 
 _OTHERS: Final = tuple(
     {f"{Path(__file__).parents[1]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
 )
-"""Where code lies that is not the program's own."""
+"""Directories that contain Landed, the standard library and third-party packages."""
 
 
 class Failure(NamedTuple):
-    """What a person needs to recognise a mistake."""
+    """The description of a handler's error."""
 
     error: str
-    """Its type and its text."""
+    """The exception's type and message."""
     where: str | None
-    """The last line of the program's own code, as ``paid, in shop.py line 31``."""
+    """The innermost frame in the application's code, such as ``paid, in shop.py line 31``."""
     cause: str
-    """The same for all failures of one function with one type of error at one line. Not the text: it often
-    holds an id."""
+    """A digest of the function, the exception type and the failing line, which groups failures into
+    one incident.
+
+    It omits the message, which often contains an id.
+    """
 
 
 @dataclass(frozen=True, repr=False)
 class FailureLogEntry:
-    """For the program's own log. Lines for operators name the error's class only: its text may hold a payload."""
+    """A handler failure in a log event.
+
+    Its ``repr`` omits the message, which may quote a payload.
+    """
 
     about: str
-    """What the program calls the event, effect or job."""
+    """The name of the event, effect or job."""
     error: str
     cause: BaseException | None
 
@@ -318,14 +337,14 @@ class FailureLogEntry:
         return self.error if self.cause is None else type(self.cause).__name__
 
     def log(self, logger: logging.Logger, handler: object) -> None:
-        """Write it down, with its traceback."""
-        # A log need not be able to write what no database can hold.
+        """Log the failure with its message and traceback."""
+        # A log handler may fail on NULs and unpaired surrogates too.
         shown = self.cause if is_storable(str(self.cause)) else None
-        logger.error("%s fails on %s: %s", handler, self.about, self.error, exc_info=shown)
+        logger.error("%s failed for %s: %s", handler, self.about, self.error, exc_info=shown)
 
 
 def failure_of(error: BaseException, function: str) -> Failure:
-    """Read a failure of a function of the program."""
+    """Describe an exception that the application's function raised."""
     kind = type(error).__name__
     text = storable(f"{kind}: {error}")
     own = [
@@ -335,7 +354,7 @@ def failure_of(error: BaseException, function: str) -> Failure:
         return Failure(text, None, cause_digest(function, kind))
     frame, number = own[-1]
     code = frame.f_code
-    # The text of the line, not its number, which another release changes.
+    # Use the line's source text, because its number changes between releases.
     line = linecache.getline(code.co_filename, number).strip() or str(number)
     where = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
     return Failure(text, where, cause_digest(function, kind, code.co_name, line))
@@ -345,11 +364,14 @@ def _is_own(frame: FrameType) -> bool:
     return not frame.f_code.co_filename.startswith((*_OTHERS, "<frozen"))
 
 
-# --- What follows a handling that failed: it comes again, waits for a person, or pauses its run.
+# --- Retry policy
 
 
 class FailedJobs:
-    """Records what becomes of failed handlings. The methods return it in a word, for metrics."""
+    """The retry policy for failed tasks.
+
+    Methods that return a string return the outcome's metric label.
+    """
 
     def __init__(
         self,
@@ -366,7 +388,10 @@ class FailedJobs:
 
     async def overdue(self, job: Job, timeout_s: float) -> None:
         """Record that a handler exceeded its timeout."""
-        await self._try_again(job, self._unraised(job, f"it ran longer than {timeout_s:g} s"))
+        await self._retry(
+            job,
+            self._without_exception(job, f"The handler exceeded its timeout of {timeout_s:g} s."),
+        )
 
     def keeps_crashing(self, job: Job) -> bool:
         """Return whether so many workers died with this job that it must not run again.
@@ -381,31 +406,33 @@ class FailedJobs:
         return self._settings.tries_max if retries is None else retries + 1
 
     async def record_crashes(self, job: Job) -> str:
-        """A handler ends its process each time."""
-        failure = self._unraised(job, queue.WORKER_DIED)
-        return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
+        """Open an incident for a task that crashes its worker on every attempt."""
+        failure = self._without_exception(job, queue.WORKER_DIED)
+        return await self._open_incident(job, QuarantineReason.HANDLER_POISON, failure)
 
     async def refused(self, job: Job, cause: BaseException) -> str:
-        """A handler failed: try again later, or set it aside."""
+        """Record a handler's exception, then schedule a retry or open an incident."""
         failure = failure_of(cause, job.handler.name)
-        self._note_failed(job, failure.error, cause)
+        self._emit_failure(job, failure.error, cause)
         match cause:
             case PayloadMismatchError():
-                return await self._set_aside(job, QuarantineReason.EFFECT_PAYLOAD_CONFLICT, failure)
+                return await self._open_incident(
+                    job, QuarantineReason.EFFECT_PAYLOAD_CONFLICT, failure
+                )
             case ScheduleMismatchError():  # a retry would fail in the same way
-                return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
+                return await self._open_incident(job, QuarantineReason.HANDLER_POISON, failure)
             case OrderConflictError():
-                return await self._set_aside(job, QuarantineReason.ORDER_CONFLICT, failure)
+                return await self._open_incident(job, QuarantineReason.ORDER_CONFLICT, failure)
             case CeilingReachedError():
                 await self._record(lambda db: self._pause_run(db, job, failure.error))
                 return "run_paused"
             case _:
-                return await self._try_again(job, failure)
+                return await self._retry(job, failure)
 
-    async def _try_again(self, job: Job, failure: Failure) -> str:
-        """It comes again, ever later, until it is set aside."""
+    async def _retry(self, job: Job, failure: Failure) -> str:
+        """Schedule a retry with backoff, or open an incident after the last attempt."""
         if job.row.attempts + 1 >= self._attempts_max(job):
-            return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
+            return await self._open_incident(job, QuarantineReason.HANDLER_POISON, failure)
 
         def _later(db: AppConnection) -> None:
             tasks.record_failure(db.conn, job.row.outbox_id, failure.error, where=failure.where)
@@ -417,17 +444,17 @@ class FailedJobs:
         await self._record(_later)
         return "failed"
 
-    def _unraised(self, job: Job, error: str) -> Failure:
-        """A failure that raised nothing."""
-        self._note_failed(job, error)
+    def _without_exception(self, job: Job, error: str) -> Failure:
+        """Log and describe a failure that has no exception, such as a timeout."""
+        self._emit_failure(job, error)
         return Failure(error, None, incidents.cause_digest(job.handler.name, error))
 
-    def _note_failed(self, job: Job, error: str, cause: BaseException | None = None) -> None:
+    def _emit_failure(self, job: Job, error: str, cause: BaseException | None = None) -> None:
         failed = FailureLogEntry(job.about, error, cause)
         self._note("handling.failed", {"handler": job.handler.name, "error": failed})
 
     async def put_off(self, job: Job, error: str) -> str:
-        """Not the handler's fault: it comes again, and no try is counted."""
+        """Schedule a retry after a transient database error, without counting an attempt."""
 
         def _later(db: AppConnection) -> None:
             tasks.record_failure(db.conn, job.row.outbox_id, error, attempts=0)
@@ -436,15 +463,14 @@ class FailedJobs:
         await self._record(_later)
         return "deferred"
 
-    async def _set_aside(self, job: Job, reason: QuarantineReason, failure: Failure) -> str:
-        """It waits for a person."""
+    async def _open_incident(self, job: Job, reason: QuarantineReason, failure: Failure) -> str:
+        """Stop retrying the task and open an incident."""
         await self._record(lambda db: self._park(db, job, reason, failure))
         return reason.value
 
     def _park(
         self, db: AppConnection, job: Job, reason: QuarantineReason, failure: Failure
     ) -> None:
-        """Set it aside: row, review, alert."""
         if not tasks.park(db, job.row.outbox_id, error=failure.error, where=failure.where):
             return
         incidents.open_incident(
@@ -480,7 +506,7 @@ class FailedJobs:
         )
 
     async def _record(self, work: Callable[[AppConnection], object]) -> None:
-        """Record what became of a handling; if that fails too, its lease ends and it comes again."""
+        """Store a task's outcome. If that fails too, the lease expires and the task is retried."""
         try:
             await self._database.transact(work)
         except StorageError as e:

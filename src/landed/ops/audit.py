@@ -1,7 +1,7 @@
 """The audit log of operator actions and payload access.
 
-Actions obey the table of an effect's moves and the states of outbox and quarantine; there is no "set
-state". The action id makes each idempotent: a repeat changes nothing and answers as the first did.
+An action can only make a valid state transition of an effect, a task or a quarantined event. Its id
+is an idempotency key, so a retry changes nothing and returns the first result.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from landed.ops import invariants
 from landed.worker import incidents
 from landed.worker import queue as task_queue
 
-# --- What people do, each a row: who, when, what, why, and what it changed (rule H42).
+# --- Operator actions (rule H42)
 
 Details = Mapping[str, object]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Action:
-    """Who acts and why. ``action_id`` is the caller's own key for this act."""
+    """The actor and reason of an operator action. ``action_id`` is its idempotency key."""
 
     action_id: UUID
     actor: str
@@ -41,7 +41,10 @@ class Action:
 
 
 class ActionResult(NamedTuple):
-    """What an action changed. ``is_repeat``: it was done before, and nothing happened now."""
+    """The state before and after an action.
+
+    ``is_repeat`` is set if it had already been performed.
+    """
 
     before: Details
     after: Details
@@ -55,20 +58,20 @@ def perform(
     subject: str,
     work: Callable[[], tuple[Details, Details]],
 ) -> ActionResult:
-    """Do something once, and write down that it was done; in one transaction.
+    """Perform an action once, and write its audit record in the same transaction.
 
     Args:
-        verb: of the closed list, ``effect.cancel`` for example.
-        subject: what it is done to.
-        work: does it, and says what was before and what is after.
+        verb: The action's name, such as ``effect.cancel``.
+        subject: The action's target, such as ``effect/<id>``.
+        work: Performs the action, and returns the state before and after it.
 
     Raises:
-        ActionRejectedError: who or why is missing, the id belongs to another act, or ``work`` says
-            which state it found and what would make it possible.
-        RetryTransactionError: the same act ran at the same time; run the transaction again.
+        ActionRejectedError: The actor or reason is missing, the id belongs to another action, or
+            ``work`` rejects the current state.
+        RetryTransactionError: The same action ran concurrently. Retry the transaction.
     """
     if not action.reason.strip() or not action.actor.strip():
-        raise ActionRejectedError("say who and why: both are kept with every action")
+        raise ActionRejectedError("An action needs an actor and a reason for the audit log.")
     known = find_same(db.conn, action.action_id, verb, subject)
     if known is not None:
         return ActionResult(json.loads(known["before"]), json.loads(known["after"]), is_repeat=True)
@@ -76,8 +79,8 @@ def perform(
         before, after = work()
     except ActionRejectedError:
         if find(db.conn, action.action_id) is not None:
-            # The same act was committed while this one waited: run again, and find it done.
-            raise _at_the_same_time(action) from None
+            # A concurrent duplicate has committed. The retry returns its result.
+            raise _concurrent_error(action) from None
         raise
     written = db.conn.execute(
         insert_into(db.conn, audit_log)
@@ -95,32 +98,32 @@ def perform(
         .returning(audit_log.c.action_id)
     ).first()
     if written is None:
-        raise _at_the_same_time(action)
+        raise _concurrent_error(action)
     return ActionResult(before, after)
 
 
-def _at_the_same_time(action: Action) -> RetryTransactionError:
-    return RetryTransactionError(f"action {action.action_id} was done at the same time")
+def _concurrent_error(action: Action) -> RetryTransactionError:
+    return RetryTransactionError(f"Action {action.action_id} was performed concurrently.")
 
 
 def find(conn: Connection, action_id: UUID) -> RowMapping | None:
-    """One action as it was written down."""
+    """Return an action's audit record, or ``None`` if there is none."""
     return (
         conn.execute(select(audit_log).where(audit_log.c.action_id == action_id)).mappings().first()
     )
 
 
 def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> RowMapping | None:
-    """The same act as it was written down.
+    """Return the audit record of an earlier attempt of this action, or ``None``.
 
     Raises:
-        ActionRejectedError: the id belongs to another act, whose answer is no answer to this one.
+        ActionRejectedError: The id belongs to a different action.
     """
     known = find(conn, action_id)
     if known is not None and (known["action"], known["subject"]) != (verb, subject):
         raise ActionRejectedError(
-            f"action {action_id} was {known['action']} of {known['subject']}; give this one "
-            "an id of its own"
+            f"Action id {action_id} was already used for {known['action']} on "
+            f"{known['subject']}. Use a new id."
         )
     return known
 
@@ -133,7 +136,7 @@ def release_quarantine(
     source_config: SourceConfig,
     routes: Routes,
 ) -> ActionResult:
-    """``quarantine.release``: see ``quarantine.release``."""
+    """Release a quarantined event to its handlers, audited as ``quarantine.release``."""
 
     def work() -> tuple[Details, Details]:
         released = quarantined_events.release(
@@ -161,18 +164,19 @@ def release_previewed(
     digest: bytes,
     routes: Routes,
 ) -> ActionResult:
-    """``quarantine.release_all``: release exactly the set that was looked at, or nothing (rule H43).
+    """Release exactly the previewed set of quarantined events, or none (rule H43).
 
     Raises:
-        ActionRejectedError: the set changed since its preview, or one of it is still not acceptable.
+        ActionRejectedError: The set has changed since the preview, or an event is still not
+            acceptable.
     """
 
     def work() -> tuple[Details, Details]:
         found = quarantined_events.preview(db.conn, source_config.namespace, reason=reason)
         if found.digest != digest:
             raise ActionRejectedError(
-                f"the set changed since it was looked at: it has {len(found.receipt_ids)} events now; "
-                "look at it again"
+                f"The set has changed since the preview and has {len(found.receipt_ids)} "
+                "events now. Review it again."
             )
         for receipt_id in found.receipt_ids:
             quarantined_events.release(
@@ -190,7 +194,7 @@ def release_previewed(
 
 
 def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> ActionResult:
-    """``quarantine.reject``: the event is never handled."""
+    """Reject a quarantined event permanently, audited as ``quarantine.reject``."""
 
     def work() -> tuple[Details, Details]:
         quarantined_events.reject(db, receipt_id, by=action.actor, why=action.reason)
@@ -200,12 +204,12 @@ def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> Ac
 
 
 def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
-    """``queue.resume``: a queue that was stopped is worked on again."""
+    """Resume a stopped queue, audited as ``queue.resume``."""
 
     def work() -> tuple[Details, Details]:
         why = task_queue.pause_reason_of(db.conn, queue)
         if not task_queue.resume(db.conn, queue):
-            raise ActionRejectedError(f"cannot resume {queue}: it is not stopped")
+            raise ActionRejectedError(f"Cannot resume {queue}: it is not stopped.")
         incidents.close_subject(db, subject_id=queue, by=action.actor, note=action.reason)
         return {"stopped_because": why}, {"stopped_because": None}
 
@@ -213,13 +217,13 @@ def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
 
 
 def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResult:
-    """``replay.resume``: a paused run goes on."""
+    """Resume a paused replay, audited as ``replay.resume``."""
 
     def work() -> tuple[Details, Details]:
         run = runs.load(db.conn, replay_id)
         if run["state"] != "paused":
             raise ActionRejectedError(
-                f"cannot resume: run {replay_id} is {run['state']}; only a paused run is resumed"
+                f"Cannot resume replay {replay_id}: it is {run['state']}, not paused."
             )
         runs.start(db, replay_id)
         return {"state": "paused", "because": run["pause_reason"]}, {"state": "running"}
@@ -228,7 +232,7 @@ def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResu
 
 
 def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
-    """``queue.rebuild``: see ``rebuild.rebuild_schedule``."""
+    """Rebuild the queue from the outbox and the effects, audited as ``queue.rebuild``."""
 
     def work() -> tuple[Details, Details]:
         rebuilt = invariants.rebuild_schedule(db)
@@ -237,12 +241,12 @@ def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
     return perform(db, action, "queue.rebuild", "schedule", work)
 
 
-# --- Looks at contents: each is written down with who, when and which (rule H44), and can be listed.
+# --- Payload access (rule H44)
 
 REVEAL: Final = "payload.reveal"
-"""A content was shown."""
+"""The audit action for showing a payload."""
 TIMELINE: Final = "payload.timeline"
-"""A story was shown, whose errors may quote a content. Written down where contents are encrypted."""
+"""The audit action for showing a timeline, whose errors may quote a payload."""
 _CONTENTS: Final = {
     "receipt": (
         (payloads.c.receipt_id, payloads.c.body),
@@ -252,14 +256,16 @@ _CONTENTS: Final = {
 }
 
 KINDS: Final = tuple(_CONTENTS)
-"""What has contents of its own."""
+"""The kinds of subjects that have payloads."""
 
 
 def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
-    """``payload.reveal``: the contents of a receipt, or of an effect with its answer; erased ones are left out.
+    """Return a receipt's payload, or an effect's arguments and result, and audit the access.
+
+    Erased payloads are omitted.
 
     Raises:
-        PayloadUnreadableError: a key is missing.
+        PayloadUnreadableError: An encryption key is missing.
     """
     found: list[bytes] = []
 
@@ -279,18 +285,20 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
     return found
 
 
-def audit_timelines(db: AppConnection, action: Action, told: Mapping[UUID, str]) -> None:
-    """``payload.timeline``: a person reads these stories, by id and kind."""
+def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, str]) -> None:
+    """Audit access to timelines, given as kinds by id, if payloads are encrypted."""
     if get_encryption_keys().newest is None:
         return
-    for id, kind in told.items():
+    for id, kind in timelines.items():
         own = uuid5(action.action_id, f"story/{id}")
         one = Action(action_id=own, actor=action.actor, reason=action.reason)
         perform(db, one, TIMELINE, f"{kind}/{id}", lambda: ({}, {}))
 
 
-def looks(conn: Connection, ids: Collection[UUID] | None, *, limit: int) -> list[RowMapping]:
-    """Who looked at what, the newest first; of some subjects only, if ids are given."""
+def list_payload_access(
+    conn: Connection, ids: Collection[UUID] | None, *, limit: int
+) -> list[RowMapping]:
+    """Return the audit records of payload access, newest first, optionally only for ``ids``."""
     query = select(audit_log).where(audit_log.c.action.in_([REVEAL, TIMELINE]))
     if ids is not None:
         subjects = [f"{kind}/{id}" for kind in (*_CONTENTS, "outbox") for id in ids]

@@ -1,4 +1,7 @@
-"""Dry runs of backfills and replays: each event is handled in a transaction that is rolled back (rule H33)."""
+"""Dry runs of backfills and replays, and the replay of a single event from the dashboard.
+
+A dry run handles each event in a transaction that is rolled back (rule H33).
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ from landed.ops.replay import (
 )
 from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx
 
-# --- Dry runs of backfills and replays: each event is handled in a transaction that is rolled back (rule H33).
+# --- Dry runs
 
 _CallHandler = Callable[[Any, Tx, Any], None]
 _BACKFILL_COUNTS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected")
@@ -192,24 +195,24 @@ def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
     return {f"{name}/{key}" for name, key in rows}
 
 
-# --- One handled event again, at the press of a button: a replay that is planned, approved and done at once.
+# --- Replay of a single event, which is planned, approved and started in one step
 
 
-async def foresee(run_context: RunContext, receipt_id: UUID) -> Preview:
-    """Say what handling it again would do: by doing it, and keeping nothing.
+async def preview_event(run_context: RunContext, receipt_id: UUID) -> Preview:
+    """Return the result of a dry run of one event.
 
     Raises:
-        ActionRejectedError: there is no such event, or its content is not kept any more.
+        ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
     return await preview(run_context, plan, source)
 
 
-async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> None:
-    """Hand it to its functions again. A repeat of the same act changes nothing.
+async def replay_event(run_context: RunContext, action: Action, receipt_id: UUID) -> None:
+    """Enqueue an event for its handlers again. A retry of the same action changes nothing.
 
     Raises:
-        ActionRejectedError: there is no such event, or its content is not kept any more.
+        ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
 
@@ -224,9 +227,7 @@ async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> No
         return UUID(str(done.after["run"]))
 
     replay_id = await asyncio.to_thread(run_context.transact, work)
-    await run_replay(
-        run_context, replay_id, source
-    )  # a repeat of a press that was cut short goes on
+    await run_replay(run_context, replay_id, source)  # a retry completes an interrupted request
 
 
 def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, HandledEvents]:
@@ -235,7 +236,7 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
     row = read(run_context.engine, lambda conn: conn.execute(mine).first())
     if row is None:
         raise ActionRejectedError("There is no such event.")
-    since_us = (receipt_id.int >> 80) * 1000  # an id of version 7 begins with its millisecond
+    since_us = (receipt_id.int >> 80) * 1000  # a UUIDv7 starts with its time in milliseconds
     plan = runs.RunPlan(
         kind=runs.RERUN,
         label=row.event_id or str(receipt_id),
@@ -250,5 +251,5 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
     newest = run_context.app_context.new_id()
     source = HandledEvents(run_context.engine, plan.namespace, plan.selection, not_after=newest)
     if not source.total:
-        raise ActionRejectedError("It was not handled, or its content is not kept any more.")
+        raise ActionRejectedError("The event was not handled, or its payload was erased.")
     return plan, source

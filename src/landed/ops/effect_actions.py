@@ -1,4 +1,4 @@
-"""What people do to effects: hold, release, requeue, cancel, ask, decide. All by the table."""
+"""Operator actions on effects. Each is audited and follows the effect's state machine."""
 
 from __future__ import annotations
 
@@ -26,34 +26,34 @@ HELD: Final = "held"
 
 
 class EffectToChange(NamedTuple):
-    """The effect that an operator acts on, with what its type brings along."""
+    """The effect that an operator action applies to."""
 
     effect_id: UUID
     contract: Contract
-    """The one it is bound to (``contracts.load``)."""
+    """The contract that was stored with the effect."""
     delays: completion.Delays
-    """Which handlers are told of its settlement."""
+    """Its delays, and the ``done`` functions to run when it completes."""
 
 
 def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.hold``: nothing of it is begun until it is released. Stops no answer, no question."""
+    """Prevent new attempts of an effect until it is released. Responses and lookups continue."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.state in TERMINAL:
-            raise _refused(effect, "hold", "it is settled; only an open effect can be held")
+            raise _rejection(effect, "hold", "Only an unfinished effect can be held.")
         _flag(db.conn, effect, held_by=action.actor, held_reason=action.reason)
-        _ask(db, effect, HELD, f"{action.actor} holds it: {action.reason}")
+        _open_incident(db, effect, HELD, f"Held by {action.actor}: {action.reason}")
         return {"held_by": effect.held_by}, {"held_by": action.actor}
 
     return _act(db, action, "effect.hold", target, work)
 
 
 def release(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.release``: end a hold; what is due is due at once."""
+    """End a hold. A pending effect becomes due immediately."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.held_by is None:
-            raise _refused(effect, "release", "it is not held")
+            raise _rejection(effect, "release", "It is not held.")
         _flag(db.conn, effect, held_by=None, held_reason=None)
         _close(db, action, effect)
         if effect.state in (EffectState.PENDING, EffectState.RETRY):
@@ -64,14 +64,16 @@ def release(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.requeue``: a parked effect may be sent again, with a fresh budget."""
+    """Retry a parked effect with a new retry budget."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Trigger.REQUEUE, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
-            raise _refused(effect, "requeue", "only a parked effect can be sent again by a person")
+            raise _rejection(effect, "requeue", "Only a parked effect can be retried manually.")
         if effect.is_contradicted:
-            raise _refused(effect, "requeue", "there is proof that it acted; reconcile it instead")
+            raise _rejection(
+                effect, "requeue", "There is proof that it was executed. Run a lookup instead."
+            )
         _move(
             db.conn,
             effect,
@@ -86,7 +88,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.repeat``: what its recipient refused is done again, under a new idempotency key."""
+    """Enqueue a rejected effect again under a new idempotency key."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         cause = Cause(kind="operator", id=str(action.action_id))
@@ -99,12 +101,14 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 
 
 def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.give_up``: end an effect whose outcome is unknown, without claiming that it failed."""
+    """End an effect whose outcome is unknown, without claiming that it failed."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Trigger.GIVEN_UP, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
-            raise _refused(effect, "give up", "only an effect with an unknown outcome is given up")
+            raise _rejection(
+                effect, "give up", "Only an effect with an unknown outcome can be given up."
+            )
         values = {
             "reason": EffectReason.GIVEN_UP.value,
             **completion.terminal_values(db, None, Certainty.MANUAL),
@@ -118,10 +122,10 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.cancel``: at once where nothing may have acted; else it is asked for.
+    """Cancel an effect that cannot have been executed, or else request its cancellation.
 
-    In doubt, only a seal can cancel: the reconciler places it next. While an attempt is open, the
-    cancel takes place if the attempt proves not to have acted.
+    If the outcome is unknown, the reconciler sends a tombstone next. If an attempt is in progress,
+    the effect is cancelled once that attempt proves not to have been executed.
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
@@ -137,17 +141,22 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
             return _states(effect, verdict.to)
         if effect.state is EffectState.UNKNOWN:
             if target.contract.tombstone is None:
-                raise _refused(
+                raise _rejection(
                     effect,
                     "cancel",
-                    "it may have acted, and its recipient cannot seal it; ask the recipient, or decide by hand",
+                    (
+                        f"It may already have been executed, and {effect.recipient} does not "
+                        "support tombstones. Run a lookup or resolve the effect manually."
+                    ),
                 )
             _flag(db.conn, effect, is_cancel_requested=True)
             _due(db, effect, reconcile_queue(effect.recipient))
         elif verdict.kind is TransitionKind.STAY:
             _flag(db.conn, effect, is_cancel_requested=True)
         else:
-            raise _refused(effect, "cancel", "only what has not been taken can be cancelled")
+            raise _rejection(
+                effect, "cancel", "Only an effect that was not executed can be cancelled."
+            )
         before, after = _states(effect, effect.state)
         return before, {**after, "is_cancel_requested": True}
 
@@ -155,14 +164,16 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 
 
 def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """``effect.reconcile``: ask the recipient now rather than later."""
+    """Schedule a lookup of an effect's outcome now."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        may_be_challenge = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
+        can_look_up = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
             effect.state is EffectState.PARKED and effect.is_contradicted
         )
-        if not may_be_challenge:
-            raise _refused(effect, "reconcile", "only an effect in doubt is asked about")
+        if not can_look_up:
+            raise _rejection(
+                effect, "reconcile", "Only an effect with an unknown outcome is looked up."
+            )
         _due(db, effect, reconcile_queue(effect.recipient))
         return _states(effect, effect.state)
 
@@ -179,26 +190,26 @@ def resolve_manually(
     result: bytes | None = None,
     approved_by: str | None = None,
 ) -> ActionResult:
-    """``effect.decide``: a person says what became of a doubt that nothing else settles.
+    """Record an operator's decision about an unknown outcome.
 
-    "It did not act" sends nothing again: it parks the effect, and requeueing is an act of its own.
+    Marking an effect as not executed parks it. Sending it again is a separate action.
 
     Args:
-        has_acted: what the person says.
-        evidence: what it rests on: a statement, a ticket, a person at the recipient.
-        result: what it answered, if that is known.
-        approved_by: a second person, where the installation asks for one; not the actor.
+        has_acted: Whether the effect was executed.
+        evidence: The basis of the decision, such as a bank statement or a support ticket.
+        result: The effect's result, if it is known.
+        approved_by: The second operator, who must differ from the actor.
     """
     if approved_by is not None and approved_by == action.actor:
-        raise ActionRejectedError("the second person must be another one")
+        raise ActionRejectedError("The approver must be someone other than the actor.")
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if not evidence.strip():
-            raise _refused(effect, "decide", "say what it rests on")
+            raise _rejection(effect, "decide", "The decision needs evidence.")
         happening = Trigger.DECIDED_SUCCEEDED if has_acted else Trigger.DECIDED_ABSENT
         verdict = decide(happening, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
-            raise _refused(effect, "decide", "only an effect in doubt is decided by hand")
+            raise _rejection(effect, "decide", "Only an unknown outcome can be resolved manually.")
         values: dict[str, object] = {"first_unknown_attempt": None, "is_cancel_requested": False}
         if verdict.to in TERMINAL:
             values |= {"reason": None}
@@ -216,8 +227,8 @@ def resolve_manually(
             completion.after_move(db, effect, target.contract, verdict.to, delays=target.delays)
         else:
             task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
-            said = f"{action.actor} said so: {action.reason}"
-            _ask(db, effect, EffectReason.MARKED_FAILED.value, said)
+            description = f"Marked as failed by {action.actor}: {action.reason}"
+            _open_incident(db, effect, EffectReason.MARKED_FAILED.value, description)
         before, after = _states(effect, verdict.to)
         return before, {**after, "approved_by": approved_by}
 
@@ -234,7 +245,7 @@ def _act(
     def on_effect() -> tuple[Details, Details]:
         effect = view(db.conn, target.effect_id)
         if effect is None:
-            raise ActionRejectedError(f"there is no effect {target.effect_id}")
+            raise ActionRejectedError(f"There is no effect {target.effect_id}.")
         return work(effect)
 
     return perform(db, action, verb, f"{EFFECT}/{target.effect_id}", on_effect)
@@ -243,16 +254,14 @@ def _act(
 def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> None:
     if not moved(conn, effect, to, values):
         raise ActionRejectedError(
-            f"effect {effect.effect_id} was {effect.state.value} and has moved meanwhile: look again"
+            f"Effect {effect.effect_id} was {effect.state.value} and has changed since. "
+            "Review it again."
         )
 
 
 def _flag(conn: Connection, effect: EffectView, **values: object) -> None:
-    """Change what is not the state, guarded like a move."""
-    if not moved(conn, effect, effect.state, values):
-        raise ActionRejectedError(
-            f"effect {effect.effect_id} was {effect.state.value} and has moved meanwhile: look again"
-        )
+    """Update columns other than the state, unless the effect has changed since it was read."""
+    _move(conn, effect, effect.state, values)
 
 
 def _due(db: AppConnection, effect: EffectView, queue: str) -> None:
@@ -263,8 +272,8 @@ def _close(db: AppConnection, action: Action, effect: EffectView) -> None:
     incidents.close_subject(db, subject_id=effect.effect_id, by=action.actor, note=action.reason)
 
 
-def _ask(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
-    """What a person did leaves another decision open: it is listed until that is made."""
+def _open_incident(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
+    """Open an incident, without an alert, for an action that needs a follow-up decision."""
     incidents.open_incident(
         db,
         incidents.NewIncident(
@@ -301,5 +310,7 @@ def _states(effect: EffectView, to: EffectState) -> tuple[Details, Details]:
     return {"state": effect.state.value}, {"state": to.value}
 
 
-def _refused(effect: EffectView, verb: str, possible: str) -> ActionRejectedError:
-    return ActionRejectedError(f"cannot {verb}: it is {effect.state.value}; {possible}")
+def _rejection(effect: EffectView, verb: str, explanation: str) -> ActionRejectedError:
+    return ActionRejectedError(
+        f"Cannot {verb} effect {effect.effect_id}: it is {effect.state.value}. {explanation}"
+    )

@@ -1,6 +1,7 @@
-"""What is kept of a person or a thing: found by its reference wherever it stands, and erased.
+"""Search for all stored data about a subject, such as a customer, and its erasure.
 
-Only contents go. Identities stay, so that a repeated delivery is not handled again, and nothing is done twice.
+Only payloads are erased by default. Digests are always retained, so duplicates are still detected
+and no effect is executed twice.
 """
 
 from __future__ import annotations
@@ -42,85 +43,99 @@ _CONTENTS: Final[Sequence[tuple[Column[Any], Sequence[Column[Any]]]]] = (
     (reconciliations.c.effect_id, [reconciliations.c.evidence]),
     (outbox.c.outbox_id, [outbox.c.body, outbox.c.last_error]),
 )
-"""Where contents stand, errors that quote some, and whose they are."""
+"""For each table, the column with the owner's id and the columns that hold or may quote a payload.
+"""
 
 
 @dataclass
-class Kept:
-    """What is kept of one reference. Each part holds the ids of rows."""
+class Mentions:
+    """The ids of the rows that mention a subject."""
 
     receipts: set[UUID] = field(default_factory=set)
     effects: set[UUID] = field(default_factory=set)
     messages: set[UUID] = field(default_factory=set)
-    """Jobs, and messages to others."""
+    """Jobs and outbox messages."""
     needed: set[UUID] = field(default_factory=set)
-    """Those among them whose work is not over: their content is still to be used."""
+    """The unfinished ones among them, whose payloads are still needed."""
     unreadable: int = 0
-    """Contents that could not be looked through: their key is missing."""
+    """The number of payloads that could not be searched because their encryption key is missing."""
 
     @property
     def ids(self) -> set[UUID]:
-        """All of them."""
+        """The ids of all receipts, effects and messages."""
         return self.receipts | self.effects | self.messages
 
 
-def find_mentions(conn: Connection, reference: str) -> Kept:
-    """Find everything that speaks of a reference, or came of what does. Looks through all contents.
+def find_mentions(conn: Connection, reference: str) -> Mentions:
+    """Return the rows that mention a reference, and the effects that they caused.
+
+    This scans all stored payloads.
 
     Args:
-        conn: in a transaction that only reads.
-        reference: ``order/77``, a customer's id or address, as events name it; or any id of ours.
+        conn: A connection in a read-only transaction.
+        reference: A subject such as ``order/77``, a customer's id or email address, or one of
+            Landed's ids.
     """
-    kept = Kept()
+    mentions = Mentions()
     found = set(subjects_named(conn, reference, limit=None, is_certain=True))
     if (sought := reference_pattern(reference)) is not None:
         for id, columns in _CONTENTS:
-            found |= _speaking(conn, id, columns, sought, kept)
-    kept.effects = _among(conn, effects.c.effect_id, found)
-    kept.receipts = _among(conn, receipts.c.receipt_id, found)
-    kept.messages = _among(conn, outbox.c.outbox_id, found)
-    # What they came of is erased too, but not what else came of that: it is about others.
+            found |= _search(conn, id, columns, sought, mentions)
+    mentions.effects = _among(conn, effects.c.effect_id, found)
+    mentions.receipts = _among(conn, receipts.c.receipt_id, found)
+    mentions.messages = _among(conn, outbox.c.outbox_id, found)
+    # The event that caused an effect is erased too. Its other effects are not, as they concern
+    # other subjects.
     origins = {
         UUID(row.cause_id)
-        for row in _rows(conn, effect_causes.c.effect_id, kept.effects)
+        for row in _rows(conn, effect_causes.c.effect_id, mentions.effects)
         if row.cause_kind == "receipt"
     }
-    causes = {str(id) for id in kept.receipts | kept.effects}
+    causes = {str(id) for id in mentions.receipts | mentions.effects}
     while causes:
         caused = {row.effect_id for row in _rows(conn, effect_causes.c.cause_id, causes)}
-        causes = {str(id) for id in caused - kept.effects}
-        kept.effects |= caused
-    kept.receipts |= origins
-    kept.needed = set(_needed(conn, kept))
-    return kept
+        causes = {str(id) for id in caused - mentions.effects}
+        mentions.effects |= caused
+    mentions.receipts |= origins
+    mentions.needed = set(_needed(conn, mentions))
+    return mentions
 
 
 def forget(
-    db: AppConnection, action: Action, reference: str, kept: Kept, *, with_names: bool = False
+    db: AppConnection,
+    action: Action,
+    reference: str,
+    mentions: Mentions,
+    *,
+    with_names: bool = False,
 ) -> ActionResult:
-    """``data.erase``: erase the contents of what was found, as far as its work is over.
+    """Erase the payloads of the finished rows in ``mentions``, audited as ``data.erase``.
 
-    With their names it is not found again, and a repeat is still known by its digest. Neither the reference nor what was found is written down: only how much, when, by whom and why.
+    ``with_names`` also erases readable identities. Duplicates are still detected by their digests.
+    The audit record contains the counts, but neither the reference nor the ids.
     """
 
     def work() -> tuple[Details, Details]:
-        kept.needed = set(_needed(db.conn, kept))
-        over = {name: sorted(getattr(kept, name) - kept.needed) for name in _PARTS}
-        for page in _pages(over["receipts"]):
+        mentions.needed = set(_needed(db.conn, mentions))
+        finished = {name: sorted(getattr(mentions, name) - mentions.needed) for name in _PARTS}
+        for page in _pages(finished["receipts"]):
             retention.receipt_payloads(db, page)
             if with_names:
                 retention.receipt_identities(db.conn, page)
-        for page in _pages(over["effects"]):
+        for page in _pages(finished["effects"]):
             retention.effect_payloads(db.conn, page)
             if with_names:
                 retention.effect_identities(db.conn, page)
-        for page in _pages(over["messages"]):
+        for page in _pages(finished["messages"]):
             retention.message_bodies(db.conn, page)
-        every = [id for ids in over.values() for id in ids]
+        every = [id for ids in finished.values() for id in ids]
         handled = [row.outbox_id for row in _rows(db.conn, outbox.c.cause_id, every)]
         for page in _pages([*every, *handled]):
             retention.notes(db.conn, page)
-        return {}, {**{name: len(ids) for name, ids in over.items()}, "needed": len(kept.needed)}
+        return {}, {
+            **{name: len(ids) for name, ids in finished.items()},
+            "needed": len(mentions.needed),
+        }
 
     digest = db.context.content_digest(reference.encode()).hex()
     return perform(db, action, "data.erase", f"data/{digest[:16]}", work)
@@ -129,14 +144,14 @@ def forget(
 _PARTS: Final = ("receipts", "effects", "messages")
 
 
-def _speaking(
+def _search(
     conn: Connection,
     id: Column[Any],
     columns: Sequence[Column[Any]],
     sought: re.Pattern[bytes],
-    kept: Kept,
+    mentions: Mentions,
 ) -> set[UUID]:
-    """The rows of a table whose contents speak of it."""
+    """Return the ids of the rows whose payloads match ``sought``."""
     found: set[UUID] = set()
     ids = list(id.table.primary_key.columns)
     is_there = or_(*(column.is_not(None) for column in columns))
@@ -146,7 +161,7 @@ def _speaking(
     while rows:
         for subject, *contents in rows:
             for one in contents[: len(columns)]:
-                kept.unreadable += isinstance(one, UnreadablePayload | UnreadableText)
+                mentions.unreadable += isinstance(one, UnreadablePayload | UnreadableText)
                 text = one.encode() if isinstance(one, str) else one
                 if isinstance(text, bytes) and sought.search(text):
                     found.add(subject)
@@ -156,18 +171,18 @@ def _speaking(
     return found
 
 
-def _needed(conn: Connection, kept: Kept) -> Iterator[UUID]:
-    """What is still to be handled, decided or settled."""
-    for row in _rows(conn, outbox.c.cause_id, kept.receipts):
+def _needed(conn: Connection, mentions: Mentions) -> Iterator[UUID]:
+    """Yield the ids of the rows whose work is unfinished."""
+    for row in _rows(conn, outbox.c.cause_id, mentions.receipts):
         if row.state not in ("done", "cancelled"):
             yield row.cause_id
-    for row in _rows(conn, quarantine.c.receipt_id, kept.receipts):
+    for row in _rows(conn, quarantine.c.receipt_id, mentions.receipts):
         if row.decision == "open":
             yield row.receipt_id
-    for row in _rows(conn, effects.c.effect_id, kept.effects):
+    for row in _rows(conn, effects.c.effect_id, mentions.effects):
         if row.state not in TERMINAL or row.is_contradicted or row.held_by is not None:
             yield row.effect_id
-    for row in _rows(conn, outbox.c.outbox_id, kept.messages):
+    for row in _rows(conn, outbox.c.outbox_id, mentions.messages):
         if row.state not in ("done", "cancelled"):
             yield row.outbox_id
 
@@ -177,7 +192,7 @@ def _among(conn: Connection, id: Column[Any], ids: Collection[UUID]) -> set[UUID
 
 
 def _rows(conn: Connection, column: Column[Any], values: Iterable[Any]) -> Iterator[Any]:
-    """The rows of a table by one of its columns, without their contents."""
+    """Yield the rows whose ``column`` is in ``values``, without their payloads."""
     shown = [one for one in column.table.c if one.name not in _LONG]
     for page in _pages(sorted(values)):
         yield from conn.execute(select(*shown).where(column.in_(page)))

@@ -1,4 +1,4 @@
-"""What a producer's own list has and we do not, and the reverse: measured, never guessed."""
+"""Gap reports, which compare a sender's list of events (a manifest) with the stored receipts."""
 
 from __future__ import annotations
 
@@ -19,19 +19,23 @@ _PAGE: Final = 400
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ManifestGap:
-    """A manifest compared with what is held. ``expected`` None: there was no manifest."""
+    """The result of a comparison. ``expected`` is ``None`` if there was no manifest."""
 
     expected: int | None
     held: int = 0
     missing: tuple[tuple[str, str], ...] = ()
-    """(source, id) of what the producer has and we do not."""
+    """The (source, id) of each listed event that has no receipt."""
     unexpected: int | None = None
-    """Receipts in the window that the manifest does not list; None without a window."""
+    """The number of receipts in the time window that are not listed, or ``None`` without a window.
+    """
     recovered: int | None = None
-    """Missing in the report before, held now; None if there was no report before."""
+    """The number of events that were missing before the replay and are stored now, if that was
+    measured.
+    """
 
     @property
     def verdict(self) -> str:
+        """A one-line summary."""
         if self.expected is None:
             return NOT_MEASURED
         return f"{len(self.missing)} of {self.expected} missing"
@@ -46,14 +50,16 @@ def measure(
     replay_id: UUID | None = None,
     window_us: tuple[int, int] | None = None,
 ) -> ManifestGap:
-    """Compare a manifest with the receipts, and write the report down.
+    """Compare a manifest with the receipts, and store and return the report.
 
     Args:
-        namespace: the producer.
-        manifest: (source, id) of every event that it says it sent; None: it has no list.
-        phase: ``before`` or ``after`` a run, or ``audit``.
-        replay_id: the run that this is about.
-        window_us: from and to (without), microseconds of receipt, for counting the unexpected.
+        namespace: The source's name.
+        manifest: The (source, id) of every event that the sender lists, or ``None`` if it has no
+            list.
+        phase: ``before`` or ``after`` a replay, or ``audit``.
+        replay_id: The replay that the report belongs to.
+        window_us: The half-open range of receipt times, in microseconds, in which to count unlisted
+            receipts.
     """
     gap = ManifestGap(expected=None) if manifest is None else _compare(db, namespace, manifest)
     if manifest is not None and window_us is not None:

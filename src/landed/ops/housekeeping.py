@@ -1,6 +1,6 @@
-"""The housekeeper: what time brings. Deadlines, the end of a key's memory, ageing, and gauges.
+"""Periodic maintenance: deadlines, old unknown outcomes, retention and gauges.
 
-It settles no doubt and makes nothing sendable.
+It never resolves an unknown outcome and never causes an effect to be sent.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _ALERT_RED_S: Final = 600.0
 
 
 class Housekeeper:
-    """The agent that keeps things in order."""
+    """The worker loop for periodic maintenance."""
 
     name = "housekeeping"
     ignores_wakeups = True
@@ -35,7 +35,7 @@ class Housekeeper:
         self, worker_context: WorkerContext, rate_limiters: Sequence[RateLimiter] = ()
     ) -> None:
         self._worker_context = worker_context
-        self._flows = tuple(rate_limiters)
+        self._rate_limiters = tuple(rate_limiters)
         self._policy = policy_of(worker_context.registry)
         self._has_sources = bool(worker_context.registry.sources)
         handlers = worker_context.registry.all_handlers()
@@ -44,15 +44,15 @@ class Housekeeper:
         self._gauged_ms: float | None = None
         self._page: UUID | None = None
         self.alert_age_s = 0.0
-        """Age of the oldest alert that was not sent yet, seconds."""
+        """The age of the oldest unsent alert, in seconds."""
 
     @property
     def is_healthy(self) -> bool:
-        """False while alerts do not get out."""
+        """Whether no alert has been waiting for more than ten minutes."""
         return self.alert_age_s <= _ALERT_RED_S
 
     async def run_once(self) -> int:
-        """Do what is due; returns how many rows were changed."""
+        """Run the maintenance that is due, and return the number of changed rows."""
         changed = await self._expire() + await self._pause_runs()
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
@@ -68,10 +68,10 @@ class Housekeeper:
         handlers = releases.report_unclaimed(db, self._destinations, limit=10 * BATCH)
         return handlers + releases.report_unclaimed_effects(db, providers, limit=BATCH)
 
-    # --- Deadlines -----------------------------------------------------------------------------
+    # --- Deadlines
 
     async def _expire(self) -> int:
-        """Cancel what was never begun and is too late now."""
+        """Cancel the unsent effects whose deadline has passed."""
         worker_context = self._worker_context
         ids = await worker_context.transact(
             lambda db: completion.expired(db, limit=BATCH), is_durable=False
@@ -92,20 +92,22 @@ class Housekeeper:
         )
 
     async def _pause_runs(self) -> int:
-        """A recipient that is left alone gets no backfill either."""
-        closed = [rate_limiter.recipient for rate_limiter in self._flows if rate_limiter.is_open]
+        """Pause all replays while any recipient's circuit breaker is open."""
+        closed = [
+            rate_limiter.recipient for rate_limiter in self._rate_limiters if rate_limiter.is_open
+        ]
         if not closed:
             return 0
         worker_context = self._worker_context
-        because = f"{', '.join(closed)} does not answer and is left alone"
+        because = f"The circuit breaker of {', '.join(closed)} is open because it is not responding"
         return await worker_context.transact(
             lambda db: runs.pause_all(db, because=because), is_durable=False
         )
 
-    # --- Doubt ---------------------------------------------------------------------------------
+    # --- Unknown outcomes
 
     async def _check_unknown_outcomes(self) -> int:
-        """Page through the open doubts: whose resend is over, whose age needs a person."""
+        """Check the next page of unknown outcomes, and open incidents for those that are too old."""
         worker_context = self._worker_context
         ids = await worker_context.transact(
             lambda db: completion.find_unresolved(db.conn, limit=BATCH, after=self._page),
@@ -117,11 +119,11 @@ class Housekeeper:
 
         def _work(db: AppConnection) -> int:
             now_us = db.now_us()
-            return sum(self._told(db, effect, now_us) for effect in views(db.conn, ids))
+            return sum(self._check_age(db, effect, now_us) for effect in views(db.conn, ids))
 
         return await worker_context.transact(_work)
 
-    def _told(self, db: AppConnection, effect: EffectView, now_us: int) -> bool:
+    def _check_age(self, db: AppConnection, effect: EffectView, now_us: int) -> bool:
         worker_context = self._worker_context
         contract = worker_context.contract(db.conn, effect)
         if contract is None or effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED):
@@ -137,12 +139,12 @@ class Housekeeper:
         if now_us - since_us < int(contract.retry_window_s * 1_000_000):
             return False
         hours = (now_us - since_us) / 3_600_000_000
-        return completion.request_manual_review(db, effect, why=f"open for {hours:.1f} h")
+        return completion.request_manual_review(db, effect, why=f"unresolved for {hours:.1f} h")
 
-    # --- Erasing -------------------------------------------------------------------------------
+    # --- Retention
 
     async def _erase(self) -> int:
-        """Erase one batch; come again at once while there is more."""
+        """Erase one batch. If more remains, the next poll continues."""
         worker_context = self._worker_context
 
         def _work(db: AppConnection) -> tuple[int, int]:
@@ -153,11 +155,11 @@ class Housekeeper:
         settled, erased = await worker_context.transact(_work)
         if erased:
             worker_context.note("retention.erased", {"rows": erased})
-        elif settled < retention.BATCH:  # after a full batch the next round goes on
+        elif settled < retention.BATCH:  # after a full batch, the next poll continues
             self._erased_ms = self._now_ms()
         return erased
 
-    # --- Gauges --------------------------------------------------------------------------------
+    # --- Gauges
 
     async def _gauge(self) -> None:
         worker_context = self._worker_context

@@ -1,7 +1,8 @@
-"""What needs a person, in sentences: one table for the page and for ``landed incidents list``.
+"""The descriptions of incidents, shared by the dashboard and ``landed incidents``.
 
-Each text may name what is in braces: ``subject`` (``order/77``, or ``300 events``), ``count``, ``function``,
-``act`` (the effect's function), ``recipient``, ``sum`` (``49.00 EUR``), ``source`` (a vendor), ``detail``.
+Templates may use ``count``, ``function`` (a handler or job), ``act`` (an effect), ``recipient``,
+``sum`` (``49.00 EUR``), ``source`` (a webhook provider) and ``detail``. A summary is displayed
+after its subject, as in "order/77 failed in paid".
 """
 
 from __future__ import annotations
@@ -35,50 +36,50 @@ from landed.providers import get_display_name
 from landed.worker.incidents import NO_KEY
 from landed.worker.tasks import OUTBOX
 
-# --- What needs a person, in sentences: one table for the page and for ``landed incidents list``.
+# --- Templates
 
 
 class ActionOption(NamedTuple):
-    """One decision that ends it: a button, and a word of ``landed incidents list``."""
+    """One way to resolve an incident: a dashboard button and a command-line resolution."""
 
-    do: str
+    action: str
     label: str
     many: str = ""
-    """The label where it ends several at once."""
-    ask: str = ""
-    """Where only a person's knowledge decides: a question, whose answer is kept."""
+    """The label for an incident with several subjects."""
+    prompt: str = ""
+    """The prompt for a required reason. Empty if the action needs none."""
     is_main: bool = False
-    """Safe to press without thinking: a repeat does no harm."""
+    """Whether this is the primary button. It is set only for actions that are safe to repeat."""
     is_quiet: bool = False
-    """Giving up: far from the button that one presses in haste."""
+    """Whether the action discards work. Such a button is placed away from the primary one."""
 
 
-class Kind(NamedTuple):
-    """One state that does not end by itself."""
+class IncidentText(NamedTuple):
+    """The summary, description and actions of one kind of incident."""
 
-    what: str
-    says: str
-    ways: tuple[ActionOption, ...] = ()
-    what_many: str = ""
-    says_many: str = ""
+    summary: str
+    description: str
+    actions: tuple[ActionOption, ...] = ()
+    summary_many: str = ""
+    description_many: str = ""
 
 
-DID: Final[Mapping[str, str]] = {
-    "retry": "ran it again",
+PAST_TENSE: Final[Mapping[str, str]] = {
+    "retry": "retried it",
     "approve": "approved it",
-    "accept-both": "had the second handled too",
+    "accept-both": "accepted both payloads",
     "cancel": "cancelled it",
-    "discard": "left it undone",
-    "mark-succeeded": "said that it happened",
-    "keep-first": "kept the first",
-    "retry-first": "tried one first",
-    "mark-failed": "said that it did not happen, and had it done",
+    "discard": "discarded it",
+    "mark-succeeded": "marked it as succeeded",
+    "keep-first": "kept the first payload",
+    "retry-first": "retried the oldest one",
+    "mark-failed": "marked it as failed and retried it",
     "reject": "rejected it",
-    "release": "had it handled after all",
-    "resume": "let it go on",
-    "acknowledge": "has seen it",
+    "release": "released it from quarantine",
+    "resume": "resumed it",
+    "acknowledge": "acknowledged it",
 }
-"""What a person did, by the word of the decision."""
+"""The phrase that follows the operator's name, by action."""
 
 RESOLUTIONS: Final[Mapping[str, str]] = {
     "retry": "retry",
@@ -95,29 +96,29 @@ RESOLUTIONS: Final[Mapping[str, str]] = {
     "resume": "resume",
     "acknowledge": "acknowledge",
 }
-"""The words of ``landed incidents resolve`` for each decision."""
+"""The arguments of ``landed incidents resolve``, by action."""
 
-_HOW: Final = "How do you know?"
-_WHY: Final = "Why?"
-_DROP: Final = ActionOption(
-    "discard", "Leave it undone", "Leave all {count} undone", ask=_WHY, is_quiet=True
+_HOW: Final = "How did you verify this?"
+_WHY: Final = "Reason"
+_DISCARD: Final = ActionOption(
+    "discard", "Discard", "Discard all {count}", prompt=_WHY, is_quiet=True
 )
-_AGAIN: Final = ActionOption("retry", "Run it again", "Run all {count} again", is_main=True)
-_HAPPENED: Final = ActionOption("mark-succeeded", "It happened", ask=_HOW)
+_RETRY: Final = ActionOption("retry", "Retry", "Retry all {count}", is_main=True)
+_MARK_SUCCEEDED: Final = ActionOption("mark-succeeded", "Mark as succeeded", prompt=_HOW)
 _RESOLVE: Final = (
-    _HAPPENED,
-    ActionOption("mark-failed", "It did not: {act} {sum}now", ask=_HOW),
-    _DROP,
+    _MARK_SUCCEEDED,
+    ActionOption("mark-failed", "Mark as failed and {act} {sum}now", prompt=_HOW),
+    _DISCARD,
 )
 _RELEASE: Final = (
     ActionOption(
         "mark-failed",
         "Nothing was executed: retry",
         "Nothing was executed: retry all {count}",
-        ask=_HOW,
+        prompt=_HOW,
     ),
-    _HAPPENED._replace(many="All {count} were executed"),
-    _DROP,
+    _MARK_SUCCEEDED._replace(many="Mark all {count} as succeeded"),
+    _DISCARD,
 )
 _FUNCTION_ERROR: Final = (
     "No write went through `api`, but Landed cannot see other clients. If the failing line runs "
@@ -129,236 +130,260 @@ _NO_SINGLE_WRITE: Final = (
     "the function makes one write, as its last call, retry, and add single_write=True to "
     "@landed.effect so that such errors need no operator."
 )
-_RUN_AGAIN: Final = (_AGAIN, _DROP)
-_DO_AGAIN: Final = (_AGAIN._replace(label="Do it again", many="Do all {count} again"), _DROP)
-_SEEN: Final = ActionOption("acknowledge", "Seen", is_main=True)
-_HANDLED_BY_ITSELF: Final = "Nothing is lost: it waits here."
+_RETRY_OR_DISCARD: Final = (_RETRY, _DISCARD)
+_ACKNOWLEDGE: Final = ActionOption("acknowledge", "Acknowledge", is_main=True)
 
-ONE_FIRST: Final = ActionOption("retry-first", "Try one first", "Try one first", is_main=True)
-"""Stands before *all again* of a group, and is the filled one there."""
+RETRY_FIRST: Final = ActionOption("retry-first", "Retry one first", "Retry one first", is_main=True)
+"""The primary action of a group. It precedes the action that retries all subjects."""
 
-KINDS: Final[Mapping[str, Kind]] = {
+KINDS: Final[Mapping[str, IncidentText]] = {
     # Effects
-    "unknown_outcome": Kind(
-        "{act} got no answer",
-        "{recipient} may have done it, or not. It is not sent again until you decide.",
+    "unknown_outcome": IncidentText(
+        "{act} has an unknown outcome",
+        (
+            "{recipient} may or may not have executed it. Check there. It is not sent again "
+            "until you decide."
+        ),
         _RESOLVE,
     ),
-    "blocked_write": Kind(
+    "blocked_write": IncidentText(
         "{act} attempted a write that Landed blocked",
         "The blocked request was not sent, but a write before it may have been executed. Check at "
         "{recipient}, and change the function so that it makes one write.",
         _RESOLVE,
     ),
-    "redirected": Kind(
+    "redirected": IncidentText(
         "{act} was redirected",
         "{recipient} redirected the write, so it may or may not have been executed. Check there, "
         "and use the final URL.",
         _RESOLVE,
     ),
-    "not_awaited": Kind(
+    "not_awaited": IncidentText(
         "{act} did not await a request",
         "The function returned before its request had finished. Add the missing `await`, and check "
         "at {recipient} whether the write arrived.",
         _RESOLVE,
     ),
-    "error_after_write": Kind(
+    "error_after_write": IncidentText(
         "{act} raised after its write succeeded",
         "{recipient} returned a 2xx, and then the function raised. Check whether that write was the "
         "whole effect. If it was a token request, mark its path with Api(read_only=...).",
         _RESOLVE,
     ),
-    "function_error": Kind(
+    "function_error": IncidentText(
         "{act} raised an exception",
         _FUNCTION_ERROR,
         _RELEASE,
-        what_many="raised the same exception in {act}",
+        summary_many="raised the same exception in {act}",
     ),
-    "no_single_write": Kind(
+    "no_single_write": IncidentText(
         "{act} failed in a client that Landed does not record",
         _NO_SINGLE_WRITE,
         _RELEASE,
-        what_many="failed in a client that Landed does not record: {act}",
+        summary_many="failed in a client that Landed does not record: {act}",
     ),
-    "unrecorded_error": Kind(
+    "unrecorded_error": IncidentText(
         "{act} has an unknown outcome",
         "The write did not go through `api` and may have been executed. Check at {recipient}. "
         "single_write=True does not cover this error: Landed retries it only under an idempotency key "
         'or with on_unknown="retry".',
         _RESOLVE,
     ),
-    "rejected_repeat": Kind(
+    "rejected_repeat": IncidentText(
         "{act} was rejected after a lost response",
         "{recipient} rejected the retry, possibly because the first request was executed. Check there.",
         _RESOLVE,
     ),
-    "unknown_after_retries": Kind(
+    "unknown_after_retries": IncidentText(
         "{act} is still unknown after its last retry",
         "Any of the attempts may have been executed. Check at {recipient}.",
         _RESOLVE,
     ),
-    "absent": Kind(
-        "{act} did not happen",
-        "{detail}. Nothing is sent again by itself.",
-        (ActionOption("retry", "{act} {sum}now", ask=_WHY), _DROP),
-        what_many="were not executed: {act}",
+    "absent": IncidentText(
+        "{act} was not executed",
+        "{detail}. It is not retried automatically.",
+        (ActionOption("retry", "{act} {sum}now", prompt=_WHY), _DISCARD),
+        summary_many="were not executed: {act}",
     ),
-    "not_executed": Kind(
-        "{act} was not done",
-        "No attempt has acted. Mend the cause, then do it again.",
-        _DO_AGAIN,
-        what_many="were not done: {act}",
-        says_many="No attempt has acted. Mend the cause, then do them again.",
+    "not_executed": IncidentText(
+        "{act} was not executed",
+        "No attempt was executed. Fix the cause, then retry.",
+        _RETRY_OR_DISCARD,
+        summary_many="were not executed: {act}",
     ),
-    "rejected": Kind(
-        "{act} was refused",
-        "{recipient} said no: nothing was done. It is asked anew if you do it again.",
-        _DO_AGAIN,
-        what_many="were refused: {act}",
-        says_many="{recipient} said no: nothing was done. It is asked anew if you do them again.",
+    "rejected": IncidentText(
+        "{act} was rejected",
+        "{recipient} rejected the request, so nothing was executed. A retry uses a new idempotency key.",
+        _RETRY_OR_DISCARD,
+        summary_many="were rejected: {act}",
+        description_many="{recipient} rejected the requests, so nothing was executed. Retries use new idempotency keys.",
     ),
-    "arguments_mismatch": Kind(
+    "arguments_mismatch": IncidentText(
         "{act} cannot be called by this release",
         "{detail}. The effect stays pending, and runs when a release accepts its arguments.",
-        (_DROP,),
-        what_many="cannot be called by this release: {act}",
-        says_many="{detail}. The effects stay pending, and run when a release accepts their arguments.",
+        (_DISCARD,),
+        summary_many="cannot be called by this release: {act}",
+        description_many="{detail}. The effects stay pending, and run when a release accepts their arguments.",
     ),
-    "held": Kind(
-        "{act} is held",
-        "{detail}. Nothing is sent while it is.",
-        (ActionOption("resume", "Let it go on", is_main=True), _DROP),
+    "held": IncidentText(
+        "{act} is on hold",
+        "{detail}. Nothing is sent until you resume it.",
+        (ActionOption("resume", "Resume", is_main=True), _DISCARD),
     ),
-    "late_success": Kind(
-        "{act} happened after all",
-        "A person said that it did not, but {recipient} shows that it acted. It is not sent again.",
-        (_HAPPENED,),
+    "late_success": IncidentText(
+        "{act} succeeded after it was marked as failed",
+        (
+            "An operator marked it as failed, but {recipient} reports that it was executed. It "
+            "is not sent again."
+        ),
+        (_MARK_SUCCEEDED,),
     ),
-    "contradiction": Kind(
-        "{act} happened after all",
-        "It is {state} on record, but {recipient} shows that it acted. Look at what followed from it.",
-        (ActionOption("acknowledge", "Seen", ask="What did you do about it?"),),
+    "contradiction": IncidentText(
+        "{act} was executed unexpectedly",
+        (
+            "It is recorded as {state}, but {recipient} reports that it was executed. Check "
+            "what your application did with the wrong outcome."
+        ),
+        (ActionOption("acknowledge", "Acknowledge", prompt="What did you do about it?"),),
     ),
-    # Functions of the program
-    "failing": Kind(
-        "fails in {function}",
-        _HANDLED_BY_ITSELF,
-        _RUN_AGAIN,
-        what_many="fail in {function}",
-        says_many="All with one kind of error. Nothing is lost: they wait here.",
+    # Handlers, jobs, done functions and outbox messages
+    "failing": IncidentText(
+        "failed in {function}",
+        "Automatic retries have stopped, but nothing is lost. Fix the error, then retry.",
+        _RETRY_OR_DISCARD,
+        description_many="All have the same type of error. Automatic retries have stopped, but nothing is lost. "
+        "Fix the error, then retry.",
     ),
-    "unsettled": Kind(
-        "{happened}, but {function} fails",
-        "What was asked of {recipient} is over; your program has not noted it yet.",
-        _RUN_AGAIN,
-        what_many="are over at {recipient}, but {function} fails",
-        says_many="Your program has not noted them yet. Nothing is lost: they wait here.",
+    "unsettled": IncidentText(
+        "{happened}, but {function} failed",
+        "The effect at {recipient} is complete, but your application has not recorded the outcome. "
+        "A retry runs only {function} and does not send the effect again.",
+        _RETRY_OR_DISCARD,
+        summary_many="completed at {recipient}, but {function} failed",
+        description_many="Your application has not recorded the outcomes. A retry runs only {function} and does "
+        "not send the effects again.",
     ),
-    "unreadable": Kind(
-        "cannot be read by {release}",
-        "The event is kept as {source} sent it. Correct the program and deploy it: then it is handled.",
-        _RUN_AGAIN,
-        what_many="cannot be read by {release}",
-        says_many="They are kept as {source} sent them. Correct the program and deploy it: then they are handled.",
+    "unreadable": IncidentText(
+        "cannot be processed by {release}",
+        "The payload is stored unchanged. It is processed once you deploy a release that accepts it.",
+        _RETRY_OR_DISCARD,
+        description_many="The payloads are stored unchanged. They are processed once you deploy a release that "
+        "accepts them.",
     ),
-    "no_key": Kind(
-        "cannot be read: its key is missing",
-        "{detail}. Then it goes on by itself.",
-        (_DROP,),
-        what_many="cannot be read: their key is missing",
-        says_many="{detail}. Then they go on by themselves.",
+    "no_key": IncidentText(
+        "cannot be decrypted: the key is missing",
+        "{detail}. Processing then resumes automatically.",
+        (_DISCARD,),
     ),
-    "undelivered": Kind(
-        "was not taken by {function}",
-        "It waits here, and what comes after it in its order as well.",
-        _RUN_AGAIN,
-        what_many="were not taken by {function}",
-        says_many="They wait here, and what comes after them in their order as well.",
+    "undelivered": IncidentText(
+        "could not be delivered to {function}",
+        (
+            "The message is stored. Later messages with the same order key are blocked until "
+            "you resolve this."
+        ),
+        _RETRY_OR_DISCARD,
+        description_many="The messages are stored. Later messages with the same order keys are blocked until you "
+        "resolve this.",
     ),
-    "skipped": Kind(
-        "was not taken by {function}, and was skipped",
-        "What comes after it goes on without it, as you declared.",
-        (_SEEN,),
-        what_many="were not taken by {function}, and were skipped",
+    "skipped": IncidentText(
+        "could not be delivered to {function} and was skipped",
+        (
+            "Later messages are delivered as usual, because this outbox is configured to skip "
+            "failures."
+        ),
+        (_ACKNOWLEDGE,),
+        summary_many="could not be delivered to {function} and were skipped",
     ),
     # Events
-    "quarantined": Kind(
-        "was set aside",
+    "quarantined": IncidentText(
+        "was quarantined",
         "{detail}",
         (
-            ActionOption("release", "Handle it after all", "Handle all {count} after all"),
-            ActionOption("reject", "Reject it", "Reject all {count}", ask=_WHY, is_quiet=True),
+            ActionOption("release", "Release to handlers", "Release all {count} to handlers"),
+            ActionOption("reject", "Reject", "Reject all {count}", prompt=_WHY, is_quiet=True),
         ),
-        what_many="were set aside",
+        summary_many="were quarantined",
     ),
-    "conflict": Kind(
-        "came twice, with two contents",
-        "The first stands. The second is set aside and has changed nothing.",
+    "conflict": IncidentText(
+        "arrived twice with different payloads",
+        "The first payload is used. The second one is stored and has not been handled.",
         (
-            ActionOption("keep-first", "Keep the first", "Keep the first of all {count}", ask=_WHY),
             ActionOption(
-                "accept-both", "Handle the second too", "Handle all {count} a second time", ask=_WHY
+                "keep-first", "Keep the first", "Keep the first of all {count}", prompt=_WHY
+            ),
+            ActionOption(
+                "accept-both",
+                "Handle the second too",
+                "Handle all {count} a second time",
+                prompt=_WHY,
             ),
         ),
-        what_many="arrived in two schema versions",
-        says_many="The version that arrived first is used. The other one is stored and has changed nothing.",
+        summary_many="arrived in two schema versions",
+        description_many=(
+            "The version that arrived first is used. The other one is stored and has not been "
+            "handled."
+        ),
     ),
-    "invalid_signature": Kind(
-        "was refused: not signed by {source}",
-        "Nothing of them was taken. None has fitted since {detail}: was the secret changed? "
-        "{source} will send them again.",
-        (_SEEN,),
-        what_many="were refused: not signed by {source}",
+    "invalid_signature": IncidentText(
+        "from {source} had an invalid signature",
+        (
+            "No valid delivery has arrived since the last rejection. Rejections began at "
+            "{detail} UTC. If the signing secret has changed, update it. Rejected deliveries "
+            "are not stored, so {source} must resend them."
+        ),
+        (_ACKNOWLEDGE,),
     ),
-    "oversized": Kind(
+    "oversized": IncidentText(
         "to {source} exceeded the size limit",
         "The body was not stored. If the sender is genuine, raise max_body_bytes= and have it resent.",
-        (_SEEN,),
+        (_ACKNOWLEDGE,),
     ),
-    # Queues, runs, workers, devices
-    "stopped": Kind(
+    # Queues, replays, workers and devices
+    "stopped": IncidentText(
         "is stopped",
-        "{detail}. What is to be sent there waits.",
-        (ActionOption("resume", "Let it go on", is_main=True),),
+        "{detail}. Its messages stay queued until you resume it.",
+        (ActionOption("resume", "Resume", is_main=True),),
     ),
-    "draft": Kind(
-        "waits for approval",
-        "{detail}. Nothing has begun.",
+    "draft": IncidentText(
+        "is waiting for approval",
+        "{detail}. It has not started.",
         (
             ActionOption("approve", "Approve"),
-            ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),
+            ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),
         ),
     ),
-    "approved": Kind(
-        "is approved, and has not begun",
+    "approved": IncidentText(
+        "is approved but has not started",
         "{detail}.",
-        (ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),),
+        (ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),),
     ),
-    "stalled": Kind(
-        "has stopped on its way",
-        "Nothing has been taken for ten minutes. It goes on where it was, and takes nothing twice.",
-        (ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),),
-    ),
-    "paused": Kind(
-        "is paused",
-        "{detail}. It goes on where it was.",
+    "stalled": IncidentText(
+        "is stalled",
         (
-            ActionOption("resume", "Let it go on", is_main=True),
-            ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),
+            "It has made no progress for ten minutes. If you start it again, it continues from "
+            "its last position."
+        ),
+        (ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),),
+    ),
+    "paused": IncidentText(
+        "is paused",
+        "{detail}. If you resume it, it continues from its last position.",
+        (
+            ActionOption("resume", "Resume", is_main=True),
+            ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),
         ),
     ),
-    "no_worker": Kind(
-        "waits, and no worker runs",
-        "Start one: landed worker MODULE:APP. It is handled then.",
-        what_many="wait, and no worker runs",
-        says_many="Start one: landed worker MODULE:APP. They are handled then.",
+    "no_worker": IncidentText(
+        "is waiting, but no worker is running",
+        "Start a worker: landed worker MODULE:APP",
+        summary_many="are waiting, but no worker is running",
     ),
-    "device": Kind(
+    "device": IncidentText(
         "cannot be sent",
-        "{detail}. Nothing is lost, and the rest goes on.",
+        "{detail}. The event stays on the device, and other aggregates continue to sync.",
         (
-            ActionOption("resume", "Let it try again", is_main=True),
-            ActionOption("discard", "Skip it", ask=_WHY, is_quiet=True),
+            ActionOption("resume", "Retry", is_main=True),
+            ActionOption("discard", "Skip", prompt=_WHY, is_quiet=True),
         ),
     ),
 }
@@ -366,56 +391,68 @@ KINDS: Final[Mapping[str, Kind]] = {
 QUARANTINE_TEXT: Final[Mapping[str, str]] = {
     "unparseable": "The signature is valid, but the body could not be parsed as an event. The body is stored.",
     "unsupported_type": "No handler is registered for this type. Add one, or list the type in ignore=.",
-    "unsupported_schema_version": "It comes in a version that your program does not know yet.",
+    "unsupported_schema_version": "No handler accepts this schema version. Add it to versions=, then release the event.",
     "ambiguous_json": "A JSON member occurs twice, so parsers may disagree on its value.",
-    "schema_invalid": "Its content does not fit your model. Correct the model, then handle it.",
-    "policy_hold": "A rule of yours holds it until a person has looked.",
+    "schema_invalid": "The payload does not fit the handler's model. Fix the model, then release the event.",
+    "policy_hold": (
+        "One of your rules, such as order_by=, failed for this event. Review it, then release it."
+    ),
 }
-"""Why an event was set aside, by the reason on record."""
+"""The description of a quarantined event, by quarantine reason."""
 
 
 def moment(us: int | None) -> str | None:
-    """Microseconds since 1970 as ISO 8601."""
+    """Format microseconds since 1970 as ISO 8601."""
     return None if us is None else datetime.fromtimestamp(us / 1_000_000, UTC).isoformat()
 
 
 def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
-    """The sentences and buttons of one thing that needs a person."""
+    """Return an incident's kind, summary, description and actions as JSON."""
     found = KINDS[kind]
     is_many = count > 1
     words = {"count": f"{count:,}", **words}
-    ways = found.ways
-    if is_many and ways and ways[0].do == "retry":
-        ways = (ONE_FIRST, ways[0]._replace(is_main=False), *ways[1:])
-    # Every way out of an unknown outcome declares that outcome without proof.
-    approval = {"needs_approver": True} if any(way.do == "mark-failed" for way in ways) else {}
+    actions = found.actions
+    if is_many and actions and actions[0].action == "retry":
+        actions = (RETRY_FIRST, actions[0]._replace(is_main=False), *actions[1:])
+    # Every manual resolution of an unknown outcome is unverifiable, so it needs an approver.
+    approval = (
+        {"needs_approver": True}
+        if any(option.action == "mark-failed" for option in actions)
+        else {}
+    )
     return {
         "kind": kind,
-        "summary": (found.what_many if is_many and found.what_many else found.what).format(**words),
-        "description": (found.says_many if is_many and found.says_many else found.says).format(
+        "summary": (found.summary_many if is_many and found.summary_many else found.summary).format(
             **words
         ),
-        "actions": [_way(way, words, is_many=is_many) | approval for way in ways],
+        "description": (
+            found.description_many if is_many and found.description_many else found.description
+        ).format(**words),
+        "actions": [
+            _format_action(option, words, is_many=is_many) | approval for option in actions
+        ],
     }
 
 
-def _way(way: ActionOption, words: Mapping[str, Any], *, is_many: bool) -> dict[str, Any]:
-    label = (way.many if is_many and way.many else way.label).format(**words)
-    drawn: dict[str, Any] = {"action": way.do, "label": label[:1].upper() + label[1:]}
-    if way.ask:
-        drawn["prompt"] = way.ask
-    if way.is_main:
-        drawn["main"] = True
-    if way.is_quiet:
-        drawn["quiet"] = True
-    return drawn
+def _format_action(
+    option: ActionOption, words: Mapping[str, Any], *, is_many: bool
+) -> dict[str, Any]:
+    label = (option.many if is_many and option.many else option.label).format(**words)
+    document: dict[str, Any] = {"action": option.action, "label": label[:1].upper() + label[1:]}
+    if option.prompt:
+        document["prompt"] = option.prompt
+    if option.is_main:
+        document["main"] = True
+    if option.is_quiet:
+        document["quiet"] = True
+    return document
 
 
-# --- What stands behind a review, read in a few statements, and called by the program's own words.
+# --- Subjects of incidents
 
 QUEUE: Final = "queue"
 _MONEY: Final = re.compile(r"-?\d+(\.\d+)?|[A-Za-z]{3}")
-"""A number or a currency: the only values of a payload that are shown unasked."""
+"""A number or a currency code. No other payload values are shown without ``--reveal``."""
 _PLAIN_NAMES: Final = ("amount", "price", "sum", "total", "currency")
 _DIFFERENCES_MAX: Final = 3
 
@@ -440,25 +477,25 @@ KIND_OF: Final[Mapping[str, str]] = {
     "destination_gone": "stopped",
     **dict.fromkeys(QUARANTINE_TEXT, "quarantined"),
 }
-"""The kind of sentences, by the kind of a review."""
+"""The key in ``KINDS``, by the stored kind of an incident."""
 
 
 Review = Mapping[str, Any] | RowMapping
-"""A row of the reviews."""
+"""A row of the incidents table."""
 
 
 class SubjectInfo(NamedTuple):
-    """One subject as a person knows it."""
+    """A subject's display name (``about``), template values (``words``), error and details."""
 
     kind: str
     about: str
     words: Mapping[str, Any]
     error: Mapping[str, str | None] | None = None
-    facts: Sequence[tuple[str, str]] = ()
+    details: Sequence[tuple[str, str]] = ()
 
 
 class Subjects:
-    """What reviews are about; everything of one page is read together."""
+    """A batch loader for the subjects of a page of incidents."""
 
     def __init__(self, conn: Connection, rows: Sequence[Review]) -> None:
         self._conn = conn
@@ -476,8 +513,8 @@ class Subjects:
     def _abouts(self) -> Mapping[str, str]:
         return releases.abouts(self._conn)
 
-    def tell(self, review: Review) -> SubjectInfo:
-        """One review in words."""
+    def describe(self, review: Review) -> SubjectInfo:
+        """Describe the subject of one incident row."""
         kind = KIND_OF.get(review["kind"], "failing")
         match review["subject_kind"]:
             case "effect":
@@ -490,7 +527,7 @@ class Subjects:
                 return self._queue(kind, review)
 
     def about(self, effect: EffectView) -> str:
-        """``order/77``: what the effect's key is about, and the key."""
+        """Return an effect's display name, such as ``order/77``."""
         return releases.format_key(self._abouts, effect.effect_type, effect.effect_key)
 
     def _effect(self, kind: str, review: Review, effect: EffectView) -> SubjectInfo:
@@ -509,7 +546,7 @@ class Subjects:
         if kind == "no_key":
             return SubjectInfo(kind, self.about(effect), _for_key(review))
         error = _error(self._errors.get(effect.effect_id))
-        # What a person can search the recipient's own list for.
+        # The operator can search for the key at the provider.
         sought = (
             [("Idempotency key", str(effect.idempotency_key))] if kind == "unknown_outcome" else []
         )
@@ -542,14 +579,14 @@ class Subjects:
     def _receipt(self, kind: str, review: Review, row: Row[Any]) -> SubjectInfo:
         about = row.subject or row.event_id or str(row.receipt_id)
         if kind == "conflict":
-            facts = [*self._differences(row.receipt_id), *_known_as(row)]
-            return SubjectInfo(kind, about, {}, None, facts)
+            details = [*self._differences(row.receipt_id), *_known_as(row)]
+            return SubjectInfo(kind, about, {}, None, details)
         detail = row.detail if row.detail != row.type else ""
         why = QUARANTINE_TEXT.get(review["kind"], review["description"])
-        facts = [("Type", row.type), *_known_as(row)]
+        details = [("Type", row.type), *_known_as(row)]
         many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {get_display_name(row.namespace)}"
         return SubjectInfo(
-            kind, about, {"detail": why, "many": many}, _error(detail or None), facts
+            kind, about, {"detail": why, "many": many}, _error(detail or None), details
         )
 
     def _queue(self, kind: str, review: Review) -> SubjectInfo:
@@ -559,7 +596,7 @@ class Subjects:
         return SubjectInfo(kind, name, {"detail": reason or review["description"]})
 
     def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
-        """Numbers that differ between the first content and the second."""
+        """Return the numbers and currencies that differ between two conflicting payloads."""
         query = select(payloads.c.body).where(payloads.c.receipt_id == receipt_id)
         first = _leaves(if_readable(self._conn.execute(query).scalar()))
         conflicting = select(receipt_conflicts.c.body).where(
@@ -573,7 +610,7 @@ class Subjects:
         shown = [n for n in names_ if _MONEY.fullmatch(str(first[n]) + "")][:_DIFFERENCES_MAX]
         return [
             (title, ", ".join(f"{name} {found[name]}" for name in shown))
-            for title, found in (("Stands", first), ("Set aside", second))
+            for title, found in (("First payload", first), ("Second payload", second))
             if shown
         ]
 
@@ -584,13 +621,13 @@ def _for_key(review: Review) -> Mapping[str, Any]:
 
 
 def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
-    """The vendor's own id of an event that people call something else."""
+    """Return the provider's event id as a detail, if the event is displayed under a subject."""
     return [("Event", row.event_id)] if row.subject and row.event_id else []
 
 
 def _ended(effect: EffectView) -> str:
     happened = effect.state is EffectState.CONFIRMED
-    return f"{effect.effect_type} {'happened' if happened else f'was {effect.state.value}'}"
+    return f"{effect.effect_type} {'succeeded' if happened else f'was {effect.state.value}'}"
 
 
 def _error(text: str | None, where: str | None = None) -> Mapping[str, str | None] | None:
@@ -598,7 +635,7 @@ def _error(text: str | None, where: str | None = None) -> Mapping[str, str | Non
 
 
 def plain_values(payload: bytes | None, key: str | None = None) -> Sequence[tuple[str, str]]:
-    """The numbers and currencies among the members of a document, without its key."""
+    """Return a payload's top-level numbers and currency codes, except the member ``key``."""
     try:
         document = json.loads(payload or b"{}")
     except ValueError:
@@ -612,22 +649,22 @@ def plain_values(payload: bytes | None, key: str | None = None) -> Sequence[tupl
 def _leaves(body: bytes | None) -> dict[str, object]:
     found: dict[str, object] = {}
 
-    def look(value: object, name: str) -> None:
+    def visit(value: object, name: str) -> None:
         if isinstance(value, dict):
             for member, inner in value.items():
-                look(inner, member)
+                visit(inner, member)
         elif not isinstance(value, list):
             found.setdefault(name, value)
 
     try:
-        look(json.loads(body or b"{}"), "")
+        visit(json.loads(body or b"{}"), "")
     except (ValueError, RecursionError):
         return {}
     return found
 
 
 def _errors(conn: Connection, ids: Sequence[UUID]) -> Mapping[UUID, str]:
-    """How the newest attempt of each failed."""
+    """Return the latest attempt error of each effect."""
     query = select(attempts.c.effect_id, attempts.c.error).where(
         attempts.c.effect_id.in_(ids), attempts.c.error.is_not(None)
     )

@@ -1,4 +1,8 @@
-"""Lists the open incidents and the tasks that are being retried."""
+"""Queries for the open incidents and for the tasks that are being retried.
+
+Rows of the incidents table that share a cause form one incident. Other incidents are derived from
+the state of replays, queues, rejections and workers.
+"""
 
 from __future__ import annotations
 
@@ -41,27 +45,34 @@ from landed.db.tables import (
 from landed.effects.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
 from landed.inbox.runs import BACKFILL
-from landed.ops.incident_text import DID, RESOLUTIONS, SubjectInfo, Subjects, format_texts, moment
+from landed.ops.incident_text import (
+    PAST_TENSE,
+    RESOLUTIONS,
+    SubjectInfo,
+    Subjects,
+    format_texts,
+    moment,
+)
 from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
 from landed.providers import get_display_name
 from landed.worker.incidents import IS_OPEN
 from landed.worker.tasks import OUTBOX
 
-# --- What needs a person and has no review of its own: runs, stopped queues, forged deliveries, no worker.
+# --- Derived incidents, which have no row in the incidents table
 
 IDLE_US: Final = 60_000_000
-"""How long work may be due without a sign of a worker."""
+"""How long work may be overdue without a worker's heartbeat, in microseconds."""
 _DAY_US: Final = 86_400_000_000
 _OVERSIZED_SHOWN_US: Final = 7 * _DAY_US
 _COUNTED_MAX: Final = 10_000
 _FORGED: Final = ("unauthenticated", "timestamp_out_of_range")
 _STALLED_US: Final = 600_000_000
 _RUNS: Final = {"draft": "draft", "approved": "approved", "paused": "paused", "running": "stalled"}
-"""The kind of sentences, by the state of a run that does not end by itself."""
+"""The incident kind, by the state of a replay that is not making progress."""
 
 
 class DerivedIncident(NamedTuple):
-    """One entry as it stands now."""
+    """An incident that is computed from the current state."""
 
     id: str
     since: int
@@ -70,17 +81,17 @@ class DerivedIncident(NamedTuple):
 
 
 class ExternalIncidents(Protocol):
-    """What needs a person and is in no table here, such as devices' queues."""
+    """A provider of incidents outside the database, such as those of device queues."""
 
     def entries(self) -> Sequence[DerivedIncident]:
-        """What there is now."""
+        """Return the open incidents."""
 
-    def decide(self, id: str, do: str, why: str) -> None:
-        """Do what a person says; raises ActionRejectedError where it has ended."""
+    def decide(self, id: str, action: str, reason: str) -> None:
+        """Apply a resolution. Raise ``ActionRejectedError`` if the incident is no longer open."""
 
 
 def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
-    """All of them, in no particular order. There are few."""
+    """Return all derived incidents, in no particular order."""
     return [
         *_runs(conn, now_us),
         *_queues(conn),
@@ -92,7 +103,7 @@ def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
 
 def _runs(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     for row in conn.execute(select(replays).where(replays.c.state.in_(list(_RUNS)))):
-        # An approved run begins by itself, unless it reads a file that no worker may have.
+        # Workers start approved replays, except backfills, whose file they may not have.
         is_going = row.state == "running" or (row.state == "approved" and row.kind != BACKFILL)
         if is_going and row.changed_at > now_us - _STALLED_US:
             continue
@@ -105,16 +116,19 @@ def _runs(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
 
 
 def _queues(conn: Connection) -> Iterator[DerivedIncident]:
-    told_of = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.subject_kind == "queue")
-    for row in conn.execute(select(stopped_queues).where(stopped_queues.c.queue.not_in(told_of))):
-        words = {"detail": f"{row.stopped_by} stopped it: {row.reason}"}
+    reported = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.subject_kind == "queue")
+    for row in conn.execute(select(stopped_queues).where(stopped_queues.c.queue.not_in(reported))):
+        words = {"detail": f"Stopped by {row.stopped_by}: {row.reason}"}
         yield DerivedIncident(
             row.queue, row.stopped_at, 1, SubjectInfo("stopped", row.queue, words)
         )
 
 
 def _forged(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
-    """Deliveries whose signature does not fit, where none has fitted since: elsewhere they are forged."""
+    """Yield an incident for each source with invalid signatures and no valid delivery since.
+
+    If valid deliveries still arrive, the secret is correct and the invalid ones are forgeries.
+    """
     rows = conn.execute(
         select(
             rejections.c.namespace,
@@ -163,7 +177,7 @@ def _oversized(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
 
 
 def _newest(conn: Connection, namespace: str) -> int:
-    """When the newest event of a sender came: type by type, for which there is an index."""
+    """Return the time of a source's newest receipt. It queries each type, to use the index."""
     newest, type = 0, ""
     while True:
         following = select(func.min(receipts.c.type)).where(
@@ -180,7 +194,7 @@ def _newest(conn: Connection, namespace: str) -> int:
 
 
 def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
-    """Work is due, and no worker has given a sign for a while."""
+    """Yield an incident if work is overdue and no worker has sent a recent heartbeat."""
     sign_us = int(migrations.read(conn, migrations.NEWEST) or 0)
     if sign_us > now_us - IDLE_US:
         return
@@ -188,22 +202,28 @@ def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     waiting = due.limit(_COUNTED_MAX).subquery()
     count, since = conn.execute(select(func.count(), func.min(waiting.c.ready_at))).one()
     if count:
-        info = SubjectInfo("no_worker", "1 piece of work", {"many": "pieces of work"})
+        info = SubjectInfo("no_worker", "1 task", {"many": "tasks"})
         yield DerivedIncident("no-worker", since, count, info)
 
 
-# --- What failed and is tried again by itself: shown from the first failure on, and not counted.
+# --- Tasks that are being retried
+#
+# They are listed from their first failure, but do not count as incidents.
 
 SHOWN: Final = 50
 _FAILING: Final = text("state = 'queued' AND last_error IS NOT NULL")
 _AGAIN: Final = text("state = 'retry'")
-"""In the words of the indexes, or SQLite does not use them."""
+"""Literal conditions, because SQLite uses a partial index only if they match its definition."""
 
 
 def retrying(conn: Connection) -> list[dict[str, Any]]:
-    """The oldest of it: ``subject``, ``summary``, ``error`` and ``next_at``, when it is tried next."""
+    """Return the oldest tasks and effects that are being retried automatically.
+
+    Each has a ``subject``, a ``summary``, an ``error`` and the time of its next attempt,
+    ``next_at``.
+    """
     found = dict.fromkeys(_ids(conn, _failing(conn)), OUTBOX)
-    found |= dict.fromkeys(_ids(conn, _doubts(conn)), EFFECT)
+    found |= dict.fromkeys(_ids(conn, _retrying_effects(conn)), EFFECT)
     ids = list(found)[:SHOWN]
     if not ids:
         return []
@@ -224,14 +244,14 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
     next_us = {row.subject_id: row.ready_at for row in conn.execute(due)}
     info = []
     for id, row in zip(ids, rows, strict=True):
-        subject = subjects.tell(row)
-        what = "fails in {function}" if found[id] == OUTBOX else "waits for {act}"
+        subject = subjects.describe(row)
+        what = "failed in {function}" if found[id] == OUTBOX else "is waiting for {act}"
         error = None if subject.error is None else subject.error["text"]
         info.append(
             {
                 "subject": subject.about,
                 "summary": what.format(**subject.words),
-                "error": error or "no answer",
+                "error": error or "no response",
                 "next_at": moment(next_us.get(id)),
             }
         )
@@ -243,89 +263,91 @@ def _ids(conn: Connection, queries: Iterator[Select[Any]]) -> list[UUID]:
 
 
 def _failing(conn: Connection) -> Iterator[Select[Any]]:
-    needs_nobody = _without_person(conn, outbox.c.outbox_id)
-    yield (select(outbox.c.outbox_id).where(_FAILING, needs_nobody).order_by(outbox.c.created_at))
+    no_incident = _has_no_incident(conn, outbox.c.outbox_id)
+    yield (select(outbox.c.outbox_id).where(_FAILING, no_incident).order_by(outbox.c.created_at))
 
 
-def _doubts(conn: Connection) -> Iterator[Select[Any]]:
-    needs_nobody = _without_person(conn, effects.c.effect_id)
-    yield select(effects.c.effect_id).where(_AGAIN, needs_nobody).order_by(effects.c.created_at)
+def _retrying_effects(conn: Connection) -> Iterator[Select[Any]]:
+    no_incident = _has_no_incident(conn, effects.c.effect_id)
+    yield select(effects.c.effect_id).where(_AGAIN, no_incident).order_by(effects.c.created_at)
     for recipient in conn.execute(select(contracts.c.recipient).distinct()).scalars():
         yield (
             select(queue.c.subject_id)
             .where(
                 queue.c.queue == reconcile_queue(recipient),
                 queue.c.ready_at.is_not(None),
-                _without_person(conn, queue.c.subject_id),
+                _has_no_incident(conn, queue.c.subject_id),
             )
             .order_by(queue.c.ready_at)
         )
 
 
-def _without_person(conn: Connection, id: ColumnElement[UUID]) -> ColumnElement[bool]:
+def _has_no_incident(conn: Connection, id: ColumnElement[UUID]) -> ColumnElement[bool]:
     return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, id))
 
 
-# --- Everything that needs a person, read from the records: oldest first, one entry a cause.
+# --- The incident list
 
 Json = dict[str, Any]
 _FAILED_AGAIN: Final = {"text": "It failed again.", "tone": "bad"}
 ITEMS_SHOWN: Final = 10
 _FIRST_SHOWN: Final = 3
-_LOOKED_AT: Final = 200
+_SCAN_MAX: Final = 200
 VERB: Final = "incident."
-"""Before the word of a decision, in what is kept of people's acts."""
+"""The prefix of an incident's actions and subjects in the audit log."""
 
 
 class Position(NamedTuple):
-    """After which entry a page begins."""
+    """A pagination cursor: the last incident of the previous page."""
 
     since: int
     id: str
 
     @classmethod
     def parse(cls, text: str) -> Position | None:
-        """Read what ``next`` gave; None where it is something else."""
+        """Parse the ``next`` value of a page. Return ``None`` if it is invalid."""
         since, _, id = text.partition("-")
         return cls(int(since), id) if since.isdecimal() and id else None
 
 
 class Decision(NamedTuple):
-    """What a person did about an entry, as it was written down."""
+    """An operator's resolution of an incident, from the audit log."""
 
     at: int
     by: str
-    do: str
-    why: str
+    action: str
+    reason: str
     about: str
     of: int
-    """How many subjects it was about."""
+    """The number of subjects that it applied to."""
 
     @classmethod
     def read(cls, row: RowMapping) -> Decision:
-        """Read an action."""
+        """Build a decision from its audit record."""
         before = json.loads(row["before"])
-        do = row["action"].removeprefix(VERB)
-        return cls(row["at"], row["actor"], do, row["reason"], before["subject"], before["of"])
+        action = row["action"].removeprefix(VERB)
+        return cls(row["at"], row["actor"], action, row["reason"], before["subject"], before["of"])
 
-    def drawn(self) -> Json:
-        """For the page."""
-        told_ = {"at": moment(self.at), "by": self.by, "subject": self.about}
-        why = "" if self.why == DID[self.do] else self.why  # no reason was asked for
-        return {**told_, "resolution": DID[self.do], "reason": why}
+    def to_json(self) -> Json:
+        """Return the decision as JSON."""
+        document = {"at": moment(self.at), "by": self.by, "subject": self.about}
+        reason = (
+            "" if self.reason == PAST_TENSE[self.action] else self.reason
+        )  # no reason was required
+        return {**document, "resolution": PAST_TENSE[self.action], "reason": reason}
 
 
-def resolve_command(name: str, way: Json) -> str:
+def resolve_command(name: str, option: Json) -> str:
     """Return the command line that applies one of an incident's resolutions."""
-    reason = ' --reason "…"' if way.get("prompt") else ""
-    approver = " --approver NAME" if way.get("needs_approver") else ""
-    return f"landed incidents resolve {name} {RESOLUTIONS[way['action']]}{reason}{approver}"
+    reason = ' --reason "…"' if option.get("prompt") else ""
+    approver = " --approver NAME" if option.get("needs_approver") else ""
+    return f"landed incidents resolve {name} {RESOLUTIONS[option['action']]}{reason}{approver}"
 
 
 def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, now_us: int) -> Json:
-    """One entry as pages and programs get it, without its story."""
-    sentences = format_texts(subject.kind, count, subject.words)
-    first = next(iter(sentences["actions"]), None)
+    """Return an incident as JSON, without its timeline."""
+    texts = format_texts(subject.kind, count, subject.words)
+    first = next(iter(texts["actions"]), None)
     is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
     name = shlex.quote(subject.about) if is_named else id
     options = f" {subject.words['options']}" if "options" in subject.words else ""
@@ -339,16 +361,16 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
         "since": moment(since),
         "count": count,
         "error": subject.error,
-        "details": [list(fact) for fact in subject.facts if count == 1],
+        "details": [list(detail) for detail in subject.details if count == 1],
         "command": subject.words.get("command", command) + options,
         "timeline": None,
         "note": None,
-        **sentences,
+        **texts,
     }
 
 
 def metrics(total: int) -> str:
-    """The one number for a monitor, in Prometheus' text form."""
+    """Format the number of open incidents as a Prometheus metric."""
     return (
         "# HELP landed_open_incidents Open incidents: landed incidents list.\n"
         f"# TYPE landed_open_incidents gauge\nlanded_open_incidents {total}\n"
@@ -356,7 +378,7 @@ def metrics(total: int) -> str:
 
 
 class IncidentList:
-    """What needs a person, within a transaction that reads; ``external``: and what is in no table."""
+    """A view of the open incidents in one transaction, including any external ones."""
 
     def __init__(self, db: AppConnection, external: ExternalIncidents | None = None) -> None:
         self.db = db
@@ -368,12 +390,12 @@ class IncidentList:
         found = derived_incidents(self.db.conn, self.now_us)
         return found if self._elsewhere is None else [*found, *self._elsewhere.entries()]
 
-    def document(self, program: str, who: str, after: str = "") -> Json:
-        """Everything that the page shows, and that ``landed incidents list --json`` prints."""
+    def document(self, app_name: str, actor: str, after: str = "") -> Json:
+        """Return the document for the dashboard and for ``landed incidents list --json``."""
         entries, following = self.page(after)
         return {
-            "app": program,
-            "actor": who,
+            "app": app_name,
+            "actor": actor,
             "total": self.total(),
             "incidents": entries,
             "next": following,
@@ -383,8 +405,8 @@ class IncidentList:
         }
 
     def _quiet(self) -> Json:
-        """What shows that all is well: how many events came today, and when the last one did."""
-        # Ids of version 7 rise with time: of the newest ones the primary key knows where they begin.
+        """Return the number of events in the last 24 hours, and the time of the newest one."""
+        # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         since = UUID(int=(self.now_us - _DAY_US) // 1000 << 80)
         today = select(receipts.c.receipt_id).where(receipts.c.receipt_id > since)
         counted = select(func.count()).select_from(today.limit(_COUNTED_MAX).subquery())
@@ -397,13 +419,13 @@ class IncidentList:
         }
 
     def total(self) -> int:
-        """How many entries there are."""
+        """Return the number of open incidents."""
         causes = select(incidents.c.cause).where(IS_OPEN).group_by(incidents.c.cause).subquery()
         counted = self.db.conn.execute(select(func.count()).select_from(causes)).scalar_one()
         return counted + len(self._others)
 
     def page(self, after: str = "", *, limit: int = SHOWN) -> tuple[list[Json], str | None]:
-        """Entries, oldest first, and what to ask for the next page with; None on the last one."""
+        """Return a page of incidents, oldest first, and the next page's cursor or ``None``."""
         position = Position.parse(after)
         groups = self._groups(position, limit + 1)
         entries: list[tuple[int, str, Any]] = [(row.since, row.cause, row) for row in groups]
@@ -414,23 +436,25 @@ class IncidentList:
         ]
         entries.sort(key=lambda entry: entry[:2])
         shown = [entry[2] for entry in entries[:limit]]
-        drawn = self._drawn([one for one in shown if not isinstance(one, DerivedIncident)])
+        formatted = self._format_groups(
+            [one for one in shown if not isinstance(one, DerivedIncident)]
+        )
         found = [
-            self._other(one) if isinstance(one, DerivedIncident) else drawn[one.cause]
+            self._other(one) if isinstance(one, DerivedIncident) else formatted[one.cause]
             for one in shown
         ]
         is_more = len(entries) > limit
         return found, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
 
     def one(self, id: str) -> Json | None:
-        """One entry; None if nothing of it is left."""
+        """Return an open incident by its id, or ``None`` if there is none."""
         for row in self._counted(None, 1, incidents.c.cause == id):
-            return self._drawn([row])[id]
+            return self._format_groups([row])[id]
         found = (one for one in self._others if one.id == id)
         return next(map(self._other, found), None)
 
     def named(self, text: str) -> list[Json]:
-        """The entries that a text names: their id, or what is known of ``order/77`` and the like."""
+        """Return the incidents with this id, or of this subject, such as ``order/77``."""
         id = next((one.id for one in self._others if one.info.about == text), text)
         entry = self.one(id)
         if entry is not None:
@@ -440,7 +464,7 @@ class IncidentList:
         return [self._detailed(one) for one in found if one]
 
     def _causes(self, ids: Collection[UUID]) -> Mapping[UUID, str]:
-        """The entries of subjects, or of what is to be done about them."""
+        """Return the incident id of each subject that has one, directly or through its tasks."""
         about = {id: id for id in ids}
         handlings = select(outbox.c.outbox_id, outbox.c.cause_id).where(outbox.c.cause_id.in_(ids))
         about |= {row.outbox_id: row.cause_id for row in self.db.conn.execute(handlings)}
@@ -449,23 +473,28 @@ class IncidentList:
         )
         return {about[UUID(row.subject_id)]: row.cause for row in self.db.conn.execute(query)}
 
-    def after_all(self, id: str) -> Json | None:
-        """One entry, also if it has ended: then with ``ended``. None: no person ended it."""
+    def one_or_resolved(self, id: str) -> Json | None:
+        """Return an open or resolved incident. A resolved one has the key ``ended``.
+
+        Return ``None`` if the incident is not open and no operator resolved it.
+        """
         found = self.one(id)
         if found is None:
             for row in self._newest([id]):
-                answered: Json = json.loads(row["after"])["entry"]
-                ended = {"ended": Decision.read(row).drawn(), "progress": None}
-                # Newer than what the button answered: an open page takes nothing older.
-                return {**answered, "version": self.now_us, **ended}
+                stored: Json = json.loads(row["after"])["entry"]
+                ended = {"ended": Decision.read(row).to_json(), "progress": None}
+                # An open page ignores versions older than the response to its own request.
+                return {**stored, "version": self.now_us, **ended}
         return found
 
     def find(self, text: str) -> list[Json]:
-        """Everything known of what a text names, and what it needs."""
+        """Return the timeline and open incident of each subject that matches a search."""
         found = load_timelines(self.db, subjects_named(self.db.conn, text))
         causes = self._causes(found)
         others = [
-            one for one in self._others if text in (one.info.about, *dict(one.info.facts).values())
+            one
+            for one in self._others
+            if text in (one.info.about, *dict(one.info.details).values())
         ]
         return [
             {
@@ -477,7 +506,7 @@ class IncidentList:
             for one in others
         ] + [
             {
-                "subject": timeline.about,
+                "subject": timeline.subject,
                 "event": str(id) if timeline.kind == RECEIPT else None,
                 "timeline": format_timeline(timeline.lines, self.now_us),
                 "incident": self.one(causes[id]) if id in causes else None,
@@ -486,7 +515,7 @@ class IncidentList:
         ]
 
     def items(self, id: str, after: str = "") -> Json:
-        """What a group holds, ten at a time; of an entry that stands alone, its story instead."""
+        """Return a page of an incident's subjects, or the timeline if it has only one."""
         position = Position.parse(after)
         query = select(incidents).where(IS_OPEN, incidents.c.cause == id)
         if position is not None:
@@ -495,19 +524,19 @@ class IncidentList:
         rows = self.db.conn.execute(query.order_by(*order).limit(ITEMS_SHOWN + 1)).mappings().all()
         if position is None and len({row["subject_id"] for row in rows}) == 1:
             only = [UUID(row["subject_id"]) for row in rows[:1] if _has_timeline(row)]
-            told_ = load_timelines(self.db, only)
-            drawn = [
+            document = load_timelines(self.db, only)
+            formatted = [
                 line
-                for timeline in told_.values()
+                for timeline in document.values()
                 for line in format_timeline(timeline.lines, self.now_us)
             ]
-            return {"items": [], "next": None, "timeline": drawn}
+            return {"items": [], "next": None, "timeline": formatted}
         subjects = Subjects(self.db.conn, rows)
         last = rows[ITEMS_SHOWN - 1] if len(rows) > ITEMS_SHOWN else None
         return {
             "items": [
                 {
-                    "subject": subjects.tell(row).about,
+                    "subject": subjects.describe(row).about,
                     "id": row["subject_id"],
                     "at": moment(row["opened_at"]),
                 }
@@ -518,23 +547,26 @@ class IncidentList:
         }
 
     def ended(self, *, limit: int = 5) -> list[Json]:
-        """The newest decisions."""
-        pressed = select(audit_log).where(audit_log.c.action.startswith(VERB))
+        """Return the most recent resolutions."""
+        resolutions = select(audit_log).where(audit_log.c.action.startswith(VERB))
         newest = self.db.conn.execute(
-            pressed.order_by(audit_log.c.at.desc()).limit(limit)
+            resolutions.order_by(audit_log.c.at.desc()).limit(limit)
         ).mappings()
-        return [Decision.read(row).drawn() for row in newest]
+        return [Decision.read(row).to_json() for row in newest]
 
-    # --- One entry --------------------------------------------------------------------------------
+    # --- Loading and formatting
 
     def _groups(self, after: Position | None, limit: int) -> Sequence[Row[Any]]:
-        """The oldest causes. Where many wait, they are among the oldest reviews: nothing else is counted."""
-        eldest = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.opened_at)
+        """Return the oldest groups.
+
+        To avoid counting all rows, try the oldest rows' causes first.
+        """
+        oldest = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.opened_at)
         if after is not None:
-            eldest = eldest.where(incidents.c.opened_at >= after.since)
-        looked_at = self.db.conn.execute(eldest.limit(_LOOKED_AT)).scalars().all()
-        found = self._counted(after, limit, incidents.c.cause.in_(set(looked_at)))
-        if len(found) < limit and len(looked_at) == _LOOKED_AT:
+            oldest = oldest.where(incidents.c.opened_at >= after.since)
+        scanned = self.db.conn.execute(oldest.limit(_SCAN_MAX)).scalars().all()
+        found = self._counted(after, limit, incidents.c.cause.in_(set(scanned)))
+        if len(found) < limit and len(scanned) == _SCAN_MAX:
             return self._counted(after, limit)
         return found
 
@@ -559,11 +591,11 @@ class IncidentList:
             query = query.having(_later(since, incidents.c.cause, after))
         return self.db.conn.execute(query).all()
 
-    def _drawn(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
-        """Groups as entries; what they need is read together."""
+    def _format_groups(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
+        """Return groups as JSON by incident id. Their subjects are loaded in one batch."""
         if not groups:
             return {}
-        eldest = {(row.cause, row.since) for row in groups}
+        oldest = {(row.cause, row.since) for row in groups}
         found = self.db.conn.execute(
             select(incidents).where(
                 IS_OPEN,
@@ -571,7 +603,7 @@ class IncidentList:
                 incidents.c.opened_at.in_([row.since for row in groups]),
             )
         ).mappings()
-        samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in eldest}
+        samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in oldest}
         subjects = Subjects(self.db.conn, list(samples.values()))
         decisions = self.decisions(list(samples))
         sizes = {row.cause: _size(row, samples[row.cause]) for row in groups}
@@ -579,12 +611,12 @@ class IncidentList:
         entries = {}
         for row in groups:
             sample = samples[row.cause]
-            subject, size = subjects.tell(sample), sizes[row.cause]
-            drawn = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
+            subject, size = subjects.describe(sample), sizes[row.cause]
+            formatted = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
             if names := first.get(row.cause):
                 more = f" and {size - len(names):,} more" if size > len(names) else ""
-                drawn["details"] = [["Affected", ", ".join(names) + more]]
-            entries[row.cause] = drawn | _since_then(
+                formatted["details"] = [["Affected", ", ".join(names) + more]]
+            entries[row.cause] = formatted | _progress(
                 decisions.get(row.cause), running=int(row.running), decided=int(row.decided)
             )
         return entries
@@ -599,15 +631,15 @@ class IncidentList:
         subjects = Subjects(self.db.conn, rows)
         found: dict[str, list[str]] = {}
         for row in rows:
-            found.setdefault(row["cause"], []).append(subjects.tell(row).about)
+            found.setdefault(row["cause"], []).append(subjects.describe(row).about)
         return found
 
     def _all_subjects(self, cause: str) -> list[str]:
         """Return the names of all subjects of a group, oldest first."""
         names: list[str] = []
-        for rows in self.db.conn.execute(_members(cause)).mappings().partitions(_LOOKED_AT):
+        for rows in self.db.conn.execute(_members(cause)).mappings().partitions(_SCAN_MAX):
             subjects = Subjects(self.db.conn, rows)
-            names += [subjects.tell(row).about for row in rows]
+            names += [subjects.describe(row).about for row in rows]
         return names
 
     def _detailed(self, entry: Json) -> Json:
@@ -617,13 +649,13 @@ class IncidentList:
         return {**entry, "timeline": self.items(entry["id"])["timeline"]}
 
     def _other(self, one: DerivedIncident) -> Json:
-        drawn = format_incident(one.id, one.since, one.size, one.info, now_us=self.now_us)
-        # It ends with the decision: what is here after one has come back.
+        formatted = format_incident(one.id, one.since, one.size, one.info, now_us=self.now_us)
+        # A resolution closes a device's incident, so an open one has failed again.
         is_back = one.info.kind == "device" and self.decisions([one.id])
-        return {**drawn, "note": _FAILED_AGAIN} if is_back else drawn
+        return {**formatted, "note": _FAILED_AGAIN} if is_back else formatted
 
     def decisions(self, ids: Sequence[str]) -> Mapping[str, Decision]:
-        """The newest decision about each entry."""
+        """Return the latest decision about each incident."""
         return {
             row["subject"].removeprefix(VERB): Decision.read(row)
             for row in reversed(self._newest(ids))
@@ -635,13 +667,16 @@ class IncidentList:
         return self.db.conn.execute(query.order_by(audit_log.c.at.desc())).mappings().all()
 
 
-def _since_then(last: Decision | None, *, running: int, decided: int) -> Json:
-    """What came of the last decision so far: it is over when the work is, not when it was made."""
+def _progress(last: Decision | None, *, running: int, decided: int) -> Json:
+    """Return the progress of the last decision.
+
+    An incident stays open until its retries succeed.
+    """
     if last is None:
         return {}
     failed = decided - running
-    if last.do == "retry-first":
-        text = "The first one is tried now." if running else "The first one went through."
+    if last.action == "retry-first":
+        text = "Retrying the oldest one." if running else "The oldest one succeeded."
         return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
     if running:
         of = max(last.of, decided)
@@ -661,7 +696,7 @@ def _later(
 
 
 def _size(row: Row[Any], sample: RowMapping) -> int:
-    """How many subjects an entry has; one that stands alone may have several reviews."""
+    """Return the number of an incident's subjects. A single subject may have several rows."""
     return 1 if sample["cause"] == sample["subject_id"] else int(row.size)
 
 
@@ -674,7 +709,7 @@ def format_timeline(lines: Iterable[TimelineEntry], now_us: int) -> list[Json]:
     return [
         {
             "at": moment(line.at_us or now_us),
-            "text": line.what[:1].upper() + line.what[1:],
+            "text": line.text[:1].upper() + line.text[1:],
             "detail": line.detail,
             "tone": line.tone,
         }

@@ -1,6 +1,7 @@
-"""Rules that rows can show, as queries: they must hold at every commit, whatever crashed.
+"""Consistency checks for ``landed doctor``, and the rebuilding of the queue.
 
-Each breach names its rule: see docs/rules/effects.md and docs/rules/webhooks.md.
+The invariants must hold after every commit, even after a crash. Each violation names its rule in
+docs/rules/effects.md or docs/rules/webhooks.md.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from landed.inbox.receipts import Position, order_domain, placeholder
 from landed.worker import queue, tasks
 from landed.worker.tasks import OUTBOX
 
-# --- The schedule, made again from outbox and effects.
+# --- Rebuilding the queue
 
 _QUEUES = {
     EffectState.PENDING.value: effect_queue,
@@ -44,20 +45,24 @@ _QUEUES = {
     EffectState.ACCEPTED.value: reconcile_queue,
     EffectState.UNKNOWN.value: reconcile_queue,
 }
-"""Where an open effect waits. One that is being sent waits for its answer, or for the rescuer."""
+"""The queue of an open effect, by state. An effect that is being sent is in no queue."""
 
 
 def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
-    """Make the schedule agree with outbox and effects. Idempotent; loses only delays and claims.
+    """Rebuild the queue from the outbox and the effects, and return the counts.
 
-    Transaction: the schedule and nothing else. Claims wait until it commits.
+    This is idempotent and loses only delays and leases. Workers cannot claim tasks until it
+    commits.
     """
     queue.stop_claims(db.conn)
     return queue.replace_all(db, [*outbox_work(db.conn), *effect_work(db.conn)])
 
 
 def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
-    """What the outbox says is to be done; a parked row of a group blocks it in place."""
+    """Return the queue rows that the outbox and the quarantine require.
+
+    A parked row with an order key is never due, and blocks the rows after it.
+    """
     rows = conn.execute(
         select(
             outbox_rows.c.outbox_id,
@@ -102,7 +107,7 @@ def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
 
 
 def effect_work(conn: Connection) -> list[queue.QueueEntry]:
-    """What the effects say is to be done."""
+    """Return the queue rows that the open effects require."""
     rows = conn.execute(
         select(
             effects.c.effect_id,
@@ -129,18 +134,18 @@ def effect_work(conn: Connection) -> list[queue.QueueEntry]:
     return works
 
 
-# --- Rules that rows can show, as queries: they must hold at every commit, whatever crashed.
+# --- Invariants
 
 SHOWN_MAX: Final = 20
-"""Examples of one breach; the first says as much as the thousandth."""
+"""The maximum number of violations that are reported per check."""
 PAYLOADS_READ: Final = 1000
-"""Newest effects whose bytes are digested again."""
+"""The number of recent effects whose fingerprints are recomputed."""
 
 _TERMINAL = [state.value for state in TERMINAL]
 
 
 class BrokenInvariant(NamedTuple):
-    """One breach. ``rule`` is its number in docs/rules, ``subject`` an id or a count."""
+    """A violation. ``rule`` is its number in docs/rules, and ``subject`` is an id."""
 
     rule: str
     subject: str
@@ -148,7 +153,7 @@ class BrokenInvariant(NamedTuple):
 
 
 def check(db: AppConnection) -> list[BrokenInvariant]:
-    """Check every invariant that rows can show; an empty list is good news. Reads only."""
+    """Return the violations of all invariants. Changes nothing."""
     found: list[BrokenInvariant] = []
     for rule, detail, query in _queries(db.conn):
         found += [
@@ -171,47 +176,45 @@ def _queries(conn: Connection) -> Iterator[_Query]:
     yield from _of_receipts(conn)
     yield from _of_effects()
     yield from _of_retention()
-    yield from _of_people(conn)
+    yield from _of_operators(conn)
 
 
 def _of_receipts(conn: Connection) -> Iterator[_Query]:
     yield (
         "H9",
-        "two receipts of one event identity",
-        # Nothing but what the index holds: of a million events it is read in a second, and they are not.
+        "two receipts have the same event identity",
+        # Selects only the indexed column, so that the table itself is not read.
         select(receipts.c.identity_digest)
         .group_by(receipts.c.identity_digest)
         .having(func.count() > 1),
     )
-    # Each a question that an index answers. Under NOT IN, PostgreSQL walks through the whole list for each
-    # row as soon as it is too long for the memory of one statement.
-    handed_on = exists().where(
-        outbox.c.cause_id == receipts.c.receipt_id, outbox.c.kind == "handle"
-    )
+    # EXISTS uses an index. With NOT IN, PostgreSQL rescans the list for each row once it exceeds
+    # work_mem.
+    has_task = exists().where(outbox.c.cause_id == receipts.c.receipt_id, outbox.c.kind == "handle")
     yield (
         "H14",
-        "accepted, yet nothing hands it on",
+        "an accepted event has no handler task",
         select(receipts.c.receipt_id).where(
             receipts.c.disposition.in_(["accepted", "released"]),
             receipts.c.disposition_reason.is_(None) | (receipts.c.disposition == "accepted"),
-            ~handed_on,
+            ~has_task,
             receipts.c.settled_at.is_(None),
         ),
     )
-    set_aside = exists().where(
+    is_quarantined = exists().where(
         quarantine.c.receipt_id == receipts.c.receipt_id,
         quarantine.c.decision == "open",
         quarantine.c.owner != "",
     )
-    told = exists().where(
+    has_incident = exists().where(
         incidents.c.subject_id == uuid_text(conn, receipts.c.receipt_id),
         incidents.c.subject_kind == "receipt",
     )
     yield (
         "H14",
-        "quarantined without an open decision, an owner and a review",
+        "a quarantined event lacks an open quarantine record, an owner or an incident",
         select(receipts.c.receipt_id).where(
-            receipts.c.disposition == "quarantined", or_(~set_aside, ~told)
+            receipts.c.disposition == "quarantined", or_(~is_quarantined, ~has_incident)
         ),
     )
 
@@ -219,7 +222,7 @@ def _of_receipts(conn: Connection) -> Iterator[_Query]:
 def _of_effects() -> Iterator[_Query]:
     yield (
         "E1",
-        "two effects of one key at one recipient",
+        "two effects have the same idempotency key",
         select(effects.c.idempotency_key)
         .group_by(effects.c.idempotency_key)
         .having(func.count() > 1),
@@ -232,7 +235,7 @@ def _of_effects() -> Iterator[_Query]:
     )
     yield (
         "E8",
-        "its attempts are not those that it counts",
+        "the attempt counter differs from the number of stored attempts",
         select(effects.c.effect_id).where(effects.c.attempt_no != begun),
     )
     is_open = exists().where(
@@ -242,12 +245,12 @@ def _of_effects() -> Iterator[_Query]:
     )
     yield (
         "E8",
-        "it is being sent without an open attempt",
+        "the effect is being sent but has no open attempt",
         select(effects.c.effect_id).where(effects.c.state == "sending", ~is_open),
     )
     yield (
         "E21",
-        "settled or sendable, yet in doubt",
+        "the effect is completed or ready to send, but an attempt has an unknown outcome",
         select(effects.c.effect_id).where(
             effects.c.first_unknown_attempt.is_not(None),
             effects.c.state.not_in([EffectState.SENDING.value, EffectState.UNKNOWN.value]),
@@ -255,20 +258,20 @@ def _of_effects() -> Iterator[_Query]:
     )
     yield (
         "E21",
-        "unknown, yet no attempt is in doubt",
+        "the effect's state is unknown, but no attempt has an unknown outcome",
         select(effects.c.effect_id).where(
             effects.c.state == "unknown", effects.c.first_unknown_attempt.is_(None)
         ),
     )
     yield (
         "E21",
-        "settled without evidence on record",
+        "the effect is completed without stored evidence",
         select(effects.c.effect_id).where(_settled_without_evidence()),
     )
 
 
 def _settled_without_evidence() -> ColumnElement[bool]:
-    def answered(*words: str) -> ColumnElement[bool]:
+    def has_outcome(*words: str) -> ColumnElement[bool]:
         return exists().where(
             attempts.c.effect_id == effects.c.effect_id,
             or_(attempts.c.outcome.in_(words), attempts.c.late_outcome.in_(words)),
@@ -281,9 +284,9 @@ def _settled_without_evidence() -> ColumnElement[bool]:
         )
 
     evidence = {
-        EffectState.CONFIRMED: or_(answered("success"), found("present", "already_completed")),
-        EffectState.REJECTED: answered("rejected"),
-        EffectState.FENCED: or_(answered("fenced"), found("absent", "tombstoned")),
+        EffectState.CONFIRMED: or_(has_outcome("success"), found("present", "already_completed")),
+        EffectState.REJECTED: has_outcome("rejected"),
+        EffectState.FENCED: or_(has_outcome("fenced"), found("absent", "tombstoned")),
         EffectState.CANCELLED: effects.c.reason.is_not(None),
     }
     return or_(*(and_(effects.c.state == state.value, ~shown) for state, shown in evidence.items()))
@@ -292,24 +295,24 @@ def _settled_without_evidence() -> ColumnElement[bool]:
 def _of_retention() -> Iterator[_Query]:
     yield (
         "H37",
-        "erased while something of it is open",
+        "the event was erased before its work was completed",
         select(receipts.c.receipt_id).where(
             receipts.c.erased_level > 0, receipts.c.settled_at.is_(None)
         ),
     )
     yield (
         "H37",
-        "erased while it is open",
+        "the effect was erased before it was completed",
         select(effects.c.effect_id).where(
             effects.c.erased_level > 0, effects.c.state.not_in(_TERMINAL)
         ),
     )
 
 
-def _of_people(conn: Connection) -> Iterator[_Query]:
+def _of_operators(conn: Connection) -> Iterator[_Query]:
     yield (
         "H42",
-        "decided without a name or a reason",
+        "the quarantine was resolved without an actor or a reason",
         select(quarantine.c.receipt_id).where(
             quarantine.c.decision != "open",
             or_(quarantine.c.decided_by.is_(None), quarantine.c.decision_reason.is_(None)),
@@ -318,7 +321,7 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
     subject = "effect/" + uuid_text(conn, reconciliations.c.effect_id)
     yield (
         "H42",
-        "decided by hand without an action on record",
+        "the effect was resolved manually without an audit record",
         select(reconciliations.c.effect_id).where(
             reconciliations.c.method == "operator",
             ~exists().where(audit_log.c.subject == subject, audit_log.c.action == "effect.decide"),
@@ -326,7 +329,7 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
     )
     yield (
         "H42",
-        "it ran without an approval",
+        "the replay ran without an approval",
         select(replays.c.replay_id).where(
             replays.c.state.in_(["running", "completed", "paused"]), replays.c.approved_by.is_(None)
         ),
@@ -334,7 +337,7 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
 
 
 def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
-    """The bytes are those that were fingerprinted, and the key is the derived one."""
+    """Check that recent effects still match their fingerprints and derived idempotency keys."""
     before = effects.alias("before")
     rows = db.conn.execute(
         select(
@@ -358,17 +361,19 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
         is_canonical = can_compare and isinstance(row.payload, bytes) and row.payload_form == JCS
         if is_canonical and _fingerprint(db, row.payload) != row.fingerprint:
             broken.append(
-                BrokenInvariant("E3", str(row.effect_id), "its payload is not what was asked for")
+                BrokenInvariant(
+                    "E3", str(row.effect_id), "the payload does not match its fingerprint"
+                )
             )
         if row.effect_key is not None:
             named = (row.recipient, row.effect_type, row.effect_key)
             keys = [idempotency_key(installation(db), *named)]
-            if row.refused_key is not None:  # it was done again
+            if row.refused_key is not None:  # it is the retry of a rejected effect
                 keys.append(key_after(row.refused_key))
             if row.idempotency_key not in keys:
                 broken.append(
                     BrokenInvariant(
-                        "E3", str(row.effect_id), "its idempotency key is not the derived one"
+                        "E3", str(row.effect_id), "the idempotency key differs from the derived one"
                     )
                 )
     return broken[:SHOWN_MAX]
@@ -379,7 +384,7 @@ def _fingerprint(db: AppConnection, payload: bytes) -> bytes:
 
 
 def _schedule_agrees(conn: Connection) -> list[BrokenInvariant]:
-    """Whatever is to be done is on the schedule, or a rebuild is due."""
+    """Check that all pending work has a row in the queue."""
     held = {
         (row.kind, row.subject_id)
         for row in conn.execute(select(queue_rows.c.kind, queue_rows.c.subject_id))
@@ -393,8 +398,11 @@ def _schedule_agrees(conn: Connection) -> list[BrokenInvariant]:
         BrokenInvariant(
             "E36",
             str(work.subject_id),
-            f"{'outbox row' if work.kind == OUTBOX else 'effect'} due in queue {work.queue} is not on "
-            "the schedule: run 'landed admin rebuild-queue'",
+            (
+                f"{'outbox row' if work.kind == OUTBOX else 'effect'} is missing from queue "
+                f"{work.queue}. "
+                "Run `landed admin rebuild-queue`"
+            ),
         )
         for work in missing[:SHOWN_MAX]
     ]

@@ -1,7 +1,7 @@
-"""Replays and backfills of stored events.
+"""Execution of backfills and replays.
 
-Any number of workers may do one run: the one that moves its cursor has taken the items. Counters commit with
-the items they count, so that a kill neither skips nor recounts.
+Several workers may process one replay. The one that advances the cursor owns those items. Counters
+commit with their items, so a crash neither skips an item nor counts it twice.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ from landed.worker import tasks
 from landed.worker.registry import Handler, Registry
 from landed.worker.transactions import LIVE, origin_of
 
-# --- Where a run's items come from: a file of stored deliveries, or the receipts that we have.
+# --- Sources of items
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ class StoredDelivery:
     def admit(
         self, verifier: DeliveryVerifier, *, namespace: str, origin: str, is_stale_approved: bool
     ) -> AdmittedDelivery | UnadmittedDelivery:
-        """Authenticate it by its own signature, as if it came now."""
+        """Verify the delivery's stored signature, as for a live request."""
         delivery = self._delivery(origin, is_stale_approved)
         if delivery is None:
             reason = RejectedDelivery(
@@ -104,10 +104,10 @@ class StoredDelivery:
 
 
 class DeliveryFile:
-    """A file of JSON lines. Only the positions of its lines are held in memory.
+    """A JSON Lines file of deliveries. Only the line offsets are held in memory.
 
     Raises:
-        ConfigurationError: it cannot be read.
+        ConfigurationError: The file cannot be read.
     """
 
     def __init__(self, path: Path) -> None:
@@ -125,11 +125,11 @@ class DeliveryFile:
 
     @property
     def total(self) -> int:
-        """How many items there are."""
+        """The number of deliveries."""
         return len(self._positions)
 
     def read(self, start: int, count: int) -> Sequence[StoredDelivery]:
-        """Lines from a number on."""
+        """Return up to ``count`` deliveries from position ``start``."""
         with self._path.open("rb") as lines:
             items: list[StoredDelivery] = []
             for position in self._positions[start : start + count]:
@@ -139,11 +139,11 @@ class DeliveryFile:
 
 
 class ReceiptList:
-    """The receipts of a producer that wait for a decision, in the order of their ids."""
+    """The quarantined receipts of a source, ordered by id."""
 
     def __init__(self, engine: Engine, namespace: str, *, not_after: UUID) -> None:
         def _work(conn: Connection) -> list[UUID]:
-            # Decided ones as well, so that the cursor means the same after a restart.
+            # Includes resolved ones, so that the cursor stays valid after a restart.
             return list(
                 conn.execute(
                     select(receipts.c.receipt_id)
@@ -157,37 +157,37 @@ class ReceiptList:
 
     @property
     def total(self) -> int:
-        """How many items there are."""
+        """The number of receipts."""
         return len(self._ids)
 
     def read(self, start: int, count: int) -> Sequence[UUID]:
-        """Ids from a number on."""
+        """Return up to ``count`` receipt ids from position ``start``."""
         return self._ids[start : start + count]
 
 
-# --- Events that were handled, handled once more: last week again through a corrected function.
+# --- Rerunning handled events, for example after fixing a handler
 #
-# What the functions ask for at other systems is known by its keys, and is not done twice. What they write to the
-# program's own tables they write again.
+# Effects are deduplicated by key and are not executed twice. Writes to the application's tables are
+# repeated.
 
 _REPLAYABLE: Final = ("accepted", "released", "ignored")
 
 
 class HandledEvents:
-    """The events of a producer that were handled or whose type was ignored, in the order of their ids.
+    """A source's events that were handled or whose type was ignored, ordered by id.
 
     Args:
-        engine: of the records.
-        namespace: whose events.
-        selection: ``since_us`` and ``until_us`` of their receipt, and perhaps ``type``, ``handler`` and ``event``,
-            the id of the only one.
-        not_after: the run's own id: what came later is no part of it.
+        engine: The application's database.
+        namespace: The source's name.
+        selection: The range of receipt times, ``since_us`` and ``until_us``. ``type`` and ``event``
+            (a receipt id) optionally narrow it.
+        not_after: The replay's own id. Events that arrived later are excluded.
     """
 
     def __init__(
         self, engine: Engine, namespace: str, selection: Mapping[str, Any], *, not_after: UUID
     ) -> None:
-        # Ids of version 7 rise with time, and are the key of the table.
+        # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         first, last = (UUID(int=selection[name] // 1000 << 80) for name in ("since_us", "until_us"))
         query = (
             select(receipts.c.receipt_id)
@@ -211,18 +211,18 @@ class HandledEvents:
 
     @property
     def total(self) -> int:
-        """How many events there are."""
+        """The number of events."""
         return len(self._ids)
 
     def read(self, start: int, count: int) -> Sequence[UUID]:
-        """Ids from a number on."""
+        """Return up to ``count`` receipt ids from position ``start``."""
         return self._ids[start : start + count]
 
 
 def chosen_handlers(
     registry: Registry, namespace: str, type: str, version: str | None, name: object
 ) -> Sequence[Handler]:
-    """The functions that get an event again: all, or the one of a name (``paid`` of ``stripe.paid/…``)."""
+    """Return an event's handlers: all of them, or only the one called ``name``."""
     return [
         handler
         for handler in registry.handlers_for(namespace, type, version)
@@ -233,7 +233,7 @@ def chosen_handlers(
 def queue_again(
     db: AppConnection, registry: Registry, run: RowMapping, receipt_id: UUID
 ) -> StoredReceipt | DuplicateReceipt:
-    """Hand one event on once more, as part of a run; in the transaction that counts it."""
+    """Enqueue a stored event for its handlers again, as part of a replay."""
     name = json.loads(run["plan"])["selection"].get("handler")
     query = (
         select(receipts, payloads.c.headers, payloads.c.body)
@@ -261,23 +261,23 @@ def queue_again(
     return StoredReceipt(receipt_id, "accepted")
 
 
-# --- Runs: stored deliveries, or events set aside, through the functions of live traffic.
+# --- Running a replay
 
 T = TypeVar("T")
 RunSource = DeliveryFile | ReceiptList | HandledEvents
-"""What a run takes its items from: of a backfill, or of a reprocessing."""
+"""The items of a backfill, a reprocessing or a rerun."""
 
 BATCH: Final = 50
 REST_S: Final = 0.2
-"""Between two tries at an empty token bucket."""
+"""The pause in seconds while a replay is throttled."""
 LIVE_LAG_MAX_US: Final = 60_000_000
-"""How long a live event may wait for its handlers before runs make room for it."""
+"""Replays yield when a live event has waited this long for its handlers."""
 QUARANTINE_RATIO_MAX: Final = 0.2
 QUARANTINE_SAMPLE_MIN: Final = 50
-"""From so many items on the share of quarantines may pause a run."""
+"""The number of items after which a high quarantine rate pauses a backfill."""
 UNKNOWN_RATIO_MAX: Final = 0.2
 UNKNOWN_SAMPLE_MIN: Final = 20
-"""From so many new effects on the share of those in doubt may pause a run."""
+"""The number of new effects after which a high rate of unknown outcomes pauses a replay."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -296,7 +296,7 @@ class RunContext:
         return transact(self.engine, lambda conn: work(context.on(conn)), is_durable=is_durable)
 
     def verifier(self) -> DeliveryVerifier:
-        """The same one that live traffic passes."""
+        """Return a verifier with the same rules as for live traffic."""
         return DeliveryVerifier(
             registry=self.registry,
             now_us=self.app_context.now_us,
@@ -305,7 +305,7 @@ class RunContext:
 
 
 class RunProgress(NamedTuple):
-    """How far a run is."""
+    """A replay's progress. ``why`` is the reason for a pause or a wait."""
 
     done: int
     total: int
@@ -323,13 +323,13 @@ async def run_replay(
     *,
     on_progress: ProgressCallback = lambda _progress: None,
 ) -> RunProgress:
-    """Do a run until it is completed, paused, or ended elsewhere.
+    """Run a replay until it is completed, paused or aborted, and return its progress.
 
     Raises:
-        ConfigurationError: the source's secret is missing.
-        ApprovalMissingError: it is not approved.
-        ActionRejectedError: it is over.
-        StorageError: the database failed; started again it goes on where it was.
+        ConfigurationError: The source's secret is missing.
+        ApprovalMissingError: The replay is not approved.
+        ActionRejectedError: The replay was aborted.
+        StorageError: The database failed. Starting the replay again continues from its cursor.
     """
     verifier = await asyncio.to_thread(run_context.verifier)
     if isinstance(source, DeliveryFile):
@@ -345,7 +345,7 @@ async def run_replay(
             runs.start(db, replay_id)
         except ActionRejectedError:
             if runs.load(db.conn, replay_id)["state"] != "completed":
-                raise  # else a worker completed it since the approval
+                raise  # otherwise a worker has completed it since the approval
 
     await asyncio.to_thread(run_context.transact, start)
     while True:
@@ -360,7 +360,7 @@ async def run_replay(
 def step(
     run_context: RunContext, verifier: DeliveryVerifier, replay_id: UUID, source: RunSource
 ) -> RunProgress:
-    """Take one batch, as many items as the run's bucket has leave for."""
+    """Process one batch within the replay's rate limit, and return the progress."""
     run = _load(run_context, replay_id)
     cursor = int(run["cursor"])
     left = source.total - cursor
@@ -379,7 +379,7 @@ def step(
         lambda db: runs.take_tokens(db, replay_id, wanted=wanted), is_durable=False
     )
     if given == 0:
-        return RunProgress(cursor, source.total, "running", "its rate")
+        return RunProgress(cursor, source.total, "running", "the rate limit")
     items = _prepare_items(run_context, verifier, run, source, cursor, given)
     try:
         _take(run_context, replay_id, items, cursor)
@@ -392,7 +392,7 @@ def step(
 
 
 ItemWork = Callable[[AppConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
-"""Take one item in the caller's transaction: what was taken, and what was refused."""
+"""Processes one item in the caller's transaction, and returns its results and rejections."""
 
 
 def _prepare_items(
@@ -421,7 +421,7 @@ def _prepare_items(
 def admit_item(
     verifier: DeliveryVerifier, item: StoredDelivery, run: RowMapping
 ) -> AdmittedDelivery | UnadmittedDelivery:
-    """Judge one item as live traffic is judged; only its origin is another."""
+    """Verify and classify one delivery like live traffic, with the replay as its origin."""
     return item.admit(
         verifier,
         namespace=run["namespace"],
@@ -433,7 +433,7 @@ def admit_item(
 def store_admitted(
     run_context: RunContext, db: AppConnection, admitted: AdmittedDelivery | UnadmittedDelivery
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
-    """Keep what one item holds, by the function of live traffic."""
+    """Store one delivery's events like live traffic. Return the results and the rejections."""
     if isinstance(admitted, UnadmittedDelivery):
         return [], [admitted.rejected]
     (outcome,) = store_deliveries(db, [admitted], note=run_context.note)
@@ -447,14 +447,14 @@ def store_admitted(
 def _release(
     run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
-    """Release one event if the declarations of today accept it; else it stays where it is."""
+    """Release a quarantined event if the current handlers accept it."""
     source_config = run_context.registry.sources[run["namespace"]]
     try:
         released = quarantined_events.release(
             db,
             receipt_id,
             by=run["approved_by"],
-            why=f"run {run['replay_id']}: {run['reason']}",
+            why=f"replay {run['replay_id']}: {run['reason']}",
             source_config=source_config,
             routes=run_context.registry.routes(source_config.namespace),
             replay_id=run["replay_id"],
@@ -470,7 +470,7 @@ def _release(
 
 
 def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int) -> None:
-    """Take items and count them in one transaction; pause the run in it where a rule says so."""
+    """Process and count items in one transaction, and pause the replay if a rule requires it."""
 
     def _work(db: AppConnection) -> None:
         taken: list[ReceiptResult] = []
@@ -498,7 +498,7 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """One by one, so that the run stops before the item that would be one too many (rule H31)."""
+    """Process items one by one, so that the replay pauses exactly at its limit (rule H31)."""
     for number, take in enumerate(items):
         try:
             _take(run_context, replay_id, [take], cursor + number)
@@ -515,10 +515,10 @@ def _take_singly(
 
 
 def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
-    """Why a run pauses itself (rule H34)."""
+    """Return the reason to pause a replay after this batch, or ``None`` (rule H34)."""
     conflicts = sum(isinstance(item, ConflictingReceipt) for item in taken)
     if conflicts:
-        return f"{conflicts} of its events are held with another payload"
+        return f"{conflicts} of its events are already stored with a different payload"
     processed = int(run["cursor"])
     is_more = any(
         isinstance(item, StoredReceipt) and item.disposition == "quarantined" for item in taken
@@ -530,7 +530,7 @@ def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None
 
 
 def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
-    """Pause a run of whose effects too many are in doubt: more of them would not help."""
+    """Pause a replay if too many of its effects have unknown outcomes. Return whether it paused."""
     if run["new_effects"] < UNKNOWN_SAMPLE_MIN:
         return False
     unknown = db.conn.execute(
@@ -542,12 +542,12 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
     ).scalar_one()
     if unknown <= UNKNOWN_RATIO_MAX * run["new_effects"]:
         return False
-    because = f"{unknown} of its {run['new_effects']} effects are in doubt"
+    because = f"{unknown} of its {run['new_effects']} effects have an unknown outcome"
     return runs.pause(db, run["replay_id"], because=because)
 
 
 def _is_live_late(db: AppConnection) -> bool:
-    """Live events wait too long for their handlers: the run yields (rule H32)."""
+    """Return whether live events are waiting too long for their handlers (rule H32)."""
     waiting = db.conn.execute(
         select(queue.c.subject_id)
         .join(outbox, outbox.c.outbox_id == queue.c.subject_id)
@@ -566,13 +566,13 @@ def _load(run_context: RunContext, replay_id: UUID) -> RowMapping:
     return run_context.transact(lambda db: runs.load(db.conn, replay_id), is_durable=False)
 
 
-# --- The agent that carries out approved replays, so that nothing has to be typed after the approval.
+# --- The worker loop
 
 
 class ReplayAgent:
-    """Takes a batch of each run whose events are in the database.
+    """The worker loop that runs approved replays of stored events.
 
-    A backfill reads a file, which a worker may not have: ``landed replay start`` does it where the file is.
+    It skips backfills, whose file a worker may not have. ``landed replay start`` runs those.
     """
 
     name = "replay"
@@ -589,7 +589,7 @@ class ReplayAgent:
         self._started: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
 
     async def run_once(self) -> int:
-        """Returns how many runs went on; not those that wait for their rate or for live events."""
+        """Process one batch of each replay, and return how many were not throttled."""
         context = self._run_context
         query = partial(runs.for_workers, namespaces=list(context.registry.sources))
         rows = await asyncio.to_thread(read, context.engine, query)
@@ -611,7 +611,7 @@ class ReplayAgent:
 
 
 def stored_events(engine: Engine, run: RowMapping) -> ReceiptList | HandledEvents:
-    """The events of a run that reads no file."""
+    """Return the items of a rerun or a reprocessing."""
     if run["kind"] == runs.RERUN:
         selection = runs.selection_of(run)
         return HandledEvents(engine, run["namespace"], selection, not_after=run["replay_id"])

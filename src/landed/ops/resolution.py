@@ -1,6 +1,7 @@
-"""What a person decides about an entry: one transaction with its effect and with who, why and when.
+"""Resolution of incidents, and the ``on_incident`` hook.
 
-A repeat of a press gets its first answer. Of two people the first decides, and the other is told.
+A resolution commits atomically with its audit record. A retried request returns its first result.
+If two operators resolve an incident concurrently, the first one wins and the second gets an error.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ from landed.ops.audit import (
     resume_queue,
 )
 from landed.ops.effect_actions import EffectToChange
-from landed.ops.incident_text import DID, moment
+from landed.ops.incident_text import PAST_TENSE, moment
 from landed.ops.incidents import VERB, ExternalIncidents, IncidentList, Json
 from landed.ops.timeline import subjects_named
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
@@ -47,22 +48,25 @@ from landed.worker.incidents import IS_OPEN, close_subjects, mark_retrying, regr
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
-# --- What a person decides about an entry: one transaction with its effect and with who, why and when.
+# --- Resolving an incident
 
 WHY_CHARS_MIN: Final = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResolutionRequest:
-    """A button that was pressed, or a command."""
+    """An operator's request to resolve an incident, from the dashboard or the command line."""
 
     action: str
     reason: str
     actor: str
     key: str
-    """Of this press: a repeat under the same key is the same act."""
+    """The request's idempotency key."""
     seen_us: int
-    """The ``version`` that was looked at: nothing that came later is given up with it."""
+    """The incident's ``version`` that the operator saw.
+
+    Subjects added later are not discarded or marked.
+    """
     approver: str | None = None
     """The second operator, for a decision about an unknown outcome."""
     no_approver: bool = False
@@ -84,43 +88,47 @@ def decide(
     request: ResolutionRequest,
     external: ExternalIncidents | None = None,
 ) -> Json:
-    """Do what a person says; returns the entry as it is then, with ``ended`` if nothing of it is left.
+    """Apply a resolution and return the updated incident, with ``ended`` if it is closed.
 
     Args:
-        db: inside a transaction that is durable.
-        registry: the program's declarations; None where they are not at hand.
-        id: of the entry.
-        press: what, who and why.
-        elsewhere: what needs a person and is in no table.
+        db: A connection in a durable transaction.
+        registry: The application's registry, or ``None`` if only the database is available.
+        id: The incident's id.
+        press: The resolution, its actor and its reason.
+        elsewhere: The incidents outside the database.
 
     Raises:
-        ReasonMissingError: nothing was done.
-        ActionRejectedError: another person was faster, or it cannot be done; the text says why.
-        RetryTransactionError: the same press ran at the same time; run the transaction again.
+        ReasonMissingError: The reason or the approver is missing. Nothing was changed.
+        ActionRejectedError: The incident was already resolved, or the resolution does not apply.
+        RetryTransactionError: The same request ran concurrently. Retry the transaction.
     """
     action_id = _action_id(request.actor, request.key)
     known = find_same(db.conn, action_id, VERB + request.action, VERB + id)
     if known is not None:
-        answered: Json = json.loads(known["after"])["entry"]
-        return answered
+        stored: Json = json.loads(known["after"])["entry"]
+        return stored
     rows = _locked(db.conn, id)
-    todo = IncidentList(db, external)
-    entry = todo.one(id)
-    if entry is None or request.action not in {way["action"] for way in entry["actions"]}:
-        raise ActionRejectedError(_overtaken(todo, id, request))
-    way = next(way for way in entry["actions"] if way["action"] == request.action)
-    if way.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
-        raise ReasonMissingError("Say why, in a few words: it is kept with your name")
-    _check_approval(request, is_needed=bool(way.get("needs_approver")))
+    incident_list = IncidentList(db, external)
+    entry = incident_list.one(id)
+    if entry is None or request.action not in {option["action"] for option in entry["actions"]}:
+        raise ActionRejectedError(_conflict_message(incident_list, id, request))
+    option = next(option for option in entry["actions"] if option["action"] == request.action)
+    if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
+        raise ReasonMissingError(
+            "Enter a short reason. It is stored in the audit log with your name."
+        )
+    _check_approval(request, is_needed=bool(option.get("needs_approver")))
     if request.expected_count not in (None, entry["count"]):
         raise ActionRejectedError(
             f"The incident has {entry['count']} subjects now, not {request.expected_count}. Review it again."
         )
     chosen = _chosen(_of_subject(db.conn, rows, request.subject), request)
-    if rows and not chosen:  # all of it runs again already
-        raise ActionRejectedError(_overtaken(todo, id, request))
+    if rows and not chosen:  # all subjects are already being retried
+        raise ActionRejectedError(_conflict_message(incident_list, id, request))
     action = Action(
-        action_id=action_id, actor=request.actor, reason=request.reason or DID[request.action]
+        action_id=action_id,
+        actor=request.actor,
+        reason=request.reason or PAST_TENSE[request.action],
     )
     after: dict[str, Any] = {}
 
@@ -128,12 +136,12 @@ def decide(
         if external is not None and entry["kind"] == "device":
             external.decide(id, request.action, action.reason)
         else:
-            _Acting(db, registry, action, request.approver).act(id, chosen, request.action)
+            _Resolver(db, registry, action, request.approver).apply(id, chosen, request.action)
         now = _afterwards(IncidentList(db, external), id, entry, request)
-        # Errors and amounts say what a payload says, and what is written down of an act can never be erased.
+        # Errors and details may quote a payload, and the audit log cannot be erased.
         after["entry"] = {**now, "error": None, "details": []}
         info = {name: entry[name] for name in ("subject", "summary", "count")}
-        if way.get("needs_approver"):
+        if option.get("needs_approver"):
             after["approved_by"] = request.approver
         return {**info, "of": max(1, len(chosen))}, after
 
@@ -184,7 +192,7 @@ def _of_subject(
 
 
 def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
-    """What is open of an entry; two people who decide at once come one after the other."""
+    """Lock and return an incident's open rows, which serializes concurrent resolutions."""
     query = (
         select(incidents)
         .where(IS_OPEN, incidents.c.cause == id)
@@ -198,7 +206,7 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
 
 
 def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
-    """The subjects that a decision is about: nobody gives up what he has not seen."""
+    """Return the rows that a resolution applies to. Unseen rows are never discarded or marked."""
     still = [row for row in rows if row["state"] == "open"]
     if request.action == "retry-first":
         return still[:1]
@@ -207,32 +215,40 @@ def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[
     return still
 
 
-def _overtaken(todo: IncidentList, id: str, request: ResolutionRequest) -> str:
-    last = todo.decisions([id]).get(id)
+def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionRequest) -> str:
+    last = incident_list.decisions([id]).get(id)
     if last is None:
-        return "It has ended by itself since you looked. Yours was not taken."
+        return (
+            "The incident was resolved automatically in the meantime. Your action was not applied."
+        )
     who = "You" if last.by == request.actor else last.by
-    if last.do == request.action:
-        return f"{who} did the same a moment before. It is done once."
-    return f"{who} {'were' if who == 'You' else 'was'} faster. Yours was not taken."
+    if last.action == request.action:
+        return f"{who} already applied this resolution. It was not applied again."
+    return f"{who} already applied a different resolution. Your action was not applied."
 
 
-def _afterwards(todo: IncidentList, id: str, before: Json, request: ResolutionRequest) -> Json:
-    """The entry after a decision that is not written down yet."""
-    now = None if request.action == "acknowledge" else todo.one(id)
+def _afterwards(
+    incident_list: IncidentList, id: str, before: Json, request: ResolutionRequest
+) -> Json:
+    """Return the incident's state after a resolution whose audit record is not written yet."""
+    now = None if request.action == "acknowledge" else incident_list.one(id)
     if now is None:
-        info = {"at": moment(todo.now_us), "by": request.actor, "subject": before["subject"]}
-        end = {**info, "resolution": DID[request.action], "reason": request.reason}
-        return {**before, "version": todo.now_us, "timeline": None, "ended": end}
+        info = {
+            "at": moment(incident_list.now_us),
+            "by": request.actor,
+            "subject": before["subject"],
+        }
+        end = {**info, "resolution": PAST_TENSE[request.action], "reason": request.reason}
+        return {**before, "version": incident_list.now_us, "timeline": None, "ended": end}
     if request.action == "retry-first":
-        now["note"] = {"text": "The first one is tried now.", "tone": "good"}
+        now["note"] = {"text": "Retrying the oldest one.", "tone": "good"}
     elif request.action in ("retry", "mark-failed"):
         now["progress"] = {"done": 0, "of": now["count"], "failed": 0}
     return {**now, "timeline": None}
 
 
-class _Acting:
-    """One act on the subjects of an entry, each by the rules of its own table."""
+class _Resolver:
+    """Applies one resolution to the subjects of an incident, according to their kind."""
 
     def __init__(
         self, db: AppConnection, registry: Registry | None, action: Action, approver: str | None
@@ -242,8 +258,8 @@ class _Acting:
         self._registry = registry
         self._action = action
 
-    def act(self, id: str, rows: Sequence[RowMapping], do: str) -> None:
-        """Do it to all of them."""
+    def apply(self, id: str, rows: Sequence[RowMapping], do: str) -> None:
+        """Apply the resolution to all given rows."""
         if do == "acknowledge":
             self._close([row["subject_id"] for row in rows])
         elif id.startswith("replay."):
@@ -263,7 +279,7 @@ class _Acting:
 
     def _handlings(self, ids: Sequence[UUID], do: str) -> None:
         if do == "discard":
-            why = f"left undone by {self._action.actor}: {self._action.reason}"
+            why = f"Discarded by {self._action.actor}: {self._action.reason}"
             tasks.cancel(self._db.conn, ids, why=why)
             self._close(ids)
         else:
@@ -312,8 +328,8 @@ class _Acting:
         contract = records.load(self._db.conn, effect.contract_digest)
         if contract is None or self._registry is None:
             raise ActionRejectedError(
-                "this needs the program's declarations as well, whose functions hear how it ended: say "
-                "--app MODULE:APP"
+                "This resolution needs your application, to run the effect's done "
+                "functions. Pass --app MODULE:APP."
             )
         declared = self._registry.effect_types.get((effect.recipient, effect.effect_type))
         listening = () if declared is None else tuple(sorted(declared.done_handlers))
@@ -328,7 +344,7 @@ class _Acting:
                 reject_quarantine(self._db, self._part(str(id)), id)
             else:
                 if do == "accept-both":
-                    source_config, routes = self._producer(id)
+                    source_config, routes = self._source_config(id)
                     quarantine.accept(self._db, id, source_config=source_config, routes=routes)
                 self._close([id])
 
@@ -336,7 +352,7 @@ class _Acting:
         """Release the events that are acceptable now. The others stay in the incident."""
         errors = []
         for id in ids:
-            source_config, routes = self._producer(id)
+            source_config, routes = self._source_config(id)
             try:
                 release_quarantine(
                     self._db, self._part(str(id)), id, source_config=source_config, routes=routes
@@ -346,14 +362,15 @@ class _Acting:
         if errors and len(errors) == len(ids):
             raise errors[0]
 
-    def _producer(self, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
+    def _source_config(self, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
         namespace = self._db.conn.execute(
             select(receipts.c.namespace).where(receipts.c.receipt_id == receipt_id)
         ).scalar_one()
         source_config = None if self._registry is None else self._registry.sources.get(namespace)
         if source_config is None or self._registry is None:
             raise ActionRejectedError(
-                f"this needs the program that handles {namespace}: say --app MODULE:APP"
+                f"This resolution needs the application that handles {namespace}. Pass --app "
+                "MODULE:APP."
             )
         return source_config, self._registry.routes(namespace)
 
@@ -368,23 +385,26 @@ class _Acting:
             runs.start(self._db, replay_id)
 
     def _part(self, what: str) -> Action:
-        """The same act on one subject, known again by an id of its own."""
+        """Return the action for one subject, with an id derived from the resolution's."""
         id = uuid5(self._action.action_id, what)
         return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)
 
 
-# --- ``@landed.on_incident``: a function of the program that hears when something needs a person.
+# --- The ``on_incident`` hook
 
 
 class IncidentHook:
-    """Hands alerts to a function; what it raises is tried again, like any alert that was not taken."""
+    """An alert sink that calls the application's ``on_incident`` function.
+
+    If the function raises, the alert is retried.
+    """
 
     def __init__(self, runtime: Runtime, function: Callable[[Json], Any]) -> None:
         self._runtime = runtime
         self._function = function
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Tell of what is listed now; of what has ended meanwhile nothing is told."""
+        """Call the function for each incident of the alert's subject that is still open."""
         subject = json.loads(message.data)["subject"].partition("/")[2]
         for entry in await self._runtime.query(lambda db: IncidentList(db).named(subject)):
             if inspect.iscoroutinefunction(self._function):
@@ -399,4 +419,4 @@ class IncidentHook:
         return Delivered({})
 
     async def close(self) -> None:
-        """Nothing is held open."""
+        """Do nothing, because the hook holds no resources."""

@@ -1,4 +1,7 @@
-"""The story of an event, an effect or a job in order: what happened, what proves it, and what comes next."""
+"""Search for events, effects and jobs, and their timelines.
+
+A timeline lists what happened, the evidence for it, and the next step.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ from landed.providers import get_display_name
 from landed.worker.incidents import IS_OPEN
 from landed.worker.tasks import OUTBOX
 
-# --- What a person means by a text: ``order/77``, a vendor's event id, an idempotency key, any id.
+# --- Search by subject (``order/77``), event id, idempotency key or internal id
 
 FOUND_MAX: Final = 20
 _IDS: Final = (
@@ -51,15 +54,16 @@ _IDS: Final = (
 def subjects_named(
     conn: Connection, text: str, *, limit: int | None = FOUND_MAX, is_certain: bool = False
 ) -> list[UUID]:
-    """The ids of the effects, events and other work that a text names, the oldest first; 20 at most.
+    """Return the ids of the effects, events and jobs that match a search, oldest first.
 
-    ``is_certain``: leave out events about a number alone, unless their type says of what.
+    An event whose subject is only ``77`` also matches ``order/77``. With ``is_certain``, it matches
+    only if its type contains ``order``.
     """
     return sorted(set(_named(conn, text.strip(), limit, is_certain=is_certain)))[:limit]
 
 
 def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UUID]:
-    """What has an id of ours, or is known to its recipient under it as an idempotency key."""
+    """Return the ids of the rows that have this id or this idempotency key."""
     found: list[UUID] = []
     for table, column in _IDS:
         found += _where(conn, table, column, id, limit)
@@ -67,7 +71,7 @@ def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UU
 
 
 def subjects_of(conn: Connection, cause: str) -> list[UUID]:
-    """What an entry is about whose story is told with it: one that stands alone."""
+    """Return the subject of an incident that has exactly one, or else an empty list."""
     query = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.cause == cause).distinct()
     found = [id for text in conn.execute(query.limit(2)).scalars() if (id := _uuid(text))]
     return found if len(found) == 1 else []
@@ -80,7 +84,7 @@ def _named(conn: Connection, text: str, limit: int | None, *, is_certain: bool) 
     yield from _where(conn, receipts, "event_id", text, limit)
     yield from _where(conn, receipts, "subject", text, limit)
     yield from _where(conn, effects, "effect_key", text, limit)
-    # Before the first slash of "order/77" or "charge/77" stands what the key is about, or the function.
+    # The part before the slash is a subject prefix ("order/77") or a function name ("charge/77").
     word, slash, key = text.partition("/")
     if slash:
         abouts = releases.abouts(conn)
@@ -96,7 +100,7 @@ def _named(conn: Connection, text: str, limit: int | None, *, is_certain: bool) 
             outbox.c.message_id == key,
         )
         yield from conn.execute(done).scalars()
-        if word in abouts.values():  # an event may say the number only
+        if word in abouts.values():  # an event's subject may be only the key
             events = select(receipts.c.receipt_id).where(receipts.c.subject == key)
             if is_certain:
                 events = events.where(receipts.c.type.icontains(word, autoescape=True))
@@ -117,7 +121,7 @@ def _uuid(text: str) -> UUID | None:
         return None
 
 
-# --- The story of an event, an effect or a job in order: what happened, what proves it, and what comes next.
+# --- Timelines
 
 GOOD: Final = "good"
 BAD: Final = "bad"
@@ -125,48 +129,48 @@ _ANY: Final[Mapping[str, str]] = {}
 
 
 class TimelineEntry(NamedTuple):
-    """One thing that happened. ``at_us`` is microseconds since 1970, None if it was not recorded."""
+    """One entry of a timeline. ``at_us`` is in microseconds since 1970, or ``None`` if unknown."""
 
     at_us: int | None
-    what: str
+    text: str
     detail: str = ""
     tone: str | None = None
-    """``good``, ``bad``, or neither."""
+    """``good``, ``bad`` or ``None``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timeline:
-    """What is known of one event, effect or job. Holds no payload."""
+    """The state and history of one event, effect or job, without its payload."""
 
     kind: str
     """``receipt``, ``effect`` or ``outbox``."""
     id: UUID
-    about: str
-    """What the program calls it: ``order/77``, or the vendor's event id."""
+    subject: str
+    """The display name, such as ``order/77`` or the provider's event id."""
     state: str
-    why: str
-    """One sentence: why it is in this state, and on what evidence."""
+    explanation: str
+    """An explanation of the state."""
     lines: tuple[TimelineEntry, ...]
     waits_for: str = ""
-    """What comes next, and when."""
-    would_settle: tuple[str, ...] = ()
+    """The next step and its time."""
+    resolvable_by: tuple[str, ...] = ()
     related: tuple[tuple[str, str], ...] = ()
-    """(kind, id) of what it comes from and what came of it."""
+    """The (kind, id) of its causes and of the effects that it caused."""
 
 
 def explain(db: AppConnection, id: UUID) -> Timeline | None:
-    """Tell one story, by any id (``lookup.ids_of``); None if nothing has it."""
+    """Return the timeline for an id or idempotency key, or ``None`` if there is none."""
     found = ids_of(db.conn, id)
     return next(iter(load_timelines(db, found).values()), None)
 
 
 def load_timelines(db: AppConnection, ids: Collection[UUID]) -> Mapping[UUID, Timeline]:
-    """Tell the stories of effects, events and outbox rows, by their own ids; all in a few statements."""
-    return _TimelineLoader(db, ids).told() if ids else {}
+    """Return the timelines of effects, events and outbox rows by id, loaded in batches."""
+    return _TimelineLoader(db, ids).load() if ids else {}
 
 
 class _TimelineLoader:
-    """Rows of many subjects, read together as they are asked for."""
+    """Builds timelines. Each table is read once for all subjects, on first use."""
 
     def __init__(self, db: AppConnection, ids: Collection[UUID]) -> None:
         self._conn = db.conn
@@ -176,7 +180,7 @@ class _TimelineLoader:
         self._contracts: dict[bytes, Contract | None] = {}
         self._ids = set(ids)
         self._outbox = {id: row for id in ids for row in self._of(outbox.c.outbox_id, id)}
-        # A handling is told with the event or the effect that it is about.
+        # A handler's task is shown in the timeline of its event or effect.
         about = {row["cause_id"] for row in self._outbox.values()} - {None}
         self._ids |= about
         handlings = [row for id in self._ids for row in self._of(outbox.c.cause_id, id)]
@@ -184,7 +188,7 @@ class _TimelineLoader:
         self._ids |= {row["outbox_id"] for row in handlings}
         self._effects = {effect.effect_id: effect for effect in views(db.conn, self._subjects)}
 
-    def told(self) -> dict[UUID, Timeline]:
+    def load(self) -> dict[UUID, Timeline]:
         found = {}
         for id in self._subjects:
             timeline = self._one(id)
@@ -204,13 +208,13 @@ class _TimelineLoader:
     def _of(
         self, column: Column[Any], id: UUID, prefix: str = "", *, kinds: Mapping[str, str] = _ANY
     ) -> Sequence[RowMapping]:
-        """The rows of a table that belong to one subject; those of all subjects are read at once.
+        """Return a table's rows for one subject. The first call loads those of all subjects.
 
         Args:
-            column: which holds the subject's id.
-            id: the subject's.
-            prefix: what stands before the id there.
-            kinds: values of other columns, where an index begins with them.
+            column: The column with the subject's id.
+            id: The subject's id.
+            prefix: A prefix of the id in that column.
+            kinds: Space-separated values of other columns, needed to use an index.
         """
         is_text = isinstance(column.type, Text)
         if column not in self._rows:
@@ -224,7 +228,7 @@ class _TimelineLoader:
             self._rows[column] = grouped
         return self._rows[column].get(f"{prefix}{id}" if is_text else id, ())
 
-    # --- Events -----------------------------------------------------------------------------------
+    # --- Events and jobs
 
     def _receipt(self, receipt: RowMapping) -> Timeline:
         id: UUID = receipt["receipt_id"]
@@ -236,46 +240,50 @@ class _TimelineLoader:
                 f"{receipt['event_id'] or id}, {receipt['auth_result']} by {receipt['auth_method']}",
             )
         ]
-        aside = next(iter(self._of(quarantine.c.receipt_id, id)), None)
-        if aside is not None:
-            why = f"{aside['reason']}: {aside['detail']}"
-            lines.append(TimelineEntry(aside["opened_at"], "set aside", why, BAD))
-            if aside["decision"] != "open":
-                by = f"{aside['decided_by']}: {aside['decision_reason']}"
-                lines.append(TimelineEntry(aside["decided_at"], aside["decision"], by))
-        text = "it came again with other content"
+        quarantine_row = next(iter(self._of(quarantine.c.receipt_id, id)), None)
+        if quarantine_row is not None:
+            why = f"{quarantine_row['reason']}: {quarantine_row['detail']}"
+            lines.append(TimelineEntry(quarantine_row["opened_at"], "quarantined", why, BAD))
+            if quarantine_row["decision"] != "open":
+                by = f"{quarantine_row['decided_by']}: {quarantine_row['decision_reason']}"
+                lines.append(
+                    TimelineEntry(quarantine_row["decided_at"], quarantine_row["decision"], by)
+                )
+        text = "received again with a different payload"
         lines += [
-            TimelineEntry(row["received_at"], text, "the first one stands", BAD)
+            TimelineEntry(row["received_at"], text, "the first payload is used", BAD)
             for row in self._of(receipt_conflicts.c.receipt_id, id)
         ]
-        handed = self._of(outbox.c.cause_id, id)
-        lines += [line for row in handed for line in _handling(row)]
+        task_rows = self._of(outbox.c.cause_id, id)
+        lines += [line for row in task_rows for line in _handling(row)]
         caused = self._of(effect_causes.c.cause_id, id, kinds={"cause_kind": RECEIPT})
         return Timeline(
             kind=RECEIPT,
             id=id,
-            about=about,
+            subject=about,
             state=receipt["disposition"],
-            why=_receipt_why(receipt, aside),
-            lines=_in_order([*lines, *self._people(RECEIPT, id)]),
-            waits_for=self._next([id, *(row["outbox_id"] for row in handed)]),
+            explanation=_explain_receipt(receipt, quarantine_row),
+            lines=_in_order([*lines, *self._operator_entries(RECEIPT, id)]),
+            waits_for=self._next([id, *(row["outbox_id"] for row in task_rows)]),
             related=tuple((EFFECT, str(row["effect_id"])) for row in caused),
         )
 
     def _job(self, row: RowMapping) -> Timeline:
         about = releases.format_key(self._abouts, row["type"], row["message_id"])
-        asked = TimelineEntry(row["created_at"], f"{row['type']} was asked for")
+        enqueued = TimelineEntry(row["created_at"], f"{row['type']} was enqueued")
         return Timeline(
             kind=OUTBOX,
             id=row["outbox_id"],
-            about=about,
+            subject=about,
             state=row["state"],
-            why=f"{row['type']} is {row['state']}",
-            lines=_in_order([asked, *_handling(row), *self._people(OUTBOX, row["outbox_id"])]),
+            explanation=f"{row['type']} is {row['state']}",
+            lines=_in_order(
+                [enqueued, *_handling(row), *self._operator_entries(OUTBOX, row["outbox_id"])]
+            ),
             waits_for=self._next([row["outbox_id"]]),
         )
 
-    # --- Effects ----------------------------------------------------------------------------------
+    # --- Effects
 
     def _effect(self, effect: EffectView) -> Timeline:
         id, digest = effect.effect_id, effect.contract_digest
@@ -285,7 +293,10 @@ class _TimelineLoader:
         lines = [
             TimelineEntry(
                 row["requested_at"],
-                f"{(row['handler'] or 'the program').partition('/')[0]} asked for {effect.effect_type}",
+                (
+                    f"{(row['handler'] or 'the application').partition('/')[0]} enqueued "
+                    f"{effect.effect_type}"
+                ),
                 f"{row['cause_kind']} {row['cause_id']}",
             )
             for row in causes
@@ -295,7 +306,7 @@ class _TimelineLoader:
         lines += [
             TimelineEntry(
                 row["checked_at"],
-                f"{_ASKED.get(row['method'], row['method'])}: {row['result'].replace('_', ' ')}",
+                f"{_METHOD_TEXT.get(row['method'], row['method'])}: {row['result'].replace('_', ' ')}",
                 row["evidence"] or (f"{row['repeats']} times" if row["repeats"] > 1 else ""),
             )
             for row in self._of(reconciliations.c.effect_id, id)
@@ -309,24 +320,24 @@ class _TimelineLoader:
         return Timeline(
             kind=EFFECT,
             id=id,
-            about=releases.format_key(self._abouts, effect.effect_type, effect.effect_key),
+            subject=releases.format_key(self._abouts, effect.effect_type, effect.effect_key),
             state=effect.state.value,
-            why=_effect_why(effect),
-            lines=_in_order([*lines, *self._people(EFFECT, id)]),
-            waits_for="its answer, or the end of the time for it"
+            explanation=_explain_effect(effect),
+            lines=_in_order([*lines, *self._operator_entries(EFFECT, id)]),
+            waits_for="the response or a timeout"
             if effect.state is EffectState.SENDING
             else self._next([id, *(row["outbox_id"] for row in settled)]),
-            would_settle=_would_settle(effect, self._contracts[digest], self._now_us),
+            resolvable_by=_resolvable_by(effect, self._contracts[digest], self._now_us),
             related=tuple((row["cause_kind"], row["cause_id"]) for row in causes),
         )
 
-    # --- What all have ----------------------------------------------------------------------------
+    # --- Shared parts
 
     def _next(self, ids: Sequence[UUID]) -> str:
-        """What comes next, and when."""
+        """Describe the next step and its time."""
         for id in ids:
             if any(row["state"] == "open" for row in self._of(incidents.c.subject_id, id)):
-                return "a person: landed incidents list"
+                return "manual review: landed incidents list"
         kinds = {"kind": f"{EFFECT} {OUTBOX}"}
         times = [
             row["ready_at"] for id in ids for row in self._of(queue.c.subject_id, id, kinds=kinds)
@@ -334,15 +345,17 @@ class _TimelineLoader:
         due = min((at_us for at_us in times if at_us is not None), default=None)
         if due is None:
             return ""
-        return f"a worker, at {_utc(due)}" if due > self._now_us else "a worker: it is due now"
+        return f"a worker runs it at {_utc(due)}" if due > self._now_us else "a worker runs it now"
 
-    def _people(self, kind: str, id: UUID) -> list[TimelineEntry]:
+    def _operator_entries(self, kind: str, id: UUID) -> list[TimelineEntry]:
         lines = []
         for row in self._of(incidents.c.subject_id, id):
-            lines.append(TimelineEntry(row["opened_at"], "needs a person", row["description"], BAD))
+            lines.append(
+                TimelineEntry(row["opened_at"], "incident opened", row["description"], BAD)
+            )
             if row["closed_at"] is not None:
                 by = f"{row['closed_by']}: {row['resolution_note']}"
-                lines.append(TimelineEntry(row["closed_at"], "needs nobody any more", by, GOOD))
+                lines.append(TimelineEntry(row["closed_at"], "incident closed", by, GOOD))
         lines += [
             TimelineEntry(
                 row["at"], row["action"].replace(".", " "), f"{row['actor']}: {row['reason']}"
@@ -353,28 +366,28 @@ class _TimelineLoader:
         return lines
 
 
-_ASKED: Final = {
+_METHOD_TEXT: Final = {
     "lookup": "looked up",
-    "resend": "asked again with the same key",
-    "event": "an event of theirs says",
-    "operator": "a person says",
+    "resend": "resent with the same idempotency key",
+    "event": "reported by a webhook",
+    "operator": "resolved manually",
 }
-"""How a doubt was looked into."""
+"""The timeline text for each reconciliation method."""
 
 
 def _handling(row: RowMapping) -> list[TimelineEntry]:
-    """What became of one function's work on it."""
+    """Return the timeline entries for one handler's task."""
     function = releases.function_name(row["destination"])
     match row["state"]:
         case "done":
             return [TimelineEntry(row["done_at"], f"{function} handled it", "", GOOD)]
         case "cancelled":
-            return [TimelineEntry(None, f"{function} is left undone", row["last_error"] or "")]
+            return [TimelineEntry(None, f"{function} was discarded", row["last_error"] or "")]
         case _ if row["last_error"]:
             where = f" ({row['error_location']})" if row["error_location"] else ""
-            tries = f", {row['attempts']} times so far" if row["attempts"] > 1 else ""
+            tries = f", {row['attempts']} attempts so far" if row["attempts"] > 1 else ""
             return [
-                TimelineEntry(None, f"{function} fails{tries}", f"{row['last_error']}{where}", BAD)
+                TimelineEntry(None, f"{function} failed{tries}", f"{row['last_error']}{where}", BAD)
             ]
         case _:
             return []
@@ -386,74 +399,78 @@ def _attempt(row: RowMapping, recipient: str) -> list[TimelineEntry]:
         TimelineEntry(row["started_at"], f"sent to {recipient}{number}", f"by {row['worker']}")
     ]
     if row["ended_at"] is not None:
-        said = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
+        response = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
         tone = GOOD if row["outcome"] == "success" else BAD
         outcome = row["outcome"].replace("_", " ")
-        lines.append(TimelineEntry(row["ended_at"], f"{recipient}: {outcome}", said, tone))
+        lines.append(TimelineEntry(row["ended_at"], f"{recipient}: {outcome}", response, tone))
     if row["late_outcome"] is not None:
         lines.append(
-            TimelineEntry(row["late_at"], f"{recipient} answered late", row["late_outcome"])
+            TimelineEntry(row["late_at"], f"late response from {recipient}", row["late_outcome"])
         )
     return lines
 
 
-def _receipt_why(receipt: RowMapping, aside: RowMapping | None) -> str:
+def _explain_receipt(receipt: RowMapping, quarantine_row: RowMapping | None) -> str:
     match receipt["disposition"]:
         case "quarantined":
-            assert aside is not None, "a quarantined receipt has its quarantine"
-            return f"authentic, but it cannot be processed: {aside['reason']}"
+            assert quarantine_row is not None, "a quarantined receipt has its quarantine"
+            return f"the signature is valid, but the event cannot be processed: {quarantine_row['reason']}"
         case "ignored":
-            return f"kept, and not handled: {receipt['disposition_reason']}"
+            return f"stored but not handled: {receipt['disposition_reason']}"
         case "rejected":
-            return f"a person decided that it is never handled: {receipt['disposition_reason']}"
+            return f"an operator rejected it: {receipt['disposition_reason']}"
         case _:
-            return "kept; what came of it is listed here"
+            return "stored and passed to its handlers"
 
 
-def _effect_why(effect: EffectView) -> str:
+def _explain_effect(effect: EffectView) -> str:
     reason = f" ({effect.reason.replace('_', ' ')})" if effect.reason else ""
     certainty = (effect.certainty or "").replace("_", " ")
     match effect.state:
         case EffectState.PENDING:
-            return "recorded, and never begun: nothing has left"
+            return "enqueued, and no request has been sent"
         case EffectState.SENDING:
-            return f"attempt {effect.attempt_no} is open: it may have acted, its answer is not in"
+            return (
+                f"attempt {effect.attempt_no} is waiting for a response and may have been executed"
+            )
         case EffectState.RETRY:
-            return "proven not to have acted; due again"
+            return "not executed so far, and a retry is scheduled"
         case EffectState.ACCEPTED:
-            return "the recipient durably took it; its result is to come"
+            return "the recipient accepted it and will report the result later"
         case EffectState.UNKNOWN:
-            return f"in doubt{reason}: attempt {effect.first_unknown_attempt} may have acted, nobody knows yet"
+            return (
+                f"attempt {effect.first_unknown_attempt} may or may not have been executed{reason}"
+            )
         case EffectState.PARKED:
-            return f"no doubt, but it needs a person{reason}"
+            return f"it requires manual review{reason}"
         case EffectState.CONFIRMED:
-            return f"it happened, {certainty}"
+            return f"it succeeded ({certainty})"
         case EffectState.REJECTED:
-            return f"it did not happen and will not: its recipient refused it, {certainty}"
+            return f"the recipient rejected it, so it was not executed ({certainty})"
         case EffectState.FENCED:
-            return f"it can never happen: its recipient lets it pass no more, {certainty}"
+            return f"it was not executed, and the recipient now blocks it ({certainty})"
         case EffectState.CANCELLED:
-            return f"it did not happen: cancelled{reason}"
+            return f"it is not sent again{reason}"
 
 
-def _would_settle(effect: EffectView, contract: Contract | None, now_us: int) -> tuple[str, ...]:
+def _resolvable_by(effect: EffectView, contract: Contract | None, now_us: int) -> tuple[str, ...]:
     if effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED, EffectState.SENDING):
         return ()
     if contract is None:
-        return ("a person: the contract that it is bound to is not known here",)
-    ways = [
-        f"an event {name} from {effect.recipient}"
+        return ("manual review, because this version cannot read the effect's contract",)
+    options = [
+        f"a webhook {name} from {effect.recipient}"
         for name in contract.evidence_of(effect.effect_type)
     ]
     if contract.lookup is not None:
-        ways.append(f"a look-up that finds it at {effect.recipient}")
+        options.append(f"a lookup that finds it at {effect.recipient}")
     if may_resend(effect.history, contract, now_us=now_us):
         until = resend_limit_us(effect.history, contract)
         bound = "" if until is None else f" before {_utc(until)}"
-        ways.append(f"sending it again under the same key{bound}")
+        options.append(f"resending it with the same idempotency key{bound}")
     if contract.tombstone is not None:
-        ways.append("a seal, if it is cancelled or stands in the way of a newer one")
-    return (*ways, "a person who knows what became of it")
+        options.append("a tombstone, if it is cancelled or superseded")
+    return (*options, "a manual resolution")
 
 
 def _utc(at_us: int) -> str:

@@ -1,6 +1,6 @@
-"""A worker: the loops of all of an application's queues.
+"""Assembly of a worker from the loops of an application's queues.
 
-Workers need no leader and no session: any number of them may do any queues.
+Workers need no leader election. Any number of them may process any queues.
 """
 
 from __future__ import annotations
@@ -60,11 +60,13 @@ def create_loops(
 
     Args:
         worker_context: The state that the loops share.
-        queues: which ones; None: all. A name takes every queue that begins with it.
-        slots: The slots that handlers and jobs share, and an upper bound on the attempts per recipient.
+        queues: The queues to process, or ``None`` for all. ``effect`` includes every
+            ``effect:NAME``.
+        slots: The slots that handlers and jobs share, and an upper bound on the attempts per
+            recipient.
 
     Raises:
-        ConfigurationError: a queue that does not exist, or limits that forget too early.
+        ConfigurationError: A queue does not exist, or a retention period is too short.
     """
     check_retention(worker_context.registry)
     agents: list[Loop] = [
@@ -112,24 +114,24 @@ def create_loops(
         ReplayAgent(worker_context),
         Housekeeper(worker_context, rate_limiters),
     ]
-    return agents if queues is None else chosen(agents, tuple(queues))
+    return agents if queues is None else select_loops(agents, tuple(queues))
 
 
-def chosen(agents: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
-    """The agents whose queue was named.
+def select_loops(agents: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
+    """Return the loops of the named queues.
 
     Raises:
-        ConfigurationError: a queue that does not exist.
+        ConfigurationError: A queue does not exist.
     """
     for queue in queues:
         if not any(_is_of(agent, queue) for agent in agents):
-            there_are = ", ".join(sorted(queue_of(agent) for agent in agents))
-            raise ConfigurationError(f"there is no queue {queue!r}; there are: {there_are}")
+            available = ", ".join(sorted(queue_of(agent) for agent in agents))
+            raise ConfigurationError(f"There is no queue {queue!r}. Available queues: {available}.")
     return [agent for agent in agents if any(_is_of(agent, queue) for queue in queues)]
 
 
 def queue_of(agent: Loop) -> str:
-    """The queue of an agent, as users name it."""
+    """Return the name of a loop's queue, as ``--queues`` accepts it."""
     return "handle" if agent.name == "handling" else agent.name
 
 
@@ -141,7 +143,10 @@ def _is_of(agent: Loop, queue: str) -> bool:
 
 
 class Worker:
-    """Runs agents together; one that fails comes again, and none stops the others."""
+    """Runs worker loops concurrently.
+
+    A loop that fails is restarted and does not stop the others.
+    """
 
     def __init__(
         self,
@@ -157,16 +162,19 @@ class Worker:
         self._worker_run = WorkerRun(grace_s=grace_s)
 
     def wake(self) -> None:
-        """There may be work: look at once."""
+        """Poll the queues now instead of at the next interval."""
         self._worker_run.wake()
 
     def stop(self) -> None:
-        """Claim nothing more; ``run`` returns when what is open has finished, or its grace is over."""
+        """Stop claiming work.
+
+        ``run`` returns when running work has finished or the grace period has ended.
+        """
         self._note("worker.stopping", {"grace_s": self._worker_run.grace_s})
         self._worker_run.stop()
 
     async def run(self) -> None:
-        """Work until ``stop``."""
+        """Process the queues until ``stop`` is called."""
         self._note("worker.started", {"queues": [queue_of(agent) for agent in self.agents]})
         try:
             with self._wake_up.heard(self._worker_run.hurry):
@@ -183,16 +191,16 @@ class Worker:
                 )
 
     async def _close(self) -> None:
-        """Let go of what agents hold open, such as a sink's connections."""
+        """Close the loops' resources, such as a sink's connections."""
         for agent in self.agents:
             close = getattr(agent, "close", None)
             if close is not None:
                 await close()
 
     async def run_until_idle(self, *, rounds_max: int = 1000) -> int:
-        """Give every agent its rounds until none finds anything due; returns how much was done.
+        """Run the loops until nothing is due, and return the number of processed items.
 
-        For ``--once`` and for tests. Work that is due only later is left.
+        ``landed worker --once`` and tests use this. Work that is due later stays in the queue.
         """
         total = 0
         for _ in range(rounds_max):
@@ -205,7 +213,7 @@ class Worker:
         return total
 
     def health(self) -> dict[str, object]:
-        """What an operator's probe needs to know."""
+        """Return the document for ``/healthz``."""
         housekeeper = next((agent for agent in self.agents if isinstance(agent, Housekeeper)), None)
         return {
             "is_stopping": self._worker_run.is_stopping,

@@ -85,14 +85,14 @@ def test_an_effect_reports_the_reason_for_its_state_and_the_next_step(ledger_db,
     effect = in_state(ledger_db, state)
     told = story(ledger_db, effect.effect_id)
     assert told.state == state.value
-    assert why in told.why
+    assert why in told.explanation
     assert waits in told.waits_for
     assert bool(told.waits_for) == bool(waits)
-    assert told.lines[0].what == "the program asked for collect"
+    assert told.lines[0].text == "the application enqueued collect"
     assert [line.at_us for line in told.lines] == sorted(line.at_us for line in told.lines)
     if state is EffectState.UNKNOWN:
-        assert any("look-up" in way for way in told.would_settle)
-        assert any("same key" in way for way in told.would_settle)
+        assert any("lookup" in way for way in told.resolvable_by)
+        assert any("same idempotency key" in way for way in told.resolvable_by)
     assert story(ledger_db, effect.idempotency_key) == told
 
 
@@ -112,7 +112,7 @@ def test_a_receipt_reports_its_quarantine_and_its_consequences(ledger_db):
     first, second, effect_id = ledger_db.transact(work)
     told = story(ledger_db, first)
     assert told.waits_for == "a person: landed incidents list"
-    assert "set aside" in [line.what for line in told.lines]
+    assert "quarantined" in [line.text for line in told.lines]
     assert story(ledger_db, second).related == (("effect", str(effect_id)),)
     assert story(ledger_db, uuid4()) is None
 

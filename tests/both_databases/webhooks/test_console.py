@@ -183,7 +183,7 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         assert going["progress"] == {"done": 0, "of": 2, "failed": 0}, "not over when it is pressed"
         await program.work()
         ended = ledger_db.transact(
-            lambda conn: IncidentList(ledger_db.on(conn)).after_all(left["id"])
+            lambda conn: IncidentList(ledger_db.on(conn)).one_or_resolved(left["id"])
         )
         assert ended["version"] > going["version"], "else an open page would not take it"
         assert sorted(program.notes()) == ["evt_0", "evt_1", "evt_2"]

@@ -196,7 +196,7 @@ def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, ledger_db: LedgerD
     assert [(row["effect"], row["state"]) for row in listed] == [(effect_id, "unknown")]
     assert cli("incidents", "resolve", effect_id, "lookup", *database)[0] == 0
     (told,) = cli.json("explain", effect_id, *database)
-    assert any("look-up" in way for way in told["would_settle"])
+    assert any("lookup" in way for way in told["resolvable_by"])
     assert "effect reconcile" in [line["what"] for line in told["lines"]]
 
 
@@ -352,7 +352,7 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
 def test_limits_that_forget_too_early_are_refused_with_the_numbers(cli: Cli):
     told = cli.json("retention", "explain", cli.target)
     shop = told["receipts"]["shop"]
-    assert (shop["length_s"], shop["find_out"]) == (None, ["source retry"])
+    assert (shop["length_s"], shop["unknown_inputs"]) == (None, ["source retry"])
     assert told["effects"]["acme"]["length_s"] is None
     code, out, _ = cli("retention", "check", cli.target, "--receipts-days", "2")
     assert (code, "receipts of shop may not be forgotten after 2.00 days" in out) == (1, True)

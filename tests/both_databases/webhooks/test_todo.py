@@ -50,7 +50,7 @@ def listed(db: LedgerDb) -> list[dict[str, Any]]:
 
 
 def pressed(db: LedgerDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str, Any]:
-    given = {"why": "it is in their list", "who": "ann", "key": f"{entry['id']} {do}"} | more
+    given = {"reason": "it is in their list", "actor": "ann", "key": f"{entry['id']} {do}"} | more
     given["no_approver"] = any(way.get("needs_approver") for way in entry["actions"])
     press = ResolutionRequest(action=do, seen_us=entry["version"], **given)
     registry = declared(db).runtime.registry
@@ -84,19 +84,19 @@ def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db
     ledger_db.transact(lambda conn: doubt(conn, ledger_db))
     (entry,) = listed(ledger_db)
     with pytest.raises(ReasonMissingError):
-        pressed(ledger_db, entry, "mark-succeeded", why="")
+        pressed(ledger_db, entry, "mark-succeeded", reason="")
     told = worker_lives.together(
-        lambda: pressed(ledger_db, entry, "mark-succeeded", who="ann"),
-        lambda: pressed(ledger_db, entry, "mark-failed", who="bob"),
+        lambda: pressed(ledger_db, entry, "mark-succeeded", actor="ann"),
+        lambda: pressed(ledger_db, entry, "mark-failed", actor="bob"),
     )
     (refused,) = [str(one) for one in told if isinstance(one, ActionRejectedError)]
     (done,) = [one for one in told if isinstance(one, dict)]
     first, do = (("ann", "mark-succeeded"), ("bob", "mark-failed"))[isinstance(told[0], Exception)]
     assert refused == f"{first} was faster. Yours was not taken."
-    again = pressed(ledger_db, entry, do, who=first)
+    again = pressed(ledger_db, entry, do, actor=first)
     assert again == done, "a repeated press gets the first answer"
     with pytest.raises(ActionRejectedError, match="give this one an id of its own"):
-        pressed(ledger_db, entry, "discard", who=first, key=f"{entry['id']} {do}")
+        pressed(ledger_db, entry, "discard", actor=first, key=f"{entry['id']} {do}")
 
 
 def test_what_runs_again_is_listed_until_it_is_done_and_comes_back_if_it_fails(
@@ -194,7 +194,7 @@ async def test_a_worker_tells_a_monitor_how_many_things_need_a_person(
     landed = declared(ledger_db)
     await landed.start()
     async with (
-        worker.answering(landed, landed.worker(), "127.0.0.1:0"),
+        worker.serve_metrics(landed, landed.worker(), "127.0.0.1:0"),
         httpx.AsyncClient() as client,
     ):
         url = capsys.readouterr().err.split()[-1]

@@ -264,7 +264,7 @@ def test_no_state_is_forgotten() -> None:
     # A device's queue is no table here: tests of the page have it.
     assert {kind for kind, _ in MADE.values()} == set(KINDS) - {"device"}
     for kind in KINDS.values():
-        assert len({RESOLUTIONS[way.do] for way in kind.ways}) == len(kind.ways)
+        assert len({RESOLUTIONS[way.action] for way in kind.actions}) == len(kind.actions)
     assert {reason.value for reason in QuarantineReason} <= set(KIND_OF)
 
 

@@ -5,10 +5,10 @@ import sys
 
 STUCK = """
 import threading
-from landed.cli.worker import leave_after
+from landed.cli.worker import exit_after
 
 threading.Thread(target=threading.Event().wait).start()  # waits for a database that is silent
-leave_after(0.2)
+exit_after(0.2)
 """
 
 
