@@ -134,4 +134,4 @@ def test_a_paid_order_is_captured_and_thanked_for_once(monkeypatch):
         assert mails == ["ann@example.org"]
         assert len(set(_Bank.keys)) == 1  # retried with the same key
         assert http.get("/landed/").status_code == 403
-        assert "Nothing needs you" in http.get("/landed/", headers={"x-staff": "ann"}).text
+        assert "No open incidents" in http.get("/landed/", headers={"x-staff": "ann"}).text

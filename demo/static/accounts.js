@@ -102,7 +102,7 @@ const twenty = (detail, meanwhile, loses) => both(async (kind, list) => {
 const loseHalf = () => twenty("half of the answers are lost", () => {}, (number) => number % 2 === 0);
 const kill = () => twenty("the service is killed", () => fetch("demo/kill", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"name": "shop"}' }), () => false);
 
-$("act").append(button("Deposit 10.00, and lose the answer", loseAnswer, { kind: "main large", isLong: true }));
+$("toolbar").append(button("Deposit 10.00, and lose the answer", loseAnswer, { kind: "main large", isLong: true }));
 $("more").append(...[
   ["Send it 20 times at once", atOnce], ["Use the same key for another amount", otherAmount],
   ["Lose half of 20 answers", loseHalf], ["Kill the service meanwhile", kill],

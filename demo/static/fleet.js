@@ -73,7 +73,7 @@ async function showProcesses() {
   }
 }
 
-$("act").append(button(`Make ${COUNT} transfers, and lose half of the answers`, run, { kind: "main large", isLong: true }));
+$("toolbar").append(button(`Make ${COUNT} transfers, and lose half of the answers`, run, { kind: "main large", isLong: true }));
 setInterval(() => document.hidden || showProcesses().catch(() => {}), 1_000);
 await showProcesses();
 await showPeople();

@@ -1,7 +1,7 @@
 // One paid order, one charge, though the bank's answer is lost; and what happens where only a person can know.
 
 import { $, button, get, h, many, pause, post } from "./parts.js";
-import { show } from "./matters.js";
+import { show } from "./incidents.js";
 import { tell } from "./trip.js";
 
 let current; // the order that the page tells of
@@ -46,12 +46,12 @@ async function follow(order) {
 async function ask(order, incident) {
   judge("Was the card charged? Your program cannot know.", "A second request may be a second charge, so nothing is sent again by itself.");
   $("asked").hidden = false;
-  $("matters").replaceChildren();
-  show($("matters"), [incident]);
+  $("incidents").replaceChildren();
+  show($("incidents"), [incident]);
   for (let before = null; current === order; await pause(1_000)) {
     const count = charges(await get(`bank/books?order=${order}`));
     $("books").textContent = `The bank's books say: ${many(count, "charge")} for order/${order}.`;
-    const isDecided = $("matters").querySelector(".ended") !== null;
+    const isDecided = $("incidents").querySelector(".ended") !== null;
     if (isDecided && before !== count) {
       judge(counted(count), count === 1 ? "A person looked it up, and said so." : "The first charge stood in the bank's books.", count === 1);
       before = count;
@@ -64,5 +64,5 @@ function judge(text, why, isGood) {
   $("verdict").className = `verdict ${isGood === undefined ? "" : isGood ? "good" : "bad"}`;
 }
 
-$("act").append(button("Pay for an order", () => pay("acme"), { kind: "main large", isLong: true }));
+$("toolbar").append(button("Pay for an order", () => pay("acme"), { kind: "main large", isLong: true }));
 $("more").append(button("Pay at such a bank", () => { pay("old"); }, { isLong: true }));

@@ -1,4 +1,4 @@
-"""The page of what needs a person, in a real browser, on a real program."""
+"""The incident dashboard in a real browser, against a running application."""
 
 from __future__ import annotations
 
@@ -27,31 +27,29 @@ def press(place: Locator, name: str) -> None:
     place.get_by_role("button", name=name, exact=True).click()
 
 
-def test_of_two_people_who_decide_at_once_the_first_counts_and_the_other_is_told(
-    shop: Shop, visit: Visit
-) -> None:
-    """Guards against a card that is charged again because a second person did not know of the first."""
+def test_first_of_two_concurrent_resolutions_wins(shop: Shop, visit: Visit) -> None:
+    """Guards against a card that is charged again because a second operator did not see the first decision."""
     shop.ask(77)
     ann, bob = visit(shop.url), visit(shop.url, who="bob")
-    bob.route("**/api/live", lambda route: route.abort())  # he has not heard of her answer
+    bob.route("**/api/live", lambda route: route.abort())  # Bob's page gets no updates
     bob.reload()
     for page, name, why in (
-        (ann, "It happened", "is in Acme's list"),
-        (bob, "It did not: charge 49.00 EUR now", "my guess"),
+        (ann, "Mark as succeeded", "is in Acme's list"),
+        (bob, "Mark as failed and charge 49.00 EUR now", "my guess"),
     ):
-        press(card(page, "order/77 charge got no answer"), name)
+        press(card(page, "order/77 charge has an unknown outcome"), name)
         page.keyboard.type(why)
         page.keyboard.press("Enter")  # as pasted lines end: it sends nothing
         page.get_by_label("Second approver").fill("cy")
-    press(card(ann, "order/77"), "It happened")
-    expect(card(ann, "order/77")).to_contain_text("ann said that it happened: “is in Acme's list”")
-    press(card(bob, "order/77"), "It did not: charge 49.00 EUR now")
-    expect(card(bob, "order/77")).to_contain_text("ann was faster. Yours was not taken.")
-    expect(card(bob, "order/77")).to_contain_text("ann said that it happened")
+    press(card(ann, "order/77"), "Mark as succeeded")
+    expect(card(ann, "order/77")).to_contain_text("ann marked it as succeeded: “is in Acme's list”")
+    press(card(bob, "order/77"), "Mark as failed and charge 49.00 EUR now")
+    expect(card(bob, "order/77")).to_contain_text("ann already applied a different resolution.")
+    expect(card(bob, "order/77")).to_contain_text("ann marked it as succeeded")
     assert shop.charged.count("/charges/77") == 1
 
 
-def test_a_press_whose_answer_is_lost_counts_once(shop: Shop, visit: Visit) -> None:
+def test_a_resolution_whose_response_is_lost_is_applied_once(shop: Shop, visit: Visit) -> None:
     """Guards against a page that breaks the promise of the product that it belongs to."""
     shop.ask(78)
     page = visit(shop.url)
@@ -68,14 +66,14 @@ def test_a_press_whose_answer_is_lost_counts_once(shop: Shop, visit: Visit) -> N
             route.fulfill(response=answer)
 
     page.route("**/api/incidents/*", lose)
-    matter = card(page, "order/78")
-    press(matter, "It happened")
+    incident = card(page, "order/78")
+    press(incident, "Mark as succeeded")
     page.keyboard.type("seen in the portal")
     page.get_by_label("Decide without an approver").check()
-    press(matter, "It happened")
-    expect(matter).to_contain_text("No answer yet. Press again: it counts once.")
-    press(matter, "It happened")
-    expect(matter).to_contain_text("ann said that it happened")
+    press(incident, "Mark as succeeded")
+    expect(incident).to_contain_text("No response yet. Click again")
+    press(incident, "Mark as succeeded")
+    expect(incident).to_contain_text("ann marked it as succeeded")
     assert (len(keys), len(set(keys))) == (5, 1)
 
 
@@ -83,90 +81,86 @@ def test_everything_can_be_done_by_keyboard(shop: Shop, visit: Visit) -> None:
     """Guards against a focus that is lost when buttons change, and a way back that is not there."""
     shop.ask(79)
     page = visit(shop.url)
-    matter = card(page, "order/79")
-    matter.get_by_role("button", name="It happened").focus()
+    incident = card(page, "order/79")
+    incident.get_by_role("button", name="Mark as succeeded").focus()
     page.keyboard.press("Enter")
     page.keyboard.press("Escape")
-    expect(matter.get_by_role("button", name="It happened")).to_be_focused()
+    expect(incident.get_by_role("button", name="Mark as succeeded")).to_be_focused()
     page.keyboard.press("Enter")
     for key in ("Tab", "Tab", "Space", "Tab", "Enter"):  # without an approver
         page.keyboard.press(key)
-    expect(matter).to_contain_text("Say why, in a few words")
-    expect(matter.get_by_label("How do you know?")).to_be_focused()
+    expect(incident).to_contain_text("Enter a short reason")
+    expect(incident.get_by_label("How did you verify this?")).to_be_focused()
     page.keyboard.type("seen in the portal")
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
-    expect(matter.locator(".outcome")).to_be_focused()
+    expect(incident.locator(".outcome")).to_be_focused()
 
 
-def test_deliveries_that_nobody_signed_are_shown_and_cannot_be_let_in(
-    shop: Shop, visit: Visit
-) -> None:
-    """Guards against a vendor's changed secret that nobody notices, and a button that trusts a forger."""
+def test_invalid_signatures_are_listed_and_cannot_be_released(shop: Shop, visit: Visit) -> None:
+    """Guards against a provider's changed secret that nobody notices, and a button that trusts a forger."""
     for number in range(2):
         assert shop.deliver(f"evt_f{number}", {}, secret="whsec_of_a_forger_0123456789") == 401
     page = visit(shop.url)
-    matter = card(page, "not signed by Stripe")
-    expect(matter).to_contain_text("2 deliveries")
-    expect(matter.get_by_role("button")).to_have_text(["Seen", "More"])
-    press(matter, "Seen")
-    expect(matter).to_contain_text("ann has seen it")
+    incident = card(page, "from Stripe had an invalid signature")
+    expect(incident).to_contain_text("2 deliveries")
+    expect(incident.get_by_role("button")).to_have_text(["Acknowledge", "More"])
+    press(incident, "Acknowledge")
+    expect(incident).to_contain_text("ann acknowledged it")
 
 
-def test_a_sale_that_a_device_cannot_send_is_shown_and_let_go_on(shop: Shop, visit: Visit) -> None:
+def test_a_blocked_device_event_is_listed_and_resumed(shop: Shop, visit: Visit) -> None:
     """Guards against a device that stands still while nobody knows of it."""
     shop.till.sell(5521, 5522, 5523)
     page = visit(shop.url)
-    matter = card(page, "till-4/1 cannot be sent")
-    expect(matter).to_contain_text("2 later events")
-    expect(matter).to_contain_text("the shift of this sale is closed")
-    press(matter, "Let it try again")
-    expect(matter).to_contain_text("ann let it go on")
+    incident = card(page, "till-4/1 cannot be sent")
+    expect(incident).to_contain_text("2 later events")
+    expect(incident).to_contain_text("the shift of this sale is closed")
+    press(incident, "Retry")
+    expect(incident).to_contain_text("ann resumed it")
     shop.till.sell()  # it syncs, and the log still refuses
-    expect(matter).to_contain_text("It failed again.")
+    expect(incident).to_contain_text("It failed again.")
     expect(card(visit(f"{shop.url}?find=5521"), "till-4/1")).to_be_visible()
     shop.till.is_refused = False
-    press(matter, "Let it try again")
-    expect(matter).to_contain_text("ann let it go on")
+    press(incident, "Retry")
+    expect(incident).to_contain_text("ann resumed it")
     shop.till.sell()
     assert shop.till.left() == 0
 
 
-def test_after_the_corrected_release_one_press_has_every_event_done(
-    tmp_path: Path, visit: Visit
-) -> None:
+def test_one_click_retries_every_event_after_a_fix(tmp_path: Path, visit: Visit) -> None:
     """Guards against events that a buggy release leaves behind, and a page that is dead after a restart."""
     buggy = Shop(tmp_path)
     with served(buggy) as url:
         buggy.fail(20)
         ann = visit(url)
-        matter = card(ann, "fail in paid")
-        expect(matter).to_contain_text("20 events")
-        press(matter, "More about 20 events")
-        again = matter.locator("[data-do=retry]")
+        incident = card(ann, "failed in paid")
+        expect(incident).to_contain_text("20 events")
+        press(incident, "More about 20 events")
+        again = incident.locator("[data-action=retry]")
         again.hover()
         ann.mouse.down()
         buggy.deliver("evt_late", {})
         buggy.hurry()
-        expect(again).to_have_text("Run all 21 again")  # the same button, under a slow finger
-        expect(matter.get_by_role("link").first).to_be_visible()  # "More" stays open
+        expect(again).to_have_text("Retry all 21")  # the same button, under a slow finger
+        expect(incident.get_by_role("link").first).to_be_visible()  # "More" stays open
         ann.mouse.move(0, 0)
         ann.mouse.up()
     expect(ann.get_by_role("alert")).to_contain_text("No connection to the server")
     with served(Shop(tmp_path, is_mended=True), int(url.split(":")[2].split("/")[0])):
         expect(ann.get_by_role("alert")).to_have_count(0)
         bob = visit(url, who="bob")
-        press(matter, "Try one first")
-        expect(matter).to_contain_text("The first one went through.")
-        press(matter, "Run all 20 again")
+        press(incident, "Retry one first")
+        expect(incident).to_contain_text("The oldest one succeeded.")
+        press(incident, "Retry all 20")
         for page in (ann, bob):
-            expect(card(page, "fail in paid")).to_contain_text("ann ran it again")
-        expect(ann.get_by_role("heading", level=1)).to_have_text("Nothing needs you any more")
+            expect(card(page, "failed in paid")).to_contain_text("ann retried it")
+        expect(ann.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
         ann.reload()
-        expect(ann.get_by_role("heading", level=1)).to_have_text("Nothing needs you")
+        expect(ann.get_by_role("heading", level=1)).to_have_text("No open incidents")
 
 
-def test_the_pages_are_open_to_everybody(
+def test_the_pages_are_accessible(
     tmp_path: Path, visit: Visit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against pages that a phone, a keyboard or a screen reader cannot use, in all their states."""
@@ -174,14 +168,14 @@ def test_the_pages_are_open_to_everybody(
     shop = Shop(tmp_path)
     with served(shop) as url:
         page = visit(url)
-        expect(page.get_by_role("heading", level=1)).to_have_text("Nothing needs you")
+        expect(page.get_by_role("heading", level=1)).to_have_text("No open incidents")
         check_open_to_all(page)
         shop.ask(77)
         shop.fail(12)
-        expect(card(page, "fail in paid")).to_contain_text("12 events")
+        expect(card(page, "failed in paid")).to_contain_text("12 events")
         for more in page.get_by_role("button", name="More about").all():
             more.click()
-        press(card(page, "order/77"), "It happened")
+        press(card(page, "order/77"), "Mark as succeeded")
         first = page.get_by_role(
             "link", name="evt_"
         ).first  # which ones are listed depends on their retries
@@ -189,7 +183,7 @@ def test_the_pages_are_open_to_everybody(
         check_open_to_all(page)
         first.click()
         expect(page.get_by_role("heading", level=1)).to_have_text(name)
-        expect(page.locator(".story li").first).to_be_visible()
+        expect(page.locator(".timeline li").first).to_be_visible()
         check_open_to_all(page)
 
         page.goto(f"{url}dev")
@@ -201,5 +195,5 @@ def test_the_pages_are_open_to_everybody(
         )
         press(page.locator("#one"), "Send as a new event")
         expect(page.locator("#one")).to_contain_text("Paid handled it")
-        press(page.locator("#one"), "Send the same again")
-        expect(page.locator("#one")).to_contain_text("nothing ran a second time")
+        press(page.locator("#one"), "Resend with the same id")
+        expect(page.locator("#one")).to_contain_text("no handler ran")

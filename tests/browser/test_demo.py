@@ -72,10 +72,10 @@ def test_a_card_is_charged_once_and_where_only_a_person_can_know_a_person_is_ask
     expect(page.locator("#books")).to_contain_text("1 charge for order/")
     check_open_to_all(page)
     card = page.get_by_role("article")
-    card.get_by_role("button", name="It happened").click()
-    card.get_by_label("How do you know?").fill("it is in the bank's books")
+    card.get_by_role("button", name="Mark as succeeded").click()
+    card.get_by_label("How did you verify this?").fill("it is in the bank's books")
     card.get_by_label("Decide without an approver").check()
-    card.get_by_role("button", name="It happened").click()
+    card.get_by_role("button", name="Mark as succeeded").click()
     expect(page.locator("#verdict")).to_contain_text("The card was charged once.")
 
 

@@ -71,13 +71,13 @@ def in_state(db, state):
 @pytest.mark.parametrize(
     ("state", "why", "waits"),
     [
-        (EffectState.PENDING, "never begun", "a worker: it is due now"),
-        (EffectState.SENDING, "may have acted", "its answer"),
-        (EffectState.RETRY, "not to have acted", "a worker, at 20"),
-        (EffectState.ACCEPTED, "durably took it", "a worker, at 20"),
-        (EffectState.UNKNOWN, "in doubt", "a worker, at 20"),
+        (EffectState.PENDING, "no request has been sent", "a worker runs it now"),
+        (EffectState.SENDING, "may have been executed", "the response"),
+        (EffectState.RETRY, "not executed so far", "a worker runs it at 20"),
+        (EffectState.ACCEPTED, "the recipient accepted it", "a worker runs it at 20"),
+        (EffectState.UNKNOWN, "may or may not have been executed", "a worker runs it at 20"),
         (EffectState.CONFIRMED, "it happened, proven", ""),
-        (EffectState.REJECTED, "will not", "a person"),
+        (EffectState.REJECTED, "the recipient rejected it", "manual review"),
         (EffectState.CANCELLED, "cancelled (operator)", ""),
     ],
 )
@@ -111,7 +111,7 @@ def test_a_receipt_reports_its_quarantine_and_its_consequences(ledger_db):
 
     first, second, effect_id = ledger_db.transact(work)
     told = story(ledger_db, first)
-    assert told.waits_for == "a person: landed incidents list"
+    assert told.waits_for == "manual review: landed incidents list"
     assert "quarantined" in [line.text for line in told.lines]
     assert story(ledger_db, second).related == (("effect", str(effect_id)),)
     assert story(ledger_db, uuid4()) is None

@@ -873,4 +873,7 @@ async def test_an_open_circuit_breaker_pauses_replays(ledger_db):
         assert run()["state"] == "running", "one failure is no alarm"
         await worker.run_until_idle(rounds_max=3)
         assert run()["state"] == "paused"
-        assert run()["pause_reason"] == "acme does not answer and is left alone"
+        assert (
+            run()["pause_reason"]
+            == "The circuit breaker of acme is open because it is not responding"
+        )

@@ -221,7 +221,7 @@ def test_a_late_success_after_mark_failed_is_an_incident(ledger_db):
         ("marked_failed", "warning"),
         ("contradiction", "critical"),
     ]
-    with pytest.raises(ActionRejectedError, match="proof that it acted"):
+    with pytest.raises(ActionRejectedError, match="proof that it was executed"):
         ledger_db.transact(
             lambda conn: effect_actions.requeue(ledger_db.on(conn), act(), case(begun.effect))
         )
@@ -288,7 +288,7 @@ def test_cancelling_an_unknown_effect_requests_a_tombstone(ledger_db, answer, st
 
 def test_cancelling_an_unknown_effect_without_a_tombstone_names_the_alternatives(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
-    with pytest.raises(ActionRejectedError, match="decide by hand"):
+    with pytest.raises(ActionRejectedError, match="resolve the effect manually"):
         ledger_db.transact(
             lambda conn: effect_actions.cancel(ledger_db.on(conn), act(), case(effect))
         )
@@ -346,7 +346,7 @@ def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(ledger_db
 
 def test_an_operators_resolution_is_recorded_as_manual(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
-    with pytest.raises(ActionRejectedError, match="another one"):
+    with pytest.raises(ActionRejectedError, match="other than the actor"):
         ledger_db.transact(
             lambda conn: effect_actions.resolve_manually(
                 ledger_db.on(conn),
@@ -357,7 +357,7 @@ def test_an_operators_resolution_is_recorded_as_manual(ledger_db):
                 approved_by="ann",
             )
         )
-    with pytest.raises(ActionRejectedError, match="what it rests on"):
+    with pytest.raises(ActionRejectedError, match="needs evidence"):
         ledger_db.transact(
             lambda conn: effect_actions.resolve_manually(
                 ledger_db.on(conn), act(), case(effect), has_acted=True, evidence=" "

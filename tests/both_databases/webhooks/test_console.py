@@ -64,7 +64,10 @@ async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) 
             charge.later(db, 77)
         await program.work()
         (matter,) = (await ann.get("/api/incidents")).json()["incidents"]
-        assert (matter["subject"], matter["summary"]) == ("order/77", "charge got no answer")
+        assert (matter["subject"], matter["summary"]) == (
+            "order/77",
+            "charge has an unknown outcome",
+        )
         assert (await press(ann, matter, "mark-succeeded", approver="bob")).status_code == 422, (
             "no reason"
         )
@@ -77,7 +80,10 @@ async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) 
             ).status_code == 200
         late = await press(bob, matter, "mark-failed", "not in its list", key="b")
         assert late.status_code == 409
-        assert late.json()["title"] == "ann was faster. Yours was not taken."
+        assert (
+            late.json()["title"]
+            == "ann already applied a different resolution. Your action was not applied."
+        )
         assert late.json()["incident"]["ended"]["by"] == "ann"
         await program.work()
         assert program.notes() == ["77 True"]
@@ -174,11 +180,11 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         assert (matter["subject"], matter["summary"]) == ("3 events", "fail in refunded")
         is_mended = True
         tried = (await press(page, matter, "retry-first", key="1")).json()["incident"]
-        assert tried["note"]["text"] == "The first one is tried now."
+        assert tried["note"]["text"] == "Retrying the oldest one."
         await program.work()
         assert len(program.notes()) == 1
         (left,) = (await page.get("/api/incidents")).json()["incidents"]
-        assert (left["count"], left["note"]["text"]) == (2, "The first one went through.")
+        assert (left["count"], left["note"]["text"]) == (2, "The oldest one succeeded.")
         going = (await press(page, left, "retry", key="2")).json()["incident"]
         assert going["progress"] == {"done": 0, "of": 2, "failed": 0}, "not over when it is pressed"
         await program.work()
@@ -280,7 +286,7 @@ async def test_the_page_is_closed_to_strangers_and_other_sites(ledger_db: Ledger
     async with program, page_of(program, "") as stranger, page_of(program) as ann:
         for path in ("/", "/api/incidents", "/static/operator.js"):
             assert (await stranger.get(path)).status_code == 403
-        assert "Nothing needs you" in (await ann.get("/")).text
+        assert "No open incidents" in (await ann.get("/")).text
         assert (await ann.get("/static/operator.js")).status_code == 200
         assert (await ann.get("/static/..%2fconsole.py")).status_code == 404
         for headers in ({"content-type": "text/plain"}, JSON | {"sec-fetch-site": "cross-site"}):

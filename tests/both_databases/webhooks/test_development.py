@@ -124,7 +124,7 @@ async def test_an_event_is_sent_again_as_it_was_or_as_a_new_one(ledger_db: Ledge
             known = {"id": first["id"], "payload": first["payload"]}
             again = await send(**known, fresh=False)
             assert again["id"] == first["id"]
-            assert "nothing ran a second time" in again["description"]
+            assert "no handler ran" in again["description"]
             new = [await send(f"{vendor}-k", **known, fresh=True) for _ in range(2)]
             assert new[0]["id"] == new[1]["id"] != first["id"], "a press that is repeated is one"
         assert sorted(program.notes()) == ["paystack"] * 2 + ["stripe"] * 2

@@ -499,7 +499,7 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
     monkeypatch.setenv("LANDED_RELEASE", "the next one")
     found = read(ledger_db.engine, lambda c: IncidentList(ledger_db.on(c)).page()[0])
     (entry,) = [entry for entry in found if entry["subject"] == "i1"]
-    assert entry["summary"] == "cannot be read by release 4f2c"
+    assert entry["summary"] == "cannot be processed by release 4f2c"
 
 
 def test_a_handler_that_was_renamed_handles_what_waits_under_its_old_name(ledger_db: LedgerDb):
@@ -551,7 +551,7 @@ def test_a_handler_that_hangs_is_left_behind_and_can_write_nothing_later(
         assert 0.8 <= measured["seconds"] < 20
         assert (row_of(made).attempts, row_of(made).last_error) == (
             1,
-            "it ran longer than 0.8 s",
+            "The handler exceeded its timeout of 0.8 s.",
         )
         assert made.billed() == {}
         work(made)

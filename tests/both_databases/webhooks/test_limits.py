@@ -141,7 +141,7 @@ async def test_a_busy_function_is_rolled_back_at_its_timeout(ledger_db, is_async
         await app.work()
         assert await asyncio.to_thread(ended.wait, 20)
         assert (app.notes(), app.row().state) == ([], "parked")
-        assert app.row().last_error == "it ran longer than 0.5 s"
+        assert app.row().last_error == "The handler exceeded its timeout of 0.5 s."
 
 
 @ON_POSTGRES

@@ -262,13 +262,13 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
         for keys, newest in (([ONE], one), ([TWO, ONE], two)):
             hold(*keys)
-            assert f"everything is under key {newest}" in protected()
+            assert f"All payloads are encrypted with key {newest}" in protected()
             assert not in_files(ledger_db), "nor in what SQLite keeps beside its tables"
             assert not any(
                 b"ann.smith" in value for kept in stored(ledger_db).values() for value in kept
             )
             run(["doctor", "--database", ledger_db.url])
-            assert f"contents need key {newest}\n" in capsys.readouterr().out
+            assert f"payloads need key {newest}\n" in capsys.readouterr().out
         hold(TWO)
         assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         hold(ONE)
@@ -306,10 +306,10 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         done = program.notes()
 
         shown = erase()
-        assert "would erase what is kept in 2 events, 2 effects, 2 jobs, 1 answer" in shown
+        assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 answer" in shown
         assert "backups" in shown
         assert any(b"ann.smith" in value for kept in stored(ledger_db).values() for value in kept)
-        assert "erased what was kept in 2 events, 2 effects, 2 jobs" in erase(
+        assert "Erased the data in 2 events, 2 effects, 2 jobs" in erase(
             "--yes", "--reason", "asked to"
         )
         left = stored(ledger_db)
@@ -437,7 +437,7 @@ async def test_an_erasure_that_could_not_look_everywhere_says_so(
         program.landed.run_sync(order, key="o", email=PERSON)
         hold(TWO)
         assert run(erase) == 1
-        assert "their key is missing: 1 contents" in capsys.readouterr().out
+        assert "their encryption key is missing: 1 payloads" in capsys.readouterr().out
         hold(TWO, ONE)
         assert run(erase) == 0
 
@@ -451,7 +451,7 @@ async def test_what_is_still_to_be_done_keeps_its_content_until_it_is_over(
     async with program:
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         assert run(erase) == 1
-        assert "still to be done or decided: 1 of these" in capsys.readouterr().out
+        assert "Unfinished: 1 of these" in capsys.readouterr().out
         await program.work()
         assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
         assert run(erase) == 0
@@ -483,10 +483,10 @@ async def test_looks_at_contents_are_written_down_and_listed(
         lines = capsys.readouterr().out.splitlines()
         told = [(line.split("  ")[1], line.split("  ")[3]) for line in lines]
         assert told == [
-            ("eve", "its story: on the page"),
-            ("ann", "its content: ticket 7"),
+            ("eve", "timeline: viewed in the dashboard"),
+            ("ann", "payload: ticket 7"),
             ("ann", "its story: ticket 7"),
-            ("bob", "its story: looked at it"),
+            ("bob", "timeline: viewed with landed explain"),
         ]
 
 

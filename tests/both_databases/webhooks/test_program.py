@@ -485,7 +485,7 @@ def test_an_invalid_function_is_rejected_at_registration() -> None:
     landed = Landed("shop", sessionmaker(create_engine("sqlite:///shop.sqlite")))
     with pytest.raises(ConfigurationError, match=r"not the class: landed.webhooks\(Stripe\(\)\)"):
         landed.webhooks(Stripe)  # type: ignore[arg-type]
-    with pytest.raises(ConfigurationError, match="name the event"):
+    with pytest.raises(ConfigurationError, match="at least one event type"):
         landed.webhooks(Stripe()).on(print)  # type: ignore[arg-type]
 
 

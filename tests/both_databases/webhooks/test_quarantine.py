@@ -173,7 +173,7 @@ def test_an_act_repeated_under_its_id_is_done_once(ledger_db):
     second = release(ledger_db, receipt_id, action)
     assert (first.is_repeat, second.is_repeat) == (False, True)
     assert first.after == second.after
-    with pytest.raises(ActionRejectedError, match="an id of its own"):
+    with pytest.raises(ActionRejectedError, match="Use a new id"):
         ledger_db.transact(
             lambda conn: actions.reject_quarantine(ledger_db.on(conn), action, receipt_id)
         )
@@ -199,7 +199,7 @@ def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
 @pytest.mark.parametrize(("actor", "reason"), [("ann", ""), ("ann", "  "), ("", "why")])
 def test_nobody_acts_without_a_name_and_a_reason(ledger_db, actor, reason):
     receipt_id = set_aside(ledger_db)
-    with pytest.raises(ActionRejectedError, match="who and why"):
+    with pytest.raises(ActionRejectedError, match="an actor and a reason"):
         release(ledger_db, receipt_id, act(reason, actor))
 
 

@@ -147,7 +147,7 @@ def test_another_file_than_the_one_that_was_approved_is_refused(cli: Cli, tmp_pa
     assert cli(*approve, "--plan", plan, "--actor", "ann")[0] == 0
     path.write_text(stored("i2"))
     code, _, err = cli("replay", "start", replay_id, "--app", cli.target)
-    assert (code, "not the file that was planned" in err) == (1, True)
+    assert (code, "has changed since the replay was planned" in err) == (1, True)
 
 
 def test_a_quarantined_event_is_shown_retried_and_explained(
@@ -172,9 +172,9 @@ def test_a_quarantined_event_is_shown_retried_and_explained(
     code, _, err = cli("incidents", "resolve", "i1", "discard", *database, "--reason", "late")
     assert (code, "no open incident" in err) == (2, True)
     (story,) = cli.json("explain", "i1", *database)
-    words = [line["what"] for line in story["lines"]]
-    assert words[1] == "set aside"
-    assert {"released", "quarantine release", "needs nobody any more"} <= set(words)
+    words = [line["text"] for line in story["lines"]]
+    assert words[1] == "quarantined"
+    assert {"released", "quarantine release", "incident closed"} <= set(words)
     assert cli("incidents", "list", *database)[:2] == (0, "No open incidents\n")
 
 
@@ -197,7 +197,7 @@ def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, ledger_db: LedgerD
     assert cli("incidents", "resolve", effect_id, "lookup", *database)[0] == 0
     (told,) = cli.json("explain", effect_id, *database)
     assert any("lookup" in way for way in told["resolvable_by"])
-    assert "effect reconcile" in [line["what"] for line in told["lines"]]
+    assert "effect reconcile" in [line["text"] for line in told["lines"]]
 
 
 @pytest.mark.parametrize(
@@ -275,12 +275,12 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     backfilled(cli, path, stored("i1"))
     lines = [stored("i1", cents=7), stored("i2")]
     paused = backfilled(cli, path, *lines, label="again")
-    assert (paused["state"], "another payload" in paused["pause_reason"]) == ("paused", True)
+    assert (paused["state"], "a different payload" in paused["pause_reason"]) == ("paused", True)
     resume = ["replay", "resume", paused["replay_id"], "--app", cli.target, "--actor", "ann"]
     assert cli(*resume)[0] == 2, "a reason is part of it"
     assert cli.json(*resume, "--reason", "the conflict is looked into")["state"] == "completed"
     code, _, err = cli(*resume, "--reason", "retry")
-    assert (code, "only a paused run is resumed" in err) == (1, True)
+    assert (code, "not paused" in err) == (1, True)
     with ledger_db.engine.connect() as conn:
         (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "replay.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
@@ -355,7 +355,7 @@ def test_limits_that_forget_too_early_are_refused_with_the_numbers(cli: Cli):
     assert (shop["length_s"], shop["unknown_inputs"]) == (None, ["source retry"])
     assert told["effects"]["acme"]["length_s"] is None
     code, out, _ = cli("retention", "check", cli.target, "--receipts-days", "2")
-    assert (code, "receipts of shop may not be forgotten after 2.00 days" in out) == (1, True)
+    assert (code, "receipts of shop cannot be erased after 2.00 days" in out) == (1, True)
     assert cli("retention", "check", cli.target, "--payloads-days", "14")[:2] == (0, "safe\n")
     code, out, _ = cli("retention", "check", cli.target, "--payloads-days", "1")
     assert (code, "14.00 days" in out) == (1, True)

@@ -80,15 +80,15 @@ def test_nothing_runs_that_nobody_approved(ledger_db):
     replay_id = draft(ledger_db, made)
     with pytest.raises(ApprovalMissingError, match="draft"):
         ledger_db.transact(lambda conn: runs.start(ledger_db.on(conn), replay_id))
-    with pytest.raises(ApprovalMissingError, match="another person than ann"):
+    with pytest.raises(ApprovalMissingError, match="someone other than ann"):
         approve(ledger_db, replay_id, made.digest(), by="ann")
-    with pytest.raises(ApprovalMissingError, match="look at it again"):
+    with pytest.raises(ApprovalMissingError, match="Review the plan again"):
         approve(ledger_db, replay_id, plan(label="other").digest())
     approve(ledger_db, replay_id, made.digest())
 
 
 def test_a_run_without_a_reason_is_not_written_down(ledger_db):
-    with pytest.raises(ActionRejectedError, match="say why"):
+    with pytest.raises(ActionRejectedError, match="needs a reason"):
         ledger_db.transact(lambda conn: runs.create(ledger_db.on(conn), plan(), by="ann", why=" "))
 
 

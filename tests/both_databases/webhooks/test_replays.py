@@ -182,7 +182,7 @@ def test_a_backfill_counts_every_item_and_pauses_on_a_conflict(shop: Shop):
     source = shop.source(*lines)
     paused = shop.run(second, source, batch=10)
     assert (paused.state, paused.done) == ("paused", 10)
-    assert "another payload" in paused.why
+    assert "a different payload" in paused.why
     assert shop.run(second, source, batch=10).state == "completed"
     assert shop.counts(second) == {
         "accepted": 30,
@@ -271,7 +271,7 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
         )
     paused = step(worker, housekeeper, replay_id, source)
     assert (paused.state, paused.done) == ("paused", 20)
-    assert paused.why == "5 of its 20 effects are in doubt"
+    assert paused.why == "5 of its 20 effects have an unknown outcome"
     shop.db.transact(
         lambda conn: worker_lives.attempted(
             app_context.on(conn), ids[0], Success(b"", None, "200"), ACME

@@ -307,7 +307,7 @@ def test_digests_of_a_producer_without_a_signed_event_time_stay(ledger_db):
         ledger_db.transact(lambda conn: retention.raise_floor(conn, SHOP, 10))
     signed = replace(SHOP, has_signed_event_time=True)
     ledger_db.transact(lambda conn: retention.raise_floor(conn, signed, 10))
-    with pytest.raises(ActionRejectedError, match="never sinks"):
+    with pytest.raises(ActionRejectedError, match="cannot be lowered"):
         ledger_db.transact(lambda conn: retention.raise_floor(conn, signed, 9))
     assert ledger_db.transact(lambda conn: retention.replay_floor(conn, "shop")) == 10
 
@@ -387,7 +387,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
             )
 
     assert len(traces()) > 12
-    with pytest.raises(ActionRejectedError, match="not settled"):
+    with pytest.raises(ActionRejectedError, match="not completed"):
         ledger_db.transact(
             lambda conn: retention.erase(app_context.on(conn), namespace="shop", subject=secret)
         )

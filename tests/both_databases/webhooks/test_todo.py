@@ -92,10 +92,12 @@ def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db
     (refused,) = [str(one) for one in told if isinstance(one, ActionRejectedError)]
     (done,) = [one for one in told if isinstance(one, dict)]
     first, do = (("ann", "mark-succeeded"), ("bob", "mark-failed"))[isinstance(told[0], Exception)]
-    assert refused == f"{first} was faster. Yours was not taken."
+    assert (
+        refused == f"{first} already applied a different resolution. Your action was not applied."
+    )
     again = pressed(ledger_db, entry, do, actor=first)
     assert again == done, "a repeated press gets the first answer"
-    with pytest.raises(ActionRejectedError, match="give this one an id of its own"):
+    with pytest.raises(ActionRejectedError, match="Use a new id"):
         pressed(ledger_db, entry, "discard", actor=first, key=f"{entry['id']} {do}")
 
 
@@ -109,7 +111,7 @@ def test_what_runs_again_is_listed_until_it_is_done_and_comes_back_if_it_fails(
     assert pressed(ledger_db, entry, "retry")["progress"] == {"done": 0, "of": 1, "failed": 0}
     (going,) = listed(ledger_db)
     assert going["progress"] == {"done": 0, "of": 1, "failed": 0}
-    with pytest.raises(ActionRejectedError, match="You did the same a moment before"):
+    with pytest.raises(ActionRejectedError, match="You already applied this resolution"):
         pressed(ledger_db, entry, "retry", key="another press")
     ledger_db.transact(lambda conn: parked_again(conn, ledger_db))
     (back,) = listed(ledger_db)
@@ -138,7 +140,7 @@ def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerD
     (entry,) = listed(ledger_db)
     assert (entry["subject"], entry["summary"]) == (
         "6 deliveries",
-        "were refused: not signed by shop",
+        "from shop had an invalid signature",
     )
     ledger_db.transact(
         lambda conn: receipts.store_receipts(context.on(conn), [worker_lives.arrival("e1")])
@@ -155,7 +157,7 @@ def test_work_that_no_worker_takes_is_listed(ledger_db: LedgerDb) -> None:
     assert listed(ledger_db) == []
     ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
     (entry,) = listed(ledger_db)
-    assert entry["summary"] == "waits, and no worker runs"
+    assert entry["summary"] == "is waiting, but no worker is running"
 
 
 def test_doctor_and_todo_leave_with_1_until_nothing_needs_a_person(

@@ -281,7 +281,7 @@ async def test_queues_are_chosen_by_name_or_by_kind(ledger_db):
             "housekeeping",
         ]
         assert [queue_of(a) for a in chosen(agents, ["reconcile:acme"])] == ["reconcile:acme"]
-        with pytest.raises(ConfigurationError, match="there is no queue 'efect'"):
+        with pytest.raises(ConfigurationError, match="There is no queue 'efect'"):
             chosen(agents, ["efect"])
 
 
@@ -473,7 +473,10 @@ def forgetful(
     [
         (
             forgetful(RetentionLimits(receipts_s=2 * DAY_S), retry_s=3 * DAY_S),
-            ["shop retries for 3.00 days, longer than the 2.00 days", "needs 44.05 days"],
+            [
+                "shop retries for 3.00 days, but its receipts would be retained for only 2.00 days",
+                "needs 44.05 days",
+            ],
         ),
         (
             forgetful(
@@ -481,19 +484,23 @@ def forgetful(
                 replace(worker_lives.REPLAYS, retry_window_s=2 * DAY_S),
                 retry_s=DAY_S,
             ),
-            ["acme forgets a key after 1.00 days, but attempts go on for 2.00 days"],
+            ["acme retains idempotency keys for 1.00 days, but retries continue for 2.00 days"],
         ),
         (
             forgetful(RetentionLimits(effects_s=40 * DAY_S), retry_s=DAY_S),
-            ["effects at acme would be forgotten after 40.00 days", "'backfilled' needs 44.05"],
+            ["effects at acme would be erased after 40.00 days", "'backfilled' needs 44.05"],
         ),
         (
             forgetful(RetentionLimits(receipts_s=90 * DAY_S), retry_s=None),
-            ["receipts of shop may not be forgotten after 90.00 days: nobody knows source retry"],
+            [
+                "receipts of shop cannot be erased after 90.00 days, because these values are unknown: source retry"
+            ],
         ),
         (
             forgetful(RetentionLimits(payloads_s=DAY_S), retry_s=DAY_S),
-            ["payloads would go after 1.00 days, but a person may need them for 14.00 days"],
+            [
+                "payloads would be erased after 1.00 days, but an operator may need them for 14.00 days"
+            ],
         ),
     ],
 )
@@ -660,4 +667,4 @@ def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, 
     out, err = worker.communicate(timeout=120)
     assert (worker.returncode, out) == (2, "")
     assert len(err.splitlines()) == 1
-    assert "payloads would go after 1.00 days" in err
+    assert "payloads would be erased after 1.00 days" in err

@@ -129,8 +129,11 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
 def test_what_is_missing_or_malformed_is_one_sentence(landed):
     for arguments, says in (
         (("incidents", "list"), "Pass --app"),
-        (("incidents", "list", "--database", "sqlite:///none.db"), "there is no database none.db"),
-        (("explain", "7", "--database", "sqlite:///app.db"), "nothing here is known as 7"),
+        (
+            ("incidents", "list", "--database", "sqlite:///none.db"),
+            "There is no database at none.db",
+        ),
+        (("explain", "7", "--database", "sqlite:///app.db"), "Nothing matches 7"),
         (
             (
                 "incidents",

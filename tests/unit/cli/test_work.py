@@ -18,4 +18,4 @@ def test_a_worker_held_by_a_silent_database_leaves_with_one_line_all_the_same() 
     )
     assert done.returncode == 1
     assert done.stderr.count("\n") == 1
-    assert "did not answer" in done.stderr
+    assert "did not respond" in done.stderr

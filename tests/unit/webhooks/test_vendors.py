@@ -393,5 +393,5 @@ def test_a_program_says_what_its_people_call_the_thing_that_an_event_is_about():
     assert about({"metadata": {}, "number": "2026a"}) == "invoice/2026a"
     for unusable in ({"metadata": {"order": True}}, {"number": "\0"}, {"number": "9" * 999}, {}):
         assert about(unusable) is None
-    with pytest.raises(ConfigurationError, match="write it in braces"):
+    with pytest.raises(ConfigurationError, match="Put the field in braces"):
         Stripe(OLD, subject="metadata.order")

@@ -96,7 +96,9 @@ def test_an_old_attempt_is_refused_unless_a_run_approves_it_and_a_wrong_signatur
     signed = f"msg_0001.{old}.".encode() + BODY
     value = base64.b64encode(hmac.digest(ONE.secret, signed, hashlib.sha256)).decode()
     assert standard(f"v1,{value}", time=old) == RejectedDelivery(
-        status=401, reason="timestamp_out_of_range", detail="the signed time is too far off"
+        status=401,
+        reason="timestamp_out_of_range",
+        detail="The signed timestamp is too far from the current time.",
     )
     approved = standard(f"v1,{value}", time=old, is_stale_approved=True)
     assert approved.result == "verified-stale-approved"

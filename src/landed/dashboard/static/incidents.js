@@ -1,0 +1,169 @@
+// Incident cards and their resolution buttons. All incident text comes from the server.
+
+import { button, failure, get, h, post, announce, timeline, when } from "./parts.js";
+
+const LANDED = document.documentElement.dataset.landed ?? "./"; // the relative URL of landed.asgi()
+const OPEN_AT_ONCE = 10; // later incidents are collapsed to one row each
+const cards = new Map(); // id -> { incident, mode, article, head, actions, panel, row }
+
+/** Add or update incident cards. Existing cards never move, so that a click cannot hit the wrong button. */
+export function show(list, incidents) {
+  for (const incident of incidents) {
+    let card = cards.get(incident.id);
+    if (!card) {
+      card = { head: h("div", { class: "head" }), actions: h("div", { class: "actions" }), panel: null };
+      card.article = h("article", { class: "card", "aria-labelledby": `about-${incident.id}` }, card.head, card.actions);
+      cards.set(incident.id, card);
+      card.row = list.childElementCount < OPEN_AT_ONCE ? null : h("summary", {});
+      list.append(h("li", {}, card.row ? h("details", { class: "closed" }, card.row, card.article) : card.article));
+    } else if (incident.version <= card.incident.version) continue;
+    draw(card, incident);
+  }
+}
+
+export const openIds = () => [...cards.values()].filter((card) => !card.incident.ended).map((card) => card.incident.id);
+export const countOpen = () => openIds().length;
+
+/** Close the cards that are missing from a reload. They were resolved while the page was disconnected. */
+export function closeMissing(before, { incidents, next, ended }) {
+  const open = new Set(incidents.map((incident) => incident.id));
+  for (const card of before.map((id) => cards.get(id))) {
+    const { incident } = card;
+    if (open.has(incident.id) || incident.ended || (next && incident.since >= incidents.at(-1).since)) continue;
+    const end = ended.find((one) => one.subject === incident.subject && one.at > incident.since) ?? { by: "Landed", resolution: "no longer lists it as open" };
+    draw(card, { ...incident, ended: end });
+  }
+}
+
+function draw(card, incident) {
+  // During and after a retry, the card still shows the incident as the operator saw it.
+  const isDecided = incident.ended || incident.progress;
+  if (!isDecided || !card.incident) describe(card, incident, isDecided);
+  else for (const line of card.head.querySelectorAll(".now")) line.remove(); // no longer true
+  card.incident = incident;
+  card.row?.replaceChildren(h("b", {}, incident.subject), ` ${incident.summary}${incident.ended ? `: ${incident.ended.by} ${incident.ended.resolution}` : ""}`);
+  const mode = incident.ended ? "ended" : incident.progress ? "retrying" : incident.actions.map((option) => option.action).join();
+  if (mode === card.mode) update(card);
+  else fill(card, mode);
+}
+
+function describe({ head }, incident, isDecided) {
+  head.replaceChildren(
+    h("header", {}, h("h2", { id: `about-${incident.id}` }, h("b", {}, incident.subject), ` ${incident.summary}`), when(incident.since)),
+    ...(isDecided ? [] : [h("p", { class: "now" }, incident.description)]),
+    ...(incident.error ? [failure(incident.error)] : []),
+    ...(incident.details.length ? [h("dl", { class: "details" }, incident.details.map(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]))] : []),
+    ...(incident.note ? [h("p", { class: `now ${incident.note.tone}` }, incident.note.text)] : []),
+  );
+}
+
+/** Replace a card's buttons, progress or outcome. The focus stays in the card. */
+function fill(card, mode) {
+  const { incident, actions, article } = card;
+  const hadFocus = actions.contains(document.activeElement) || card.panel?.contains(document.activeElement);
+  card.mode = mode;
+  article.classList.toggle("ended", mode === "ended");
+  card.panel?.remove();
+  card.panel = null;
+  actions.replaceChildren(...(mode === "ended" ? [outcome(incident.ended)] : mode === "retrying" ? progress(incident) : choices(card)));
+  if (hadFocus) (actions.querySelector("[tabindex]") ?? actions.querySelector("button")).focus();
+}
+
+/** Update labels without replacing the buttons, so that a click in progress is not lost. */
+function update({ incident, actions, article }) {
+  for (const option of incident.actions) {
+    for (const element of article.querySelectorAll(`[data-action="${option.action}"], [data-label="${option.action}"]`)) element.textContent = option.label;
+  }
+  article.querySelector(".more")?.setAttribute("aria-label", more(incident));
+  if (incident.progress) {
+    actions.querySelector("progress").value = incident.progress.done;
+    actions.querySelector("p").textContent = progressText(incident.progress);
+  }
+}
+
+const more = (incident) => `More about ${incident.subject}`;
+
+/** Return the main buttons. Those that discard work are under "More", to prevent accidental clicks. */
+function choices(card) {
+  return [
+    ...card.incident.actions.filter((option) => !option.quiet).map((option) => choice(card, option)),
+    button("More", (element) => toggle(card, element), { kind: "quiet more", "aria-expanded": "false", "aria-label": more(card.incident) }),
+  ];
+}
+
+const choice = (card, option) => button(option.label, (element) => (option.prompt ? promptForReason(card, option, element) : resolve(card, option)), { kind: option.main ? "main" : "", "data-action": option.action });
+
+/** Show the form for a reason and an approver.
+ *  Enter does not submit it, because pasting a line with its newline must not charge a card. */
+function promptForReason(card, option, element) {
+  const row = element.parentElement;
+  const buttons = [...row.children];
+  const field = h("input", { name: "reason", required: true, maxlength: 500, autocomplete: "off" });
+  const back = () => { row.replaceChildren(...buttons); update(card); element.focus(); };
+  const approver = h("input", { name: "approver", maxlength: 200, autocomplete: "off" });
+  const noApprover = h("input", { name: "no_approver", type: "checkbox" });
+  const approval = option.needs_approver ? [h("label", {}, "Second approver", approver), h("label", { class: "check" }, noApprover, "Decide without an approver")] : [];
+  const send = button(option.label, () => resolve(card, option, field.value.trim(), { approver: approver.value, no_approver: noApprover.checked }), { kind: option.main ? "main" : "" });
+  row.replaceChildren(h("form", {
+    class: "prompt",
+    submit: (event) => { event.preventDefault(); send.focus(); },
+    keydown: (event) => { if (event.key === "Escape") back(); },
+  }, h("label", {}, option.prompt, field), ...approval, send, button("Back", back, { kind: "quiet" })));
+  field.focus();
+}
+
+async function resolve(card, option, reason = "", approval = {}) {
+  const response = await post(`${LANDED}api/incidents/${card.incident.id}`, { action: option.action, reason, ...approval, version: card.incident.version });
+  if (response.incident) draw(card, response.incident);
+  if (response.status === 409) {
+    card.actions.prepend(h("p", { class: "outcome other", tabindex: -1 }, response.title));
+    card.actions.firstElementChild.focus();
+    announce(response.title);
+  } else if (response.status !== 200) {
+    card.actions.querySelector("[name=reason]")?.focus();
+    throw new Error(response.title);
+  } else if (response.incident.ended) announce(`${response.incident.subject}: you ${response.incident.ended.resolution}.`);
+  else if (response.incident.note && !response.incident.progress) announce(response.incident.note.text);
+}
+
+function outcome(end) {
+  return h("p", { class: "outcome", tabindex: -1 }, h("span", {}, h("b", {}, end.by), ` ${end.resolution}`, end.reason ? `: “${end.reason}”` : "", end.at ? [", ", when(end.at)] : "."));
+}
+
+const progressText = ({ done, of, failed }) => of === 1 ? "Retrying." : `${done} of ${of} are done${failed ? `, ${failed} failed again` : ""}. You may leave this page.`;
+const progress = (incident) => [
+  h("progress", { value: incident.progress.done, max: incident.progress.of, "aria-label": incident.subject }),
+  h("p", { class: "small soft", tabindex: -1 }, progressText(incident.progress)),
+];
+
+async function toggle(card, element) {
+  if (card.panel) {
+    card.panel.remove();
+    card.panel = null;
+  } else {
+    const { incident } = card;
+    const discarding = incident.actions.filter((option) => option.quiet);
+    const [first] = incident.actions; // the action of incident.command
+    card.panel = h("div", { class: "panel" },
+      await loadDetails(incident),
+      ...(discarding.length ? [h("div", { class: "actions" }, discarding.map((option) => choice(card, option)))] : []),
+      h("p", { class: "small soft" }, first ? ["“", h("span", { "data-label": first.action }, first.label), "” on the command line: "] : "On the command line: ", h("code", {}, incident.command)));
+    card.article.append(card.panel);
+  }
+  element.setAttribute("aria-expanded", String(card.panel !== null));
+}
+
+/** Load the timeline of a single subject, or the subjects of a group. */
+async function loadDetails(incident) {
+  const path = `${LANDED}api/incidents/${incident.id}/items?after=`;
+  const first = await get(path);
+  if (first.timeline) return timeline(first.timeline);
+  const list = h("ol", { class: "rows" });
+  const next = h("div", {});
+  const add = (page) => {
+    list.append(...page.items.map((item) => h("li", {}, h("a", { href: `${LANDED}?find=${encodeURIComponent(item.subject)}` }, item.subject), h("span", { class: "mono" }, item.id), when(item.at))));
+    next.replaceChildren(...(page.next === null ? [] : [button("Show more", async () => add(await get(path + page.next)))]));
+  };
+  add(first);
+  return h("div", {}, list, next);
+}
