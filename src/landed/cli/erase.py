@@ -139,13 +139,13 @@ def _in_database(
     names = () if caller is None else (caller[1], name_of(caller[1]))
     scopes = {scope_of(caller[0], name) for name in names if caller is not None}
 
-    def find_responses(conn: Connection) -> tuple[list[bytes], int]:
+    def read_responses(conn: Connection) -> tuple[list[bytes], int]:
         if not version(conn, TABLES):
             return [], 0
         return find_responses(conn, reference_pattern(what), scopes=scopes)
 
     mentions = db.read(lambda conn: find_mentions(conn, what))
-    given, unreadable = db.read(find_responses)
+    given, unreadable = db.read(read_responses)
     unreadable += mentions.unreadable
     found: dict[str, Any] = {
         "receipts": len(mentions.receipts),

@@ -29,7 +29,7 @@ from landed.inbox.retention import RetentionPolicy
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
 from landed.ops.housekeeping import Housekeeper
-from landed.ops.worker import Worker, chosen, create_loops, queue_of
+from landed.ops.worker import Worker, create_loops, queue_of, select_loops
 from landed.worker import loops as workers_agent
 from landed.worker import queue as schedule
 from landed.worker.loops import (
@@ -276,13 +276,13 @@ async def test_queues_are_chosen_by_name_or_by_kind(ledger_db):
             "replay",
             "housekeeping",
         ]
-        assert [queue_of(a) for a in chosen(agents, ["effect", "housekeeping"])] == [
+        assert [queue_of(a) for a in select_loops(agents, ["effect", "housekeeping"])] == [
             "effect:acme",
             "housekeeping",
         ]
-        assert [queue_of(a) for a in chosen(agents, ["reconcile:acme"])] == ["reconcile:acme"]
+        assert [queue_of(a) for a in select_loops(agents, ["reconcile:acme"])] == ["reconcile:acme"]
         with pytest.raises(ConfigurationError, match="There is no queue 'efect'"):
-            chosen(agents, ["efect"])
+            select_loops(agents, ["efect"])
 
 
 async def test_one_recipients_agents_share_its_rate_limiter(ledger_db):
