@@ -117,7 +117,7 @@ async def test_what_was_refused_is_done_again_under_a_new_key(ledger_db: LedgerD
         for number in range(2):
             await program.work()
             (matter,) = (await page.get("/api/incidents")).json()["incidents"]
-            assert (matter["subject"], matter["summary"]) == ("order/77", "charge was refused")
+            assert (matter["subject"], matter["summary"]) == ("order/77", "charge was rejected")
             assert (matter["note"] or {}).get("text") == (None, "It failed again.")[number]
             answer = httpx.Response(200) if number else answer
             for _ in range(2):  # the second time as if the first answer was lost
@@ -177,7 +177,7 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         await program.work()
         (matter,) = (await page.get("/api/incidents")).json()["incidents"]
-        assert (matter["subject"], matter["summary"]) == ("3 events", "fail in refunded")
+        assert (matter["subject"], matter["summary"]) == ("3 events", "failed in refunded")
         is_mended = True
         tried = (await press(page, matter, "retry-first", key="1")).json()["incident"]
         assert tried["note"]["text"] == "Retrying the oldest one."

@@ -74,7 +74,7 @@ async def test_a_developer_sees_what_became_of_an_event_mends_it_and_runs_it_aga
         assert done["subject"] == "order/1"
         texts = [line["text"] for line in done["timeline"]]
         assert (texts[0], texts[-1]) == (f"Stripe sent {done['type']}", "Captured handled it")
-        assert {"Paid handled it", "Stripe.paid asked for capture", "Confirmed"} < {*texts[1:-1]}
+        assert {"Paid handled it", "Stripe.paid enqueued capture", "Confirmed"} < {*texts[1:-1]}
         assert program.notes() == ["1"]
         (listed,) = (await page.get("/api/events")).json()["events"]
         assert listed == done

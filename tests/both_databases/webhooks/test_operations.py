@@ -150,7 +150,9 @@ async def test_no_log_line_holds_a_key_a_subject_or_a_payload(
     told = [line for line in [*facts, *out.splitlines(), *err.splitlines()] if secret in line]
     assert told == []
     # The error of an application's function is logged with the effect's key or the event's id.
-    failure = re.compile(rf"collect {secret}-i\d: ReadError|shop\.bill/\S+ fails on {secret}-e9: ")
+    failure = re.compile(
+        rf"collect {secret}-i\d: ReadError|shop\.bill/\S+ failed for {secret}-e9: "
+    )
     assert [line for line in caplog.messages if secret in line and not failure.match(line)] == []
 
 

@@ -181,7 +181,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
         hold(TWO)
         with pytest.raises(Rejected, match="response_expired"):
             program.landed.run_sync(order, key="o", email=PERSON)
-        with pytest.raises(Rejected, match="another request"):
+        with pytest.raises(Rejected, match="a different request"):
             program.landed.run_sync(order, key="o", email="bob@example.org")
         for cents in (None, 5):  # a repeat, and another content
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
@@ -306,7 +306,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         done = program.notes()
 
         shown = erase()
-        assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 answer" in shown
+        assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 response" in shown
         assert "backups" in shown
         assert any(b"ann.smith" in value for kept in stored(ledger_db).values() for value in kept)
         assert "Erased the data in 2 events, 2 effects, 2 jobs" in erase(
@@ -485,7 +485,7 @@ async def test_looks_at_contents_are_written_down_and_listed(
         assert told == [
             ("eve", "timeline: viewed in the dashboard"),
             ("ann", "payload: ticket 7"),
-            ("ann", "its story: ticket 7"),
+            ("ann", "timeline: ticket 7"),
             ("bob", "timeline: viewed with landed explain"),
         ]
 

@@ -73,7 +73,7 @@ async def test_an_async_handler_runs_on_the_programs_loop_and_what_it_commits_it
         await program.work()
         assert program.notes() == ["ch_1"]
         assert set(loops) == {asyncio.get_running_loop()}
-        assert "refunded/charge.refunded fails on evt_1: ValueError: not yet" in caplog.text
+        assert "refunded/charge.refunded failed for evt_1: ValueError: not yet" in caplog.text
         assert "test_program.py" in caplog.text
 
 

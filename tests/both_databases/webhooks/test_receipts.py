@@ -150,7 +150,7 @@ def test_many_deliveries_of_one_event_at_once_are_one_receipt(ledger_db):
             for engine in engines
         )
     )
-    assert sorted(type(r).__name__ for r in results) == ["StoredReceipt"] + ["DuplicateReceipt"] * 7
+    assert sorted(type(r).__name__ for r in results) == ["DuplicateReceipt"] * 7 + ["StoredReceipt"]
     assert len({r.receipt_id for r in results}) == 1
 
 

@@ -532,7 +532,7 @@ async def test_commands_read_the_secret_from_the_environment(
     monkeypatch.delenv("IN_WEBHOOK_SECRET", raising=False)
     status, output = await command("receive", app, "--listen", "127.0.0.1:0")
     assert status != 0
-    assert "set IN_WEBHOOK_SECRET" in output
+    assert "Set IN_WEBHOOK_SECRET" in output
 
     options = ("--app", app, "--json")
     _, output = await command(
@@ -549,7 +549,7 @@ async def test_commands_read_the_secret_from_the_environment(
     draft = json.loads(output)
     await command("replay", "approve", draft["replay_id"], "--plan", draft["plan_digest"], *options)
     assert (
-        "set IN_WEBHOOK_SECRET"
+        "Set IN_WEBHOOK_SECRET"
         in (await command("replay", "start", draft["replay_id"], *options))[1]
     )
     assert (
