@@ -1,4 +1,4 @@
-"""Events that were handled, through a corrected function."""
+"""Rerunning handled events through a fixed handler."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("ledger_db", "driver"), [*ASYNC_DRIVERS, ("sqlite", None)], indirect=["ledger_db"]
 )
-async def test_handled_events_go_once_more_through_the_corrected_function_and_charge_nobody_twice(
+async def test_rerun_uses_the_fixed_handler_and_repeats_no_effect(
     ledger_db: LedgerDb, driver: str | None
 ) -> None:
     """Guards against a week of wrong rows that can be put right only by hand."""

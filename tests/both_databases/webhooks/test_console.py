@@ -1,4 +1,4 @@
-"""The page of what needs a person, as its buttons ask it."""
+"""The dashboard's HTTP API."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def press(
     )
 
 
-async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) -> None:
+async def test_first_operator_resolves_an_unknown_outcome(ledger_db: LedgerDb) -> None:
     """Guards against a second charge by two people, or by one whose press got no answer."""
     program = Program(ledger_db)
 
@@ -97,7 +97,7 @@ async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) 
         assert (await bob.get("/api/find?q=order/77")).json()["found"][0]["timeline"]
 
 
-async def test_what_was_refused_is_done_again_under_a_new_key(ledger_db: LedgerDb) -> None:
+async def test_rejected_effect_is_retried_under_a_new_key(ledger_db: LedgerDb) -> None:
     """Guards against a refusal that nothing can undo, since the recipient repeats its answer to the old key."""
     program = Program(ledger_db)
     kept: dict[str, httpx.Response] = {}
@@ -134,7 +134,7 @@ async def test_what_was_refused_is_done_again_under_a_new_key(ledger_db: LedgerD
         assert ledger_db.transact(lambda conn: check(ledger_db.on(conn))) == []
 
 
-async def test_an_event_is_shown_and_found_under_what_people_call_it(ledger_db: LedgerDb) -> None:
+async def test_event_is_listed_and_found_by_its_subject(ledger_db: LedgerDb) -> None:
     """Guards against a page of vendors' ids at 3 a.m., when all that is known is the number of an order."""
     program = Program(ledger_db)
 
@@ -196,7 +196,7 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         assert (await page.get("/api/incidents")).json()["total"] == 0
 
 
-async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_number(
+async def test_incident_reaches_the_hook_and_the_metric(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against work that waits until a customer calls, since nobody looks at a page all day."""
@@ -235,7 +235,7 @@ async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_n
     [("sqlite", None), ("postgres", None), *ASYNC_DRIVERS],
     indirect=["ledger_db"],
 )
-async def test_a_handled_event_is_handled_again_after_a_look_at_what_that_would_do(
+async def test_handled_event_is_replayed_after_a_dry_run(
     ledger_db: LedgerDb, driver: str | None
 ) -> None:
     """Guards against rows that a wrong release wrote and nobody can have written anew, and against a second charge."""

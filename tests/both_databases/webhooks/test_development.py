@@ -1,4 +1,4 @@
-"""``landed dev``: what its page and ``--send`` ask a running program."""
+"""The API behind the ``landed dev`` page and ``--send``."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ async def over(page: httpx.AsyncClient, answer: httpx.Response, *, by: str = "")
     return event
 
 
-async def test_a_developer_sees_what_became_of_an_event_mends_it_and_runs_it_again(
+async def test_developer_sees_a_failed_event_fixes_it_and_retries(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a handler that can only be tried with an account and a tunnel."""
@@ -132,7 +132,7 @@ async def test_an_event_is_sent_again_as_it_was_or_as_a_new_one(ledger_db: Ledge
         assert (nobody.status_code, "stripe, paystack" in nobody.text) == (404, True)
 
 
-async def test_outside_of_development_nobody_makes_events(
+async def test_test_events_cannot_be_sent_outside_development(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a payment that anybody at the page can make up."""

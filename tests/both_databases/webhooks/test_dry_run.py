@@ -1,4 +1,4 @@
-"""A backfill's dry run calls the application's handlers, sync or async, and keeps nothing."""
+"""A backfill's dry run calls the application's handlers, sync or async, and stores nothing."""
 
 from __future__ import annotations
 

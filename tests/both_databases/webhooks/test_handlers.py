@@ -1,4 +1,4 @@
-"""User handlers: one transaction each with their done-mark, and what becomes of those that fail."""
+"""Handlers: one transaction each with the completion mark, retries and incidents."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def request_and_bill(made: Shop, event: Any, db: Session) -> None:
 # --- Once, together ------------------------------------------------------------------------------
 
 
-def test_a_handlers_rows_effects_and_done_mark_are_kept_together(ledger_db: LedgerDb):
+def test_handler_writes_effects_and_done_mark_commit_together(ledger_db: LedgerDb):
     with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         receipt = made.receive("i1")
         assert work(made) == 1
@@ -121,7 +121,7 @@ def test_two_events_that_mean_one_effect_share_it(ledger_db: LedgerDb):
             assert len(conn.execute(select(effect_causes)).all()) == 2
 
 
-def test_one_event_may_ask_for_three_effects_and_its_redelivery_adds_none(ledger_db: LedgerDb):
+def test_redelivery_adds_none_of_an_events_three_effects(ledger_db: LedgerDb):
     def handler(event, db):
         for what in ("collect", "notify", "file"):
             made.collect.later(db, f"{event.data.id}/{what}", CHARGE)
@@ -186,7 +186,7 @@ def test_two_workers_that_hold_one_event_run_its_handler_once(ledger_db: LedgerD
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
-def test_a_commit_whose_answer_is_lost_is_looked_up_and_counts_only_if_it_was_not_kept(
+def test_lost_commit_response_counts_as_an_attempt_only_if_rolled_back(
     ledger_db: LedgerDb, monkeypatch, is_kept: bool
 ):
     with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
@@ -285,7 +285,7 @@ def test_a_handlers_orm_session_writes_in_its_transaction(ledger_db: LedgerDb):
 # --- Failures ------------------------------------------------------------------------------------
 
 
-def test_a_handler_that_fails_comes_again_and_its_writes_are_present_once(ledger_db: LedgerDb):
+def test_failing_handler_is_retried_and_its_writes_commit_once(ledger_db: LedgerDb):
     def handler(event, db):
         bill_row(event, db)
         if len(made.seen) < 3:
@@ -323,7 +323,7 @@ def test_a_failed_handler_waits_longer_each_time(ledger_db: LedgerDb):
         assert max(longest) > 1_000_000, "it waits"
 
 
-def test_a_handler_that_always_fails_is_set_aside_with_review_and_alert(ledger_db: LedgerDb):
+def test_handler_that_always_fails_opens_an_incident_and_an_alert(ledger_db: LedgerDb):
     def handler(event, db):
         if event.id == "bad":
             raise ValueError("poison")
@@ -343,7 +343,7 @@ def test_a_handler_that_always_fails_is_set_aside_with_review_and_alert(ledger_d
         assert made.billed() == {"good": 1200}
 
 
-def test_a_failure_whose_text_no_database_could_hold_is_counted_and_set_aside(ledger_db: LedgerDb):
+def test_failure_with_an_unstorable_message_is_counted_and_parked(ledger_db: LedgerDb):
     def handler(event, db):
         raise ValueError("no customer '\0\ud800'")
 
@@ -369,7 +369,7 @@ def conflicting(made: Shop, event: Any, db: Session) -> None:
 @pytest.mark.parametrize(
     ("handler", "kind"), [(mismatching, "effect_payload_conflict"), (conflicting, "order_conflict")]
 )
-def test_a_conflict_of_effects_is_set_aside_at_once(ledger_db: LedgerDb, handler, kind: str):
+def test_effect_conflict_opens_an_incident_at_once(ledger_db: LedgerDb, handler, kind: str):
     with shop(ledger_db, lambda event, db: handler(made, event, db)) as made:
         with made.sessions.begin() as db:
             made.collect.later(db, "known", CHARGE)
@@ -425,7 +425,7 @@ def breaks_the_transaction(event, db):
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_an_event_stays_with_a_reason_whatever_its_handler_does(
+def test_event_is_retained_with_a_reason_for_any_handler_failure(
     ledger_db: LedgerDb, handler, reason: str
 ):
     with shop(ledger_db, handler) as made:
@@ -454,7 +454,7 @@ def test_a_serialization_failure_runs_the_handler_again_at_once_and_counts_no_tr
         assert row_of(made).attempts == 0
 
 
-def test_a_handler_that_is_no_longer_declared_keeps_its_events(ledger_db: LedgerDb):
+def test_tasks_of_an_unregistered_handler_stay_queued(ledger_db: LedgerDb):
     def declare(made):
         made.source.on(TYPE, name="gone")(ignore)
 
@@ -469,7 +469,7 @@ def test_a_handler_that_is_no_longer_declared_keeps_its_events(ledger_db: Ledger
         assert work(made) == 0, "it does not keep everybody busy"
 
 
-def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release(
+def test_tasks_without_a_function_form_one_incident_that_names_the_release(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch
 ):
     """Guards against two cards for one event, of which one says for ever that it is being done."""
@@ -502,7 +502,7 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
     assert entry["summary"] == "cannot be processed by release 4f2c"
 
 
-def test_a_handler_that_was_renamed_handles_what_waits_under_its_old_name(ledger_db: LedgerDb):
+def test_renamed_handler_runs_tasks_stored_under_its_old_name(ledger_db: LedgerDb):
     def declare(made):
         made.source.on(TYPE, name="old")(ignore)
 
@@ -600,7 +600,7 @@ def test_claims_that_might_end_before_their_handlers_do_are_given_back(ledger_db
         assert sorted(event.id for event in made.seen) == ["i0", "i1", "i2"]
 
 
-def test_a_run_that_may_cause_no_more_effects_is_paused_and_its_item_kept(ledger_db: LedgerDb):
+def test_replay_at_its_effect_limit_is_paused_and_its_task_stays_queued(ledger_db: LedgerDb):
     with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
 
         def begin(conn):
@@ -630,7 +630,7 @@ def test_a_run_that_may_cause_no_more_effects_is_paused_and_its_item_kept(ledger
         ]
 
 
-def test_a_handler_that_opens_a_connection_is_found_and_set_aside(ledger_db: LedgerDb):
+def test_handler_that_opens_a_connection_is_detected_and_parked(ledger_db: LedgerDb):
     with socket.create_server(("127.0.0.1", 0)) as bank:
 
         def handler(_event, _db):
@@ -687,7 +687,7 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
         assert all(len(together) == 1 for together in met), "two of one key at once"
 
 
-def test_an_event_set_aside_holds_up_its_serial_key_and_no_other(ledger_db: LedgerDb):
+def test_parked_event_blocks_only_its_own_order_key(ledger_db: LedgerDb):
     def handler(event, _db):
         if event.id == "a1":
             raise ValueError("poison")
@@ -705,7 +705,7 @@ def test_an_event_set_aside_holds_up_its_serial_key_and_no_other(ledger_db: Ledg
 # --- Settlements ---------------------------------------------------------------------------------
 
 
-def test_a_settlement_handler_that_crashes_three_times_writes_once(ledger_db: LedgerDb):
+def test_done_function_that_crashes_three_times_writes_once(ledger_db: LedgerDb):
     seen: list[Any] = []
 
     def declare(made):

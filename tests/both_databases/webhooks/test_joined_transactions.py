@@ -72,9 +72,7 @@ KINDS = ["connection", "session", "async connection", "async session"]
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_what_is_written_in_a_users_transaction_vanishes_with_it(
-    ledger_db: LedgerDb, kind: str
-):
+async def test_writes_roll_back_with_the_applications_transaction(ledger_db: LedgerDb, kind: str):
     with shop(ledger_db) as made:
         before = ledger_db.transact(counts)
         async with users_transaction(made, kind, keeps=False):
@@ -84,9 +82,7 @@ async def test_what_is_written_in_a_users_transaction_vanishes_with_it(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_what_is_written_in_a_users_transaction_is_kept_with_it(
-    ledger_db: LedgerDb, kind: str
-):
+async def test_writes_commit_with_the_applications_transaction(ledger_db: LedgerDb, kind: str):
     with shop(ledger_db) as made:
         async with users_transaction(made, kind, keeps=True):
             pass

@@ -84,7 +84,7 @@ class LimitedApp(Program):
     ],
 )
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_an_invalid_limit_is_rejected_at_declaration(ledger_db, limits, message):
+def test_invalid_limit_is_rejected_at_registration(ledger_db, limits, message):
     for kind in KINDS:
         with pytest.raises(ConfigurationError, match=f"^sync: {message}"):
             LimitedApp(ledger_db, kind, print, **limits)
@@ -93,7 +93,7 @@ def test_an_invalid_limit_is_rejected_at_declaration(ledger_db, limits, message)
 @pytest.mark.parametrize(
     ("kind", "is_async", "retries"), [("handler", False, 0), ("job", True, 2), ("done", False, 11)]
 )
-async def test_a_function_is_retried_as_often_as_its_limit_says(ledger_db, kind, is_async, retries):
+async def test_function_is_retried_up_to_its_limit(ledger_db, kind, is_async, retries):
     calls = []
 
     def fail(db: Session) -> None:

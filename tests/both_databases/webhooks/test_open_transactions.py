@@ -1,4 +1,4 @@
-"""A transaction that stays open holds up nobody but the event that it received itself."""
+"""An open transaction blocks only the event that it received."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def delivery(program: Program, id: str) -> tuple[dict[str, str], bytes]:
     return program.stripe.provider.sign(TYPE, {"id": "481"}, id)
 
 
-async def test_an_open_transaction_holds_up_its_own_event_and_nobody_else(program: Program):
+async def test_open_transaction_blocks_only_its_own_event(program: Program):
     """Guards against one transaction that, as long as it is open, stops all receiving."""
     stripe = program.stripe
     async with program:

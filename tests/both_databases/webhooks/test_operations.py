@@ -1,4 +1,4 @@
-"""What operators live with: alerts that do not get out, logs without secrets, stops, and stopped queues."""
+"""Operations: undeliverable alerts, logs without secrets, shutdown and stopped queues."""
 
 from __future__ import annotations
 

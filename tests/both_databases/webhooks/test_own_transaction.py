@@ -1,4 +1,4 @@
-"""A function's transaction behaves as its own: sync or async."""
+"""Commits, rollbacks and savepoints inside a function's transaction, sync and async."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class Reminding(Program):
 
 
 @EACH_WAY
-async def test_what_a_handler_takes_back_is_gone_and_nothing_else(ledger_db, way):
+async def test_handler_rollback_undoes_only_its_own_writes(ledger_db, way):
     program = Reminding(ledger_db, way)
 
     def work(db: Session, id: str) -> None:
@@ -126,7 +126,9 @@ async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(ledger_db
 
 
 @pytest.mark.parametrize(("ledger_db", "way"), WAYS, indirect=["ledger_db"])
-async def test_nor_can_a_function_end_the_one_that_keeps_its_answer(ledger_db, way):
+async def test_idempotent_function_cannot_end_the_transaction_that_stores_its_response(
+    ledger_db, way
+):
     """Guards against rows that are committed without their key, and made again by the retry."""
     program = Reminding(ledger_db, way)
 
@@ -147,7 +149,7 @@ async def test_nor_can_a_function_end_the_one_that_keeps_its_answer(ledger_db, w
 
 
 @EACH_WAY
-async def test_an_effect_is_cancelled_in_the_transaction_that_asked_for_it(ledger_db, way):
+async def test_effect_is_cancelled_in_the_transaction_that_enqueued_it(ledger_db, way):
     program = Reminding(ledger_db, way)
 
     def work(db: Session, id: str) -> None:
@@ -235,9 +237,7 @@ async def test_a_handler_that_lowers_durability_is_committed_durably(ledger_db, 
 
 
 @ON_SQLITE
-async def test_a_rollback_by_sqlite_itself_fails_one_handler_and_keeps_nothing_of_it(
-    ledger_db, way
-):
+async def test_rollback_by_sqlite_fails_one_handler_and_stores_none_of_its_writes(ledger_db, way):
     """After it, every statement would commit itself."""
     program = Reminding(ledger_db, way)
 
@@ -253,7 +253,7 @@ async def test_a_rollback_by_sqlite_itself_fails_one_handler_and_keeps_nothing_o
 
 
 @ON_SQLITE
-async def test_a_handler_has_what_the_program_sets_on_each_connection(ledger_db, way):
+async def test_handler_gets_the_applications_connection_settings(ledger_db, way):
     program = Reminding(ledger_db, way)
     engine = program.sessions.kw["bind"]
 
@@ -300,7 +300,7 @@ async def test_a_session_that_chooses_its_engine_stays_in_the_transaction(
 
 
 @pytest.mark.parametrize(("ledger_db", "way"), WAYS[3:], indirect=["ledger_db"])
-async def test_what_was_not_awaited_is_dropped_with_a_session_that_is_closed(ledger_db, way):
+async def test_unawaited_enqueue_is_dropped_when_the_session_closes(ledger_db, way):
     async with Reminding(ledger_db, way) as program, program.sessions() as db:
         program.remind.later(db, "dropped")
         await db.close()
@@ -311,7 +311,7 @@ async def test_what_was_not_awaited_is_dropped_with_a_session_that_is_closed(led
 
 
 @pytest.mark.parametrize(("ledger_db", "way"), WAYS[1::2], indirect=["ledger_db"])
-async def test_what_was_not_awaited_outlives_a_later_savepoint_that_fails(ledger_db, way):
+async def test_unawaited_enqueue_survives_a_later_savepoint_rollback(ledger_db, way):
     """Guards against rows that are committed without their effect."""
     async with Reminding(ledger_db, way) as program, program.sessions() as db:
         await db.execute(note("order"))
@@ -363,7 +363,9 @@ async def test_so_may_a_function_that_acts_once(ledger_db, way):
 @pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")
 @pytest.mark.parametrize(("ledger_db", "way"), WAYS[2:3], indirect=["ledger_db"])
 @pytest.mark.parametrize("autocommit", [False, True])
-async def test_how_the_program_begins_transactions_does_not_reach_ours(ledger_db, way, autocommit):
+async def test_applications_begin_hooks_do_not_affect_landeds_transactions(
+    ledger_db, way, autocommit
+):
     """SQLAlchemy's manual sets it in a listener."""
     program = Reminding(ledger_db, way)
 

@@ -1,4 +1,4 @@
-"""Payloads encrypted with a key that the program holds: what a database shows, and what a lost key costs."""
+"""Payload encryption, lost keys, erasure and the audit of payload access."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ def entries(db: LedgerDb) -> list[dict[str, Any]]:
     return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
 
 
-async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
+async def test_no_table_contains_a_payload_in_plain_text(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a column that holds a payload, or quotes one, and was forgotten."""
@@ -206,7 +206,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
         assert [entry["kind"] for entry in entries(ledger_db)] == ["conflict"]
 
 
-async def test_a_content_is_not_found_by_hashing_what_it_may_be(ledger_db: LedgerDb) -> None:
+async def test_payload_cannot_be_confirmed_by_hashing_a_guess(ledger_db: LedgerDb) -> None:
     """Guards against a digest kept for comparing, by which an amount or a name is found by trying."""
     program = declared(ledger_db)
     seen: set[bytes] = set()
@@ -237,7 +237,7 @@ async def test_a_content_is_not_found_by_hashing_what_it_may_be(ledger_db: Ledge
     assert [name for name in private if kept[name] & seen or not kept[name]] == []
 
 
-async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_program_runs(
+async def test_payloads_are_reencrypted_while_the_application_runs(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against an old key that can never go, and against payloads that its end takes with it."""
@@ -278,7 +278,7 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
         assert f"need key {two}, which is missing here" in capsys.readouterr().out
 
 
-async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for_it(
+async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detected(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a place that was forgotten, and against an erasure that makes a repeat a first."""
@@ -331,7 +331,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
     assert (act.reason, PERSON in act.subject + act.after) == ("asked to", False)
 
 
-async def test_an_address_that_things_are_found_by_is_erased_too_if_it_is_said(
+async def test_names_option_erases_an_address_used_as_a_key(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a person who stays in the database as a key, or is greeted again once that is gone."""
@@ -367,7 +367,7 @@ async def test_an_address_that_things_are_found_by_is_erased_too_if_it_is_said(
     assert greeted == [PERSON]
 
 
-async def test_an_error_that_names_a_person_is_found_and_erased(ledger_db: LedgerDb) -> None:
+async def test_error_that_mentions_a_subject_is_erased(ledger_db: LedgerDb) -> None:
     """Guards against what another system said of a person, about a thing that does not name them."""
     program = Program(ledger_db)
     hold()
@@ -387,7 +387,7 @@ async def test_an_error_that_names_a_person_is_found_and_erased(ledger_db: Ledge
         assert not any(b"ann.smith" in one for kept in stored(ledger_db).values() for one in kept)
 
 
-async def test_erasing_one_person_leaves_what_the_same_event_meant_for_others(
+async def test_erasing_one_subject_keeps_the_events_effects_for_others(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against an erasure that takes everybody with it who was paid on the same day."""
@@ -423,7 +423,7 @@ def test_erasing_an_order_leaves_a_customer_of_the_same_number(ledger_db: Ledger
     assert len(read(ledger_db.engine, lambda conn: find_mentions(conn, "order/77")).receipts) == 1
 
 
-async def test_an_erasure_that_could_not_look_everywhere_says_so(
+async def test_erasure_reports_payloads_that_it_could_not_search(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a person who is told that everything is erased, while a key is missing."""
@@ -442,7 +442,7 @@ async def test_an_erasure_that_could_not_look_everywhere_says_so(
         assert run(erase) == 0
 
 
-async def test_what_is_still_to_be_done_keeps_its_content_until_it_is_over(
+async def test_unfinished_work_keeps_its_payload_until_it_finishes(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a charge that is sent without its amount, since its order was erased meanwhile."""
@@ -457,7 +457,7 @@ async def test_what_is_still_to_be_done_keeps_its_content_until_it_is_over(
         assert run(erase) == 0
 
 
-async def test_looks_at_contents_are_written_down_and_listed(
+async def test_payload_access_is_audited_and_listed(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a door that shows contents, or errors that quote them, without a trace."""
@@ -490,7 +490,7 @@ async def test_looks_at_contents_are_written_down_and_listed(
         ]
 
 
-async def test_an_encrypted_event_proves_what_became_of_an_effect(ledger_db: LedgerDb) -> None:
+async def test_encrypted_event_confirms_an_effect(ledger_db: LedgerDb) -> None:
     """Guards against a doubt that nothing ends, since the database cannot look through its evidence."""
     program = Program(ledger_db)
     program.answers = lambda _request: httpx.Response(500)
@@ -517,7 +517,7 @@ async def test_an_encrypted_event_proves_what_became_of_an_effect(ledger_db: Led
         assert states == ["confirmed", "unknown"]
 
 
-def test_the_program_gives_its_keys_where_it_names_its_database(ledger_db: LedgerDb) -> None:
+def test_application_passes_encryption_keys_to_the_constructor(ledger_db: LedgerDb) -> None:
     payload_keys._HELD.clear()
     Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[TWO, ONE])
     assert payload_keys.get_encryption_keys() == payload_keys.PayloadKeys([TWO, ONE])
@@ -558,7 +558,7 @@ def test_the_secret_that_contents_are_compared_with_can_be_taken_out_of_a_databa
 
 
 @on_each_driver
-async def test_an_async_program_finds_its_answers_and_events_encrypted_and_reads_them(
+async def test_async_application_encrypts_and_reads_responses_and_events(
     ledger_db: LedgerDb, driver: str
 ) -> None:
     """Guards against a driver that stores or gives contents in another way."""

@@ -1,4 +1,4 @@
-"""Webhooks and effects of a program that uses ``Landed``: in its own sessions, on its own event loop."""
+"""Webhooks and effects in the application's own sessions and event loop."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @on_each_driver
-async def test_an_async_handler_runs_on_the_programs_loop_and_what_it_commits_itself_is_undone_with_it(
+async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_rolls_back_with_it(
     ledger_db: LedgerDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against a loop or a transaction of ours that the program's own sessions do not know."""
@@ -77,7 +77,7 @@ async def test_an_async_handler_runs_on_the_programs_loop_and_what_it_commits_it
         assert "test_program.py" in caplog.text
 
 
-async def test_a_program_with_plain_sessions_has_plain_handlers_and_effects(
+async def test_sync_application_has_sync_handlers_and_effects(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a door that only async programs can use."""
@@ -109,7 +109,7 @@ async def test_a_program_with_plain_sessions_has_plain_handlers_and_effects(
 
 
 @on_each_driver
-async def test_an_effect_is_asked_for_from_any_session_once_for_its_key(
+async def test_effect_is_enqueued_once_per_key_from_any_session(
     ledger_db: LedgerDb, driver: str
 ) -> None:
     """Guards against effects that a plain route or a script cannot ask for."""
@@ -137,7 +137,7 @@ async def test_an_effect_is_asked_for_from_any_session_once_for_its_key(
 
 
 @on_each_driver
-async def test_what_is_asked_for_without_await_is_kept_with_the_commit_and_undone_with_it(
+async def test_unawaited_enqueue_commits_and_rolls_back_with_the_transaction(
     ledger_db: LedgerDb, driver: str
 ) -> None:
     """Guards against a job that is lost because of one forgotten word."""
@@ -175,7 +175,7 @@ async def test_what_is_asked_for_without_await_is_kept_with_the_commit_and_undon
         assert sorted(program.notes()) == ["1", "10", "20", "30"]
 
 
-async def test_what_is_to_be_done_after_a_while_waits_also_when_the_schedule_is_made_anew(
+async def test_delay_survives_a_queue_rebuild(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against delays that live only in the one table that may be lost."""
@@ -198,7 +198,7 @@ async def test_what_is_to_be_done_after_a_while_waits_also_when_the_schedule_is_
         assert len(program.asked) == 1
 
 
-async def test_a_job_is_done_once_in_the_programs_database_or_cancelled_for_good(
+async def test_job_runs_once_or_is_cancelled_permanently(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a second "cancel" or a late "later" that brings back what was decided."""
@@ -255,7 +255,7 @@ async def test_an_effect_that_was_not_begun_can_be_cancelled(ledger_db: LedgerDb
             assert charge.later(db, 1).state == "cancelled"
 
 
-async def test_two_refunds_of_one_order_are_told_apart_by_the_events_that_prove_them(
+async def test_two_refunds_of_one_order_are_distinguished_by_their_events(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a second refund that is never paid, because the first one was."""
@@ -286,7 +286,7 @@ async def test_two_refunds_of_one_order_are_told_apart_by_the_events_that_prove_
 
 
 @on_each_driver
-async def test_an_effect_is_asked_for_and_answered_now_outside_of_a_transaction(
+async def test_now_executes_an_effect_outside_a_transaction(
     ledger_db: LedgerDb, driver: str
 ) -> None:
     """Guards against a browser that waits for an address nobody can give, and locks held meanwhile."""
@@ -318,7 +318,7 @@ async def test_an_effect_is_asked_for_and_answered_now_outside_of_a_transaction(
 
 
 @on_each_driver
-async def test_a_script_asks_for_something_without_starting_the_program(
+async def test_script_enqueues_without_starting_the_application(
     ledger_db: LedgerDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against tables that are made while the function's own transaction holds the database."""
@@ -338,7 +338,7 @@ async def test_a_script_asks_for_something_without_starting_the_program(
     await program.sessions.kw["bind"].dispose()
 
 
-async def test_what_an_effect_raises_is_logged_if_nothing_left(
+async def test_effect_exception_is_logged_if_no_request_was_sent(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against a mistake in an effect that looks like another system that does not answer."""
@@ -402,7 +402,7 @@ def test_a_renamed_function_stops_the_start_with_the_two_ways_out(
     start("remind", "give_back")
 
 
-def test_what_is_no_new_name_for_an_old_function_starts_at_once(
+def test_release_without_a_rename_starts(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a release that is held up by a name that nobody changed."""
@@ -427,7 +427,7 @@ def test_what_is_no_new_name_for_an_old_function_starts_at_once(
     start("refund.updated", "returned")
 
 
-async def test_two_installations_of_a_program_have_different_keys_at_a_vendor(
+async def test_two_installations_use_different_idempotency_keys(
     tmp_path: Path,
 ) -> None:
     """Guards against a developer whose first order gets the answer of production's first order."""
@@ -452,7 +452,7 @@ async def test_two_installations_of_a_program_have_different_keys_at_a_vendor(
     assert len(keys) == len(set(keys)) == 2
 
 
-def test_a_program_is_imported_without_secrets_and_its_start_names_all_that_are_missing(
+def test_import_needs_no_secrets_and_startup_lists_all_missing_ones(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against migrations and unit tests that need production's secrets."""

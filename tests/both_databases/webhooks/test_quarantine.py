@@ -1,4 +1,4 @@
-"""Quarantine and operators: one decision each, by today's declarations, and every act a row."""
+"""Quarantined events and audited operator actions."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_a_released_event_goes_the_way_of_every_other(ledger_db):
     assert handling.message_id == f"{receipt_id}:bill"
 
 
-def test_what_todays_declarations_still_refuse_is_not_released(ledger_db):
+def test_event_that_is_still_unacceptable_is_not_released(ledger_db):
     receipt_id = set_aside(ledger_db)
     with pytest.raises(ActionRejectedError, match="unsupported_type"):
         release(ledger_db, receipt_id, source_config=STRICTER)
@@ -88,7 +88,7 @@ def test_what_todays_declarations_still_refuse_is_not_released(ledger_db):
         assert worker_lives.counts(conn)["landed_audit_log"] == 0
 
 
-def test_an_event_that_is_ignored_today_is_released_and_settled(ledger_db):
+def test_released_event_of_a_now_ignored_type_is_completed(ledger_db):
     receipt_id = set_aside(ledger_db)
     ignoring = SourceConfig(
         namespace="shop",
@@ -166,7 +166,7 @@ def test_release_meets_an_effect_that_another_event_caused(ledger_db):
     assert (rows["landed_effects"], rows["landed_effect_causes"]) == (1, 2)
 
 
-def test_an_act_repeated_under_its_id_is_done_once(ledger_db):
+def test_action_retried_with_its_id_is_applied_once(ledger_db):
     receipt_id = set_aside(ledger_db)
     action = act()
     first = release(ledger_db, receipt_id, action)
@@ -181,7 +181,7 @@ def test_an_act_repeated_under_its_id_is_done_once(ledger_db):
         assert conn.execute(select(audit_log.c.action)).scalars().all() == ["quarantine.release"]
 
 
-def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
+def test_concurrent_duplicates_of_an_action_are_applied_once(ledger_db):
     receipt_id = set_aside(ledger_db)
     action = act()
     engines = [ledger_db.open() for _ in range(4)]
@@ -197,13 +197,13 @@ def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
 
 
 @pytest.mark.parametrize(("actor", "reason"), [("ann", ""), ("ann", "  "), ("", "why")])
-def test_nobody_acts_without_a_name_and_a_reason(ledger_db, actor, reason):
+def test_action_needs_an_actor_and_a_reason(ledger_db, actor, reason):
     receipt_id = set_aside(ledger_db)
     with pytest.raises(ActionRejectedError, match="an actor and a reason"):
         release(ledger_db, receipt_id, act(reason, actor))
 
 
-def test_a_rejected_event_stays_a_duplicate_and_is_settled(ledger_db):
+def test_rejected_event_is_completed_and_stays_a_duplicate(ledger_db):
     receipt_id = set_aside(ledger_db)
     ledger_db.transact(
         lambda conn: actions.reject_quarantine(ledger_db.on(conn), act(), receipt_id)
@@ -216,7 +216,7 @@ def test_a_rejected_event_stays_a_duplicate_and_is_settled(ledger_db):
         assert conn.execute(select(receipt_rows.c.settled_at)).scalar() is not None
 
 
-def test_reading_a_payload_is_an_act(ledger_db):
+def test_reading_a_payload_is_audited(ledger_db):
     receipt_id = set_aside(ledger_db)
     body = ledger_db.transact(
         lambda conn: looking.reveal(ledger_db.on(conn), act(), "receipt", receipt_id)
@@ -269,7 +269,7 @@ def test_a_parked_head_blocks_its_group_and_no_other(ledger_db):
     assert claimed(ledger_db) == ["k-1", "z-1"]
 
 
-def test_under_skip_the_group_goes_on_and_the_skipped_row_never_goes_out(ledger_db):
+def test_skip_unblocks_the_group_and_the_skipped_message_is_never_sent(ledger_db):
     head, _, _ = queued(ledger_db)
     ledger_db.transact(
         lambda conn: outbox.park(ledger_db.on(conn), head, error="500", is_skipping=True)
@@ -281,7 +281,7 @@ def test_under_skip_the_group_goes_on_and_the_skipped_row_never_goes_out(ledger_
     assert (row.state, row.last_error) == ("cancelled", "skipped: 500")
 
 
-def test_what_was_not_handed_on_may_be_given_up_and_what_is_done_stays(ledger_db):
+def test_only_undelivered_messages_can_be_discarded(ledger_db):
     head, second, other = queued(ledger_db)
     ledger_db.transact(lambda conn: outbox.park(ledger_db.on(conn), head, error="500"))
     assert ledger_db.transact(lambda conn: outbox.cancel(conn, [head], why="by phone")) == 1
@@ -291,7 +291,7 @@ def test_what_was_not_handed_on_may_be_given_up_and_what_is_done_stays(ledger_db
     assert ledger_db.transact(lambda conn: outbox.cancel(conn, [second], why="by phone")) == 0
 
 
-def test_a_parked_handling_keeps_no_place_on_the_schedule_until_it_is_retried(ledger_db):
+def test_parked_task_has_no_queue_row_until_it_is_retried(ledger_db):
     kept = ledger_db.transact(
         lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e")])
     )[0]

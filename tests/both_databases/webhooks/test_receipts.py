@@ -1,4 +1,4 @@
-"""Receipts: one per event, the first payload stands, and groups are all or nothing."""
+"""Receipts: one per event, the first payload wins, and groups commit atomically."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def keep(db, *arrivals):
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), arrivals))
 
 
-def test_a_batch_with_a_repeat_reports_exactly_that_one(ledger_db):
+def test_batch_reports_exactly_its_duplicate(ledger_db):
     a = {name: worker_lives.arrival(name) for name in ("m1", "m2", "m3", "m4")}
     keep(ledger_db, a["m2"])
     first = keep(ledger_db, a["m1"], a["m2"], a["m3"])
@@ -33,13 +33,13 @@ def test_a_batch_with_a_repeat_reports_exactly_that_one(ledger_db):
         assert worker_lives.counts(conn)["landed_receipts"] == 4
 
 
-def test_one_event_twice_in_one_group_is_kept_once(ledger_db):
+def test_event_that_occurs_twice_in_a_group_is_stored_once(ledger_db):
     taken = keep(ledger_db, worker_lives.arrival("m1"), worker_lives.arrival("m1"))
     assert [type(t) for t in taken] == [StoredReceipt, DuplicateReceipt]
     assert taken[0].receipt_id == taken[1].receipt_id
 
 
-def test_a_repeat_writes_no_row_in_any_table(ledger_db):
+def test_duplicate_writes_no_row(ledger_db):
     kept = keep(ledger_db, worker_lives.arrival("m1"))[0]
     with ledger_db.engine.connect() as conn:
         before = worker_lives.counts(conn)
@@ -50,7 +50,7 @@ def test_a_repeat_writes_no_row_in_any_table(ledger_db):
         assert worker_lives.counts(conn) == before
 
 
-def test_two_producers_with_equal_source_and_id_are_two_events(ledger_db):
+def test_equal_ids_from_two_sources_are_two_events(ledger_db):
     taken = keep(
         ledger_db,
         worker_lives.arrival("e", namespace="a"),
@@ -60,7 +60,7 @@ def test_two_producers_with_equal_source_and_id_are_two_events(ledger_db):
     assert type(keep(ledger_db, worker_lives.arrival("e", namespace="a"))[0]) is DuplicateReceipt
 
 
-def test_identities_that_only_look_alike_are_distinct(ledger_db):
+def test_similar_identities_are_stored_separately(ledger_db):
     composed, decomposed = (unicodedata.normalize(form, "é") for form in ("NFC", "NFD"))
     pairs = [
         ("a", "bc"),
@@ -86,7 +86,7 @@ def test_an_ignored_event_is_stored_and_leaves_no_work(ledger_db):
     assert (rows["landed_payloads"], rows["landed_outbox"], rows["landed_queue"]) == (1, 0, 0)
 
 
-def test_another_payload_under_one_identity_is_kept_once_as_evidence(ledger_db):
+def test_conflicting_payload_is_stored_once(ledger_db):
     first = keep(ledger_db, worker_lives.arrival("e", b'{"a":1}'))[0]
     for _ in range(100):
         again = keep(ledger_db, worker_lives.arrival("e", b'{"a":2}'))[0]
@@ -181,7 +181,7 @@ def test_handlings_with_a_serial_key_wait_for_each_other_in_receipt_order(ledger
     assert claim() == []
 
 
-def test_refusals_are_counted_by_the_hour_and_bounded(ledger_db):
+def test_rejections_are_counted_per_hour_in_bounded_rows(ledger_db):
     for n in range(50):
         ledger_db.transact(
             lambda conn, n=n: rejections.count(

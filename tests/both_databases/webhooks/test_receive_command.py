@@ -1,4 +1,4 @@
-"""The operators' commands: what they print, what they refuse, and how they leave."""
+"""The operator commands: their output, errors and exit codes."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ def backfilled(cli: Cli, path: Path, *lines: str, **options: str) -> dict[str, A
     return cli.json("replay", "start", replay_id, "--app", cli.target)
 
 
-def test_a_run_is_planned_approved_done_and_reported_with_its_gap(cli: Cli, tmp_path: Path):
+def test_replay_is_planned_approved_run_and_reported_with_its_gap(cli: Cli, tmp_path: Path):
     manifest = tmp_path / "manifest.jsonl"
     manifest.write_text("\n".join(json.dumps(["shop", f"i{n}"]) for n in range(4)))
     report = backfilled(
@@ -134,7 +134,7 @@ def test_a_run_is_planned_approved_done_and_reported_with_its_gap(cli: Cli, tmp_
     assert (code, len(out.splitlines())) == (0, 2)
 
 
-def test_another_file_than_the_one_that_was_approved_is_refused(cli: Cli, tmp_path: Path):
+def test_file_changed_after_approval_is_rejected(cli: Cli, tmp_path: Path):
     path = tmp_path / "a.jsonl"
     path.write_text(stored("i1"))
     words = ["replay", "create", "shop", "--app", cli.target, "--source", str(path)]
@@ -232,7 +232,7 @@ def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_n
     assert cli("incidents", "resolve", "collect/k", "lookup", "--app", cli.target)[0] == 1
 
 
-def test_doctor_finds_what_is_broken_and_changes_nothing(
+def test_doctor_reports_violations_and_changes_nothing(
     cli: Cli, ledger_db: LedgerDb, tmp_path: Path
 ):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1"))
@@ -270,7 +270,7 @@ def test_doctor_names_a_session_whose_transaction_stays_open(cli: Cli, ledger_db
     assert told == []
 
 
-def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: Path, ledger_db):
+def test_paused_replay_is_resumed_with_a_reason(cli: Cli, tmp_path: Path, ledger_db):
     path = tmp_path / "held.jsonl"
     backfilled(cli, path, stored("i1"))
     lines = [stored("i1", cents=7), stored("i2")]
@@ -286,7 +286,7 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
 
 
-def test_a_set_that_changed_since_it_was_looked_at_is_not_released(
+def test_set_changed_since_its_preview_is_not_released(
     cli: Cli, ledger_db: LedgerDb, tmp_path: Path
 ):
     def aside(*ids: str) -> None:
@@ -349,7 +349,7 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_limits_that_forget_too_early_are_refused_with_the_numbers(cli: Cli):
+def test_short_retention_limits_are_rejected_with_the_numbers(cli: Cli):
     told = cli.json("retention", "explain", cli.target)
     shop = told["receipts"]["shop"]
     assert (shop["length_s"], shop["unknown_inputs"]) == (None, ["source retry"])
@@ -414,7 +414,7 @@ def test_a_users_mistake_is_one_line(cli: Cli, tmp_path: Path):
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_a_receiving_process_says_where_and_ends_cleanly(cli: Cli, tmp_path: Path):
+def test_receive_command_prints_its_address_and_exits_cleanly(cli: Cli, tmp_path: Path):
     process = forked.Popen(
         [sys.executable, "-m", "landed", "receive", cli.target, "--listen", "127.0.0.1:0"],
         stdout=subprocess.PIPE,

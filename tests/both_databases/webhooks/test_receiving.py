@@ -1,4 +1,4 @@
-"""What the receiver takes, what it refuses, and what it says."""
+"""The receiver's responses to valid and invalid deliveries."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ async def test_a_signed_event_is_durably_held_when_it_is_acknowledged(ledger_db:
         assert at.counts() == {"receipts": 1, "payloads": 1, "outbox": 1, "queue": 1}
 
 
-async def test_a_repeat_changes_no_row_and_names_the_first_receipt(ledger_db: LedgerDb):
+async def test_duplicate_changes_no_row_and_returns_the_first_receipt(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         first = await at.post(at.webhook(INVOICE))
         before = at.counts()
@@ -95,7 +95,7 @@ async def test_a_repeat_changes_no_row_and_names_the_first_receipt(ledger_db: Le
         assert at.counts() == before
 
 
-async def test_what_proves_nothing_leaves_a_count_and_no_payload(ledger_db: LedgerDb):
+async def test_unauthenticated_delivery_is_counted_and_not_stored(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         spaced = b'{ "type": "invoice.finalized" }'
         unsigned = at.webhook(INVOICE)
@@ -132,7 +132,7 @@ async def test_any_of_the_signatures_of_a_rotation_is_enough(ledger_db: LedgerDb
             assert set(conn.execute(select(receipts.c.auth_key_id)).scalars()) == {"shop-1"}
 
 
-async def test_an_old_attempt_is_refused_and_the_same_event_signed_afresh_is_not(
+async def test_old_timestamp_is_rejected_and_a_new_signature_is_accepted(
     ledger_db: LedgerDb,
 ):
     async with door(ledger_db) as at:
@@ -142,7 +142,7 @@ async def test_an_old_attempt_is_refused_and_the_same_event_signed_afresh_is_not
         assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "duplicate"
 
 
-async def test_what_is_too_large_too_deep_or_too_often_signed_is_refused(ledger_db: LedgerDb):
+async def test_excessive_size_depth_or_signature_count_is_rejected(ledger_db: LedgerDb):
     async with door(ledger_db, max_body_bytes=50_000) as at:
         padding = 50_000 - len(json.dumps(INVOICE | {"pad": ""}))
         exact = json.dumps(INVOICE | {"pad": "x" * padding}).encode()
@@ -189,7 +189,7 @@ async def test_a_body_without_end_is_not_read_to_its_end(ledger_db: LedgerDb):
         assert read == 6
 
 
-async def test_an_unknown_type_is_set_aside_with_everything_that_belongs_to_it(
+async def test_unknown_type_is_quarantined_with_all_its_records(
     ledger_db: LedgerDb,
 ):
     async with door(ledger_db, cloudevents()) as at:
@@ -203,7 +203,7 @@ async def test_an_unknown_type_is_set_aside_with_everything_that_belongs_to_it(
         assert one(ledger_db, outbox).kind == "alert"
 
 
-async def test_what_does_not_fit_its_schema_or_says_two_things_is_set_aside(ledger_db: LedgerDb):
+async def test_invalid_or_ambiguous_payload_is_quarantined(ledger_db: LedgerDb):
     def check(document):
         if not isinstance(document, dict):
             raise ValueError("data is an object \x00")  # noqa: TRY004
@@ -239,7 +239,7 @@ async def test_an_ignored_type_is_stored_without_work(ledger_db: LedgerDb):
         assert at.counts() == {"receipts": 1, "payloads": 1}
 
 
-async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledger_db: LedgerDb):
+async def test_conflicting_delivery_is_stored_once(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         first = await at.post(at.webhook(INVOICE))
         other = INVOICE | {"data": {"id": "481", "cents": 9900}}
@@ -258,7 +258,7 @@ async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledg
         assert kinds == ["alert", "handle"], "nothing is handled from the second payload"
 
 
-async def test_a_declared_volatile_member_makes_no_conflict(ledger_db: LedgerDb):
+async def test_volatile_member_causes_no_conflict(ledger_db: LedgerDb):
     class Counting(StandardWebhooks):
         volatile_paths = (("delivery", "attempt"),)
 
@@ -272,7 +272,7 @@ async def test_a_declared_volatile_member_makes_no_conflict(ledger_db: LedgerDb)
         assert answer.headers["landed-disposition"] == "duplicate"
 
 
-async def test_a_producer_speaks_only_in_its_own_name(ledger_db: LedgerDb):
+async def test_source_cannot_deliver_under_another_name(ledger_db: LedgerDb):
     landed = application(ledger_db, cloudevents())
     landed.webhooks(cloudevents(NEXT_KEY.secret), name="rival").on(TYPE)(ignore)
     async with door(ledger_db, landed=landed) as at:
@@ -288,7 +288,7 @@ async def test_a_producer_speaks_only_in_its_own_name(ledger_db: LedgerDb):
         assert at.counts()["receipts"] == 2
 
 
-async def test_identities_that_look_alike_are_distinct(ledger_db: LedgerDb):
+async def test_similar_identities_are_distinct(ledger_db: LedgerDb):
     pairs = [("a", "bc"), ("ab", "c"), ("a", "BC"), ("a", "b\u00e9"), ("a", "be\u0301")]
     async with door(ledger_db, cloudevents()) as at:
         for source, id in pairs:
@@ -325,7 +325,7 @@ async def test_every_mode_of_one_event_has_one_identity_and_one_fingerprint(ledg
         assert "receipt_conflicts" not in at.counts()
 
 
-async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb):
+async def test_batch_response_marks_only_its_duplicate(ledger_db: LedgerDb):
     async with door(ledger_db, cloudevents()) as at:
 
         async def batch(*ids):
@@ -353,7 +353,7 @@ async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb)
         assert at.counts()["receipts"] == 4
 
 
-async def test_an_event_older_than_the_replay_floor_is_refused(ledger_db: LedgerDb):
+async def test_event_older_than_the_replay_floor_is_rejected(ledger_db: LedgerDb):
     async with door(ledger_db, cloudevents()) as at:
         now_us = at.runtime.app_context.now_us()
         old = "2001-02-03T04:05:06Z"
@@ -371,7 +371,7 @@ async def test_an_event_older_than_the_replay_floor_is_refused(ledger_db: Ledger
         assert told["replay_floor_us"] == now_us - DAY_US
 
 
-async def test_a_producer_is_told_how_long_its_events_are_known_and_nothing_of_others(
+async def test_discovery_document_describes_only_the_requested_source(
     ledger_db: LedgerDb,
 ):
     """Guards against a public page that lists everybody this installation works with."""
@@ -396,7 +396,7 @@ async def test_a_producer_is_told_how_long_its_events_are_known_and_nothing_of_o
         assert 60 * DAY_S < spans["bank"][0] < 90 * DAY_S
 
 
-async def test_the_signature_is_checked_over_the_bytes_that_came(ledger_db: LedgerDb, signed_time):
+async def test_signature_is_verified_over_the_raw_body(ledger_db: LedgerDb, signed_time):
     body = bytes.fromhex(
         "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
         "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
@@ -499,7 +499,7 @@ async def test_other_endpoints_and_too_many_deliveries_are_rejected(ledger_db: L
         assert (await at.client.get("/healthz")).json() == {"status": "ok"}
 
 
-async def test_the_webhook_handshake_is_answered_to_declared_origins_only(ledger_db: LedgerDb):
+async def test_webhook_handshake_allows_only_configured_origins(ledger_db: LedgerDb):
     async with door(ledger_db, cloudevents(origins=["hooks.acme.example"])) as at:
 
         async def ask(origin):
@@ -532,7 +532,7 @@ async def test_an_asymmetric_signature_is_checked(ledger_db: LedgerDb):
         assert (await at.post(forged)).status_code == 401, "the public key is no HMAC secret"
 
 
-async def test_signatures_and_tokens_are_forgotten(ledger_db: LedgerDb):
+async def test_signatures_and_tokens_are_not_stored(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         made = at.webhook(INVOICE, authorization="Bearer planted", cookie="planted")
         assert (await at.post(made)).status_code == 200

@@ -1,4 +1,4 @@
-"""Processes killed while they receive: what was acknowledged is there, what is there is there once."""
+"""Receivers that are killed: every acknowledged event is stored exactly once."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_fifty_deliveries_of_one_event_at_four_processes_are_one_event(
     ],
     ids=["crash-1", "crash-2 before", "crash-2 after", "crash-3"],
 )
-def test_killed_before_the_answer_a_repeat_makes_one_receipt(
+def test_retry_after_a_kill_before_the_response_creates_one_receipt(
     ledger_db: LedgerDb, lives: Receivers, kill, is_kept: bool
 ):
     (died,) = lives.live(ledger_db.url, [{"id": "e1"}], **kill)
@@ -75,7 +75,7 @@ def test_killed_before_the_answer_a_repeat_makes_one_receipt(
     assert is_whole(ledger_db)
 
 
-def test_killed_after_the_answer_a_worker_finds_the_event_without_a_wake_up(
+def test_worker_finds_the_event_after_a_kill_following_the_response(
     ledger_db: LedgerDb, lives: Receivers
 ):
     (died,) = lives.live(ledger_db.url, [{"id": "e1"}, {"id": "e2"}], point="crash-4")
@@ -105,7 +105,7 @@ def test_killed_at_any_statement_a_quarantine_is_whole_or_absent(
     assert is_whole(ledger_db)
 
 
-def test_killed_within_a_group_all_of_it_is_kept_or_nothing(ledger_db: LedgerDb, lives: Receivers):
+def test_kill_during_a_group_commit_stores_all_or_nothing(ledger_db: LedgerDb, lives: Receivers):
     events = [{"id": f"e{n}"} for n in range(5)]
     (died,) = lives.live(ledger_db.url, events, at_once=True, point="crash-6")
     assert died == {"answers": [], "signal": -signal.SIGKILL}
@@ -120,7 +120,7 @@ def test_killed_within_a_group_all_of_it_is_kept_or_nothing(ledger_db: LedgerDb,
     assert is_whole(ledger_db)
 
 
-def test_after_every_process_was_killed_a_repeat_changes_no_row(
+def test_duplicate_changes_no_row_after_all_processes_were_killed(
     ledger_db: LedgerDb, lives: Receivers
 ):
     lives.live(ledger_db.url, [{"id": "e1"}], point="crash-4")

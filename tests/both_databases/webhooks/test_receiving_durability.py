@@ -1,4 +1,4 @@
-"""Acknowledged means durable: commits that are slow, lost, shared, or that cannot be."""
+"""Acknowledgements are durable, even with slow, lost, shared or failed commits."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def lost_commit(at: Door, *, takes_place: bool):
         dialect.do_commit = commit
 
 
-async def test_no_answer_leaves_before_its_commit(ledger_db: LedgerDb):
+async def test_no_response_is_sent_before_its_commit(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         await ready(at)
         gate = Gate(at.runtime.engine)
@@ -102,7 +102,7 @@ async def test_those_who_wait_together_share_one_commit(ledger_db: LedgerDb):
         assert all(len(found) == 1 for found in by_id.values())
 
 
-async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: LedgerDb, monkeypatch):
+async def test_unstorable_event_does_not_fail_its_group(ledger_db: LedgerDb, monkeypatch):
     # On a busy machine, twenty commits can exceed the time limit for retrying members alone.
     monkeypatch.setattr("landed.inbox.receiver.ALONE_S", 60.0)
     check = "CHECK (event_id <> 'm7')"
@@ -130,7 +130,7 @@ async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: Ledger
 
 
 @pytest.mark.parametrize("takes_place", [False, True])
-async def test_a_lost_commit_answer_is_no_acknowledgement(ledger_db: LedgerDb, takes_place: bool):
+async def test_lost_commit_response_is_not_acknowledged(ledger_db: LedgerDb, takes_place: bool):
     async with door(ledger_db) as at:
         await ready(at)
         with lost_commit(at, takes_place=takes_place):
@@ -143,7 +143,7 @@ async def test_a_lost_commit_answer_is_no_acknowledgement(ledger_db: LedgerDb, t
         assert at.counts()["receipts"] == 1
 
 
-async def test_without_its_database_the_boundary_asks_to_come_again(ledger_db: LedgerDb):
+async def test_receiver_returns_503_without_its_database(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         await ready(at)
         engine = at.runtime.engine
@@ -169,7 +169,7 @@ async def test_without_its_database_the_boundary_asks_to_come_again(ledger_db: L
             assert conn.execute(select(rejections.c.count)).scalar_one() == 1, "kept meanwhile"
 
 
-async def test_more_than_may_wait_is_asked_to_come_again(ledger_db: LedgerDb):
+async def test_receiver_returns_503_when_its_queue_is_full(ledger_db: LedgerDb):
     bounds = ReceiverLimits(sizes=GroupLimits(waiting=2))
     async with door(ledger_db, bounds=bounds) as at:
         await ready(at)
@@ -230,7 +230,7 @@ async def test_nothing_of_a_receipt_runs_on_the_event_loop(ledger_db: LedgerDb):
         assert on_loop == []
 
 
-async def test_the_ingest_clock_is_told_that_we_can_receive(ledger_db: LedgerDb):
+async def test_receiver_sends_heartbeats_to_the_ingest_clock(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         at.intake.start()
         until = time.monotonic() + 30

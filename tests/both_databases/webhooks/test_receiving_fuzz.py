@@ -1,4 +1,4 @@
-"""Anything at all at the receiver: never a 500, never a receipt without a verified signature."""
+"""Arbitrary requests never cause a 500, or a receipt without a verified signature."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ bodies = (
 
 
 @pytest.mark.parametrize("provider", [cloudevents(), None], ids=["CloudEvents", "Standard"])
-def test_anything_at_all_gets_an_answer_of_the_rule(ledger_db: LedgerDb, provider):
+def test_arbitrary_request_gets_a_documented_response(ledger_db: LedgerDb, provider):
     """Unsigned noise makes no receipt; signed noise makes one, or is refused, and never a 500."""
 
     async def run(drawn: Any) -> None:

@@ -1,4 +1,4 @@
-"""Late arrivals: what was settled and erased long ago is still recognised."""
+"""Late duplicates of completed and erased events are still detected."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def levels(db: LedgerDb) -> dict[str | None, int]:
         )
 
 
-async def test_a_repeat_is_a_duplicate_at_every_level(ledger_db: LedgerDb):
+async def test_redelivery_is_a_duplicate_at_every_erasure_level(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         first = await at.post(at.webhook(INVOICE))
         assert await handle(at) == 1
@@ -93,7 +93,7 @@ async def test_a_repeat_is_a_duplicate_at_every_level(ledger_db: LedgerDb):
             assert await handle(at) == 0
 
 
-async def test_what_waits_for_a_person_is_remembered_until_it_was_decided(ledger_db: LedgerDb):
+async def test_quarantined_event_is_retained_until_it_is_resolved(ledger_db: LedgerDb):
     policy = retention.RetentionPolicy(payload_us=DAY_US, receipts_us={"shop": 7 * DAY_US})
     async with door(ledger_db) as at:
         parked = await at.post(at.webhook({"type": "later"}, id="ev-1"))

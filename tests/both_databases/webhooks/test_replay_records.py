@@ -1,4 +1,4 @@
-"""Runs: approved plans, one bucket, ceilings that hold to the item, and gaps that are measured."""
+"""The stored state of replays: approvals, rate limits, ceilings and gap reports."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def take(db, replay_id, arrivals, cursor):
     return db.transact(work)
 
 
-def test_nothing_runs_that_nobody_approved(ledger_db):
+def test_replay_needs_approval(ledger_db):
     made = plan(is_sensitive=True)
     replay_id = draft(ledger_db, made)
     with pytest.raises(ApprovalMissingError, match="draft"):
@@ -87,7 +87,7 @@ def test_nothing_runs_that_nobody_approved(ledger_db):
     approve(ledger_db, replay_id, made.digest())
 
 
-def test_a_run_without_a_reason_is_not_written_down(ledger_db):
+def test_replay_without_a_reason_is_not_stored(ledger_db):
     with pytest.raises(ActionRejectedError, match="needs a reason"):
         ledger_db.transact(lambda conn: runs.create(ledger_db.on(conn), plan(), by="ann", why=" "))
 
@@ -167,7 +167,7 @@ def test_the_item_that_would_exceed_a_ceiling_is_not_taken(ledger_db, ceilings, 
     )
 
 
-def test_a_ceiling_of_new_effects_holds_where_effects_are_made(ledger_db):
+def test_effect_limit_is_enforced_where_effects_are_created(ledger_db):
     replay_id = running(ledger_db, plan(ceilings=runs.Ceilings(effects=3)))
     cause = Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", replay_id))
 
@@ -219,7 +219,7 @@ def test_the_bucket_is_shared_and_a_restart_does_not_refill_it(ledger_db):
     assert tokens(5) == 5
 
 
-def test_a_run_that_is_over_is_over(ledger_db):
+def test_finished_replay_cannot_be_restarted(ledger_db):
     replay_id = running(ledger_db)
     ledger_db.transact(lambda conn: runs.complete(ledger_db.on(conn), replay_id))
     for act in (

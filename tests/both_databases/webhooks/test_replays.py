@@ -1,4 +1,4 @@
-"""Runs, through the functions of live traffic: counted, bounded, paused, previewed, and killed."""
+"""Running replays: counters, limits, pauses, dry runs and crashes."""
 
 from __future__ import annotations
 
@@ -201,7 +201,7 @@ def test_a_backfill_counts_every_item_and_pauses_on_a_conflict(shop: Shop):
     assert len(shop.handle()) == 50, "one effect an invoice, whatever came twice"
 
 
-def test_an_unapproved_run_takes_nothing(shop: Shop):
+def test_unapproved_replay_processes_nothing(shop: Shop):
     plan = shop.plan()
     replay_id = shop.db.transact(
         lambda conn: runs.create(
@@ -213,7 +213,7 @@ def test_an_unapproved_run_takes_nothing(shop: Shop):
     assert shop.counts(replay_id) == {}
 
 
-def test_a_ceiling_stops_the_run_before_the_item_that_would_be_too_many(shop: Shop):
+def test_replay_pauses_before_the_item_that_would_exceed_its_limit(shop: Shop):
     replay_id = shop.approved(ceilings=runs.Ceilings(receipts=7))
     source = shop.source(*[shop.line(f"i{n}") for n in range(20)])
     paused = shop.run(replay_id, source, batch=5)
@@ -253,7 +253,7 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
         assert taken[start + 10] - taken[start] <= 40, "one second's worth, and one burst"
 
 
-def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settled(shop: Shop):
+def test_replay_pauses_on_unknown_outcomes_and_resumes_once_they_are_resolved(shop: Shop):
     replay_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
     worker, app_context = shop.run_context(batch=20), shop.landed.runtime.app_context
@@ -281,7 +281,7 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
     assert shop.counts(replay_id) == {"accepted": 40}
 
 
-def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
+def test_killed_replay_neither_skips_nor_recounts(shop: Shop):
     replay_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
     rng = random.Random(3)
@@ -316,7 +316,7 @@ def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
     assert shop.counts(replay_id) == {"accepted": 40}
 
 
-def test_a_dry_run_says_what_the_run_then_does_and_leaves_no_row(shop: Shop):
+def test_dry_run_predicts_the_replay_and_leaves_no_row(shop: Shop):
     shop.run(shop.approved(label="first"), shop.source(shop.line("held"), shop.line("other")))
     before = shop.handle()
     lines = [
@@ -359,7 +359,7 @@ def test_stale_signatures_pass_only_under_approval_and_false_ones_never(shop: Sh
         )
 
 
-def test_a_run_yields_to_live_events_that_wait(shop: Shop):
+def test_replay_yields_to_waiting_live_events(shop: Shop):
     assert shop.deliver(shop.line("live")) == "accepted"
     late = update(queue).values(ready_at=queue.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
@@ -373,7 +373,7 @@ def test_a_run_yields_to_live_events_that_wait(shop: Shop):
     assert step(run_context, housekeeper, replay_id, source).done == 1
 
 
-def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
+def test_replay_rejects_events_older_than_the_replay_floor(shop: Shop):
     producer = shop.landed.runtime.registry.sources["shop"]
     now_us = shop.landed.runtime.app_context.now_us()
     shop.db.transact(lambda conn: retention.raise_floor(conn, producer, now_us - DAY_US))
@@ -391,7 +391,7 @@ def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
     assert shop.counts(replay_id) == {"rejected": 1}
 
 
-def test_a_reprocessing_releases_what_the_declarations_of_today_accept(
+def test_reprocessing_releases_the_events_that_current_handlers_accept(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ):
     replay_id = shop.approved()

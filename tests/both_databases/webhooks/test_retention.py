@@ -1,4 +1,4 @@
-"""Forgetting: only what is settled and old on both clocks, in place, and repeats stay repeats."""
+"""Retention erases only completed, expired data, and duplicates are still detected."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def levels(db):
         )
 
 
-def test_a_repeat_is_a_repeat_at_every_level(ledger_db):
+def test_duplicates_are_detected_at_every_erasure_level(ledger_db):
     receipt_id, effect_id = handled_event(ledger_db)
     assert settle(ledger_db) == 1
     assert settle(ledger_db) == 0
@@ -124,7 +124,7 @@ def test_a_repeat_is_a_repeat_at_every_level(ledger_db):
     assert effect.recipient_ref.startswith("sha256:")
 
 
-def test_a_late_answer_is_still_compared_after_the_erasure(ledger_db):
+def test_late_response_is_compared_after_erasure(ledger_db):
     _, effect_id = handled_event(ledger_db)
     settle(ledger_db)
     aged(ledger_db, wall_us=6 * DAY, received_us=6 * DAY)
@@ -163,7 +163,7 @@ def test_downtime_does_not_use_up_the_time_in_which_late_deliveries_may_come(led
     assert erase(ledger_db) == (0, 1, 0, 1, 0)
 
 
-def test_the_ingest_clock_stands_still_while_nobody_beats(ledger_db):
+def test_ingest_clock_stops_without_heartbeats(ledger_db):
     def beat_after(passed_us):
         def work(conn):
             conn.execute(
@@ -183,7 +183,7 @@ def test_the_ingest_clock_stands_still_while_nobody_beats(ledger_db):
     assert beat_after(-5_000_000) == ticked
 
 
-def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
+def test_data_that_is_still_needed_is_never_erased(ledger_db):
     app_context = ledger_db.app_context
     held = handled_event(ledger_db, "held", "held")
     reviewed = handled_event(ledger_db, "reviewed", "reviewed")
@@ -267,7 +267,7 @@ def test_every_erasure_leaves_a_report_that_names_its_policy(ledger_db):
     assert {row.policy for row in rows} == {POLICY.declaration().decode()}
 
 
-def test_an_erasure_to_the_last_tier_while_the_event_keeps_coming(ledger_db):
+def test_identity_is_erased_during_concurrent_redeliveries(ledger_db):
     receipt_id, _ = handled_event(ledger_db)
     settle(ledger_db)
     aged(ledger_db, wall_us=6 * DAY, received_us=6 * DAY)
@@ -302,7 +302,7 @@ def test_an_erasure_to_the_last_tier_while_the_event_keeps_coming(ledger_db):
 SHOP = SourceConfig(namespace="shop", types={})
 
 
-def test_digests_of_a_producer_without_a_signed_event_time_stay(ledger_db):
+def test_digests_of_a_source_without_signed_event_times_are_retained(ledger_db):
     with pytest.raises(ActionRejectedError, match="signs no event time"):
         ledger_db.transact(lambda conn: retention.raise_floor(conn, SHOP, 10))
     signed = replace(SHOP, has_signed_event_time=True)
@@ -413,7 +413,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     assert [type(t) for t in again] == [DuplicateReceipt, DuplicateReceipt]
 
 
-async def test_counts_of_refused_deliveries_are_dropped_after_ninety_days(ledger_db):
+async def test_rejection_counts_are_deleted_after_ninety_days(ledger_db):
     """Guards against a table that grows for as long as strangers send."""
     context = ledger_db.app_context
 

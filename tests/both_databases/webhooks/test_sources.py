@@ -395,7 +395,7 @@ async def test_shopify_topics_with_one_event_id_are_all_handled_with_their_shop(
 
 
 @on_sqlite
-async def test_twilio_signatures_are_judged_as_by_its_sdk(ledger_db):
+async def test_twilio_verification_agrees_with_its_sdk(ledger_db):
     url, sdk = "https://shop.example/in", RequestValidator(SECRET)
     shop = Shop(ledger_db, Twilio(SECRET, url=url))
     shop.on("message.delivered", "stream", text=lambda event: event.query.get("order", "-"))

@@ -1,4 +1,4 @@
-"""What an application checks and stores when it starts, and what holds from then on."""
+"""The checks and records of an application's startup."""
 
 from __future__ import annotations
 

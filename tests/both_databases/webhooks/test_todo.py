@@ -1,4 +1,4 @@
-"""What needs a person: every state has a way out, decisions count once, and the list is true."""
+"""The incident list, and resolutions that are applied exactly once."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def parked_row(conn: Connection, db: LedgerDb) -> None:
     reviews.open_incident(context.on(conn), review)
 
 
-def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db: LedgerDb) -> None:
+def test_first_of_two_concurrent_operators_wins(ledger_db: LedgerDb) -> None:
     """Guards against a charge that one person had done again while another said that it happened."""
     ledger_db.transact(lambda conn: doubt(conn, ledger_db))
     (entry,) = listed(ledger_db)
@@ -101,7 +101,7 @@ def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db
         pressed(ledger_db, entry, "discard", actor=first, key=f"{entry['id']} {do}")
 
 
-def test_what_runs_again_is_listed_until_it_is_done_and_comes_back_if_it_fails(
+def test_retried_incident_is_listed_until_done_and_reopens_on_failure(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against an entry that ends with the press of a button while the money still waits."""
@@ -127,7 +127,9 @@ def parked_again(conn: Connection, db: LedgerDb) -> None:
     reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
 
 
-def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerDb) -> None:
+def test_invalid_signatures_are_an_incident_only_until_a_valid_delivery(
+    ledger_db: LedgerDb,
+) -> None:
     """Guards against an alarm for each forger, and silence when the secret was changed."""
     context = ledger_db.app_context
 
@@ -160,7 +162,7 @@ def test_work_that_no_worker_takes_is_listed(ledger_db: LedgerDb) -> None:
     assert entry["summary"] == "is waiting, but no worker is running"
 
 
-def test_doctor_and_todo_leave_with_1_until_nothing_needs_a_person(
+def test_doctor_and_incidents_exit_with_1_while_an_incident_is_open(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against "every invariant holds" over events that wait for ever."""
@@ -188,7 +190,7 @@ def test_doctor_and_todo_leave_with_1_until_nothing_needs_a_person(
 
 
 @pytest.mark.real_loop
-async def test_a_worker_tells_a_monitor_how_many_things_need_a_person(
+async def test_worker_serves_the_open_incidents_metric(
     ledger_db: LedgerDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a monitor that sees a healthy worker and no failing event."""

@@ -1,4 +1,4 @@
-"""What OpenTelemetry is told, from a webhook to its effect."""
+"""OpenTelemetry spans, from a webhook to its effect."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ async def test_spans_lead_from_a_webhook_over_its_function_to_the_attempts_at_it
     assert not attempt.status.is_ok
 
 
-def test_a_program_without_opentelemetry_works_as_before() -> None:
+def test_application_works_without_opentelemetry() -> None:
     """Guards against an optional package that everybody needs."""
     code = (
         "import sys; sys.modules['opentelemetry'] = None\n"

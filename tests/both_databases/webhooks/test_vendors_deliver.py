@@ -1,4 +1,4 @@
-"""What vendors really send, over HTTP: questions, forms, and many events in one body."""
+"""Providers' real deliveries over HTTP: URL verification, forms and batches."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ async def test_a_malformed_member_of_a_batch_costs_no_other(ledger_db: LedgerDb)
         assert (await deliver(program, sendgrid, full)).status_code == 200
 
 
-async def test_a_text_message_is_handled_once_and_answered_with_no_reply(
+async def test_sms_is_handled_once_and_acknowledged_without_a_reply(
     ledger_db: LedgerDb,
 ) -> None:
     """Guards against a customer who is sent our acknowledgement as a text message."""

@@ -1,4 +1,4 @@
-"""Every state that does not end by itself is listed, with buttons and a command that end it."""
+"""Every state that needs manual review is listed with actions and a command that resolve it."""
 
 from __future__ import annotations
 
@@ -248,7 +248,7 @@ def states_of(table: Any, column: str) -> set[str]:
     return set(re.findall(r"'(\w+)'", check))
 
 
-def test_no_state_is_forgotten() -> None:
+def test_every_incident_kind_is_covered() -> None:
     """Guards against a new state from which no way leads out: it must be given its own here."""
     tables = {
         "outbox": states_of(outbox_rows, "state"),

@@ -1,4 +1,4 @@
-"""All queues together: one agent's failure stops nobody, a stop is orderly, and the schedule is disposable."""
+"""The worker: independent loops, graceful shutdown and a queue that can be rebuilt."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ async def until(condition, within_s: float = 60.0) -> None:
             await asyncio.sleep(0.01)
 
 
-async def test_a_failing_agent_comes_again_and_stops_nobody():
+async def test_failing_loop_is_restarted_and_stops_no_other():
     facts = []
     failing, other = Counting(None, None, 1), Counting(1, 1)
     worker = Worker([failing, other], note=lambda name, fields: facts.append((name, fields)))
@@ -103,9 +103,7 @@ async def test_a_wake_up_ends_a_rest_at_once_and_a_lost_one_costs_latency_only()
 
 
 @pytest.mark.parametrize("of_a_queue", [False, True])
-async def test_a_wake_up_within_a_look_that_came_too_late_for_it_is_not_lost(
-    monkeypatch: pytest.MonkeyPatch, of_a_queue: bool
-):
+async def test_wakeup_during_a_poll_is_not_lost(monkeypatch: pytest.MonkeyPatch, of_a_queue: bool):
     monkeypatch.setattr(workers_agent, "IDLE_MIN_S", 3600.0)
     life = WorkerRun(idle_max_s=3600.0)
     looks: list[int] = []
@@ -170,7 +168,7 @@ async def test_a_wake_up_passes_over_a_loop_that_was_closed():
             await heard.wait()
 
 
-async def test_finished_work_wakes_the_other_queues_and_not_what_only_time_brings():
+async def test_finished_work_wakes_other_queues_but_not_timed_loops():
     class Timed(Counting):
         ignores_wakeups = True
 
@@ -295,7 +293,7 @@ async def test_one_recipients_agents_share_its_rate_limiter(ledger_db):
         assert len(rate_limiters) == 1
 
 
-async def test_all_queues_together_settle_what_was_asked(ledger_db):
+async def test_all_queues_together_complete_the_enqueued_work(ledger_db):
     faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
     with fake_recipients(faults=deque(faults)) as far:
         contract = replace(worker_lives.REPLAYS, lookup=None)
@@ -382,7 +380,7 @@ def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
     )
 
 
-def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on_an_answer():
+def test_breaker_opens_after_consecutive_failures_allows_one_probe_and_closes_on_a_response():
     from landed.effects.models import Ambiguous, NotExecuted, NotSent, RejectedByRecipient
 
     clock = workers.Turned()
@@ -425,7 +423,7 @@ def test_sends_and_resends_together_take_no_more_places_than_the_contract_has():
     assert rate_limiter.room(8) == 1
 
 
-def test_a_rate_is_a_bucket_that_is_given_back_what_was_not_used():
+def test_rate_limit_gets_unused_tokens_back():
     clock = workers.Turned()
     rate_limiter = flow_of(clock, rate_per_s=2.0)
     assert [rate_limiter.take_some(1) for _ in range(3)] == [True, True, False]
@@ -504,7 +502,7 @@ def forgetful(
         ),
     ],
 )
-def test_a_worker_does_not_start_under_limits_that_forget_too_early(ledger_db, registry, numbers):
+def test_worker_does_not_start_with_short_retention_limits(ledger_db, registry, numbers):
     worker_context = WorkerContext(
         engine=ledger_db.engine,
         app_context=ledger_db.app_context,
@@ -516,7 +514,7 @@ def test_a_worker_does_not_start_under_limits_that_forget_too_early(ledger_db, r
     assert all(number in str(raised.value) for number in numbers), raised.value
 
 
-def test_the_housekeeper_erases_by_the_periods_of_what_is_declared(ledger_db):
+def test_housekeeper_erases_after_the_computed_periods(ledger_db):
     def policy(registry: Registry) -> RetentionPolicy:
         worker_context = WorkerContext(
             engine=ledger_db.engine,
@@ -597,7 +595,7 @@ def test_landed_work_works_until_sigterm_and_leaves_with_0(ledger_db, tmp_path):
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_landed_work_once_does_what_is_due_and_says_so(ledger_db, tmp_path):
+def test_worker_once_processes_due_work_and_prints_the_count(ledger_db, tmp_path):
     command = ["worker", "shop_app:landed", "--once", "--json", "--queues", "effect"]
     worker = landed(*command, folder=tmp_path, url=ledger_db.url, app=APP + ENQUEUE)
     out, _ = worker.communicate(timeout=120)
@@ -638,7 +636,7 @@ with Session(engine) as db, db.begin():
         ("json:JSONDecoder", "not a Landed application"),
     ],
 )
-def test_a_ledger_that_is_not_there_is_said_in_one_line(target, says, capsys):
+def test_missing_application_is_a_one_line_error(target, says, capsys):
     from landed.cli.app import run as run_command
 
     assert run_command(["worker", target]) == 2
@@ -658,7 +656,7 @@ def _state(db, effect_id) -> EffectState:
         return worker_lives.seen(conn, effect_id).state
 
 
-def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, tmp_path):
+def test_worker_command_reports_short_retention_in_one_line(ledger_db, tmp_path):
     app = APP + (
         "\nfrom landed._internal.retention_periods import RetentionLimits\n"
         "landed.runtime.registry.limits = RetentionLimits(payloads_s=86400.0)\n"

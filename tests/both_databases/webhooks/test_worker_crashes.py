@@ -1,4 +1,4 @@
-"""A worker killed at every crash point of an attempt: what it left, and what comes of it."""
+"""Recovery after a worker is killed at each crash point of an attempt."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ async def test_without_a_key_a_killed_worker_never_makes_a_second_effect(
         ("crash-25", "", EffectState.UNKNOWN, EffectState.CONFIRMED),
     ],
 )
-async def test_a_worker_killed_while_it_asks_or_rescues_is_followed_by_one_that_asks_again(
+async def test_lookup_or_recovery_is_repeated_after_a_worker_is_killed(
     ledger_db, point, fault, left, state
 ):
     contract = replace(worker_lives.TOMBSTONED, timeout_s=5.0)
@@ -140,7 +140,7 @@ def _broken(db):
 
 
 @pytest.mark.parametrize("deadly", ["e7", "s1"])
-def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(ledger_db, deadly):
+def test_task_that_crashes_its_process_is_parked_and_other_work_continues(ledger_db, deadly):
     """Guards against a claim that never comes back and counts as nothing: it was tried for ever."""
     names = [f"e{n}" for n in range(14)] + ["s1", "s2"]
     with shop(ledger_db, declare=lambda made: made.collect.done(handle)) as made:
@@ -171,7 +171,7 @@ def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(
     assert schedule.WORKER_DIED in note
 
 
-async def test_an_effect_that_ends_its_process_each_time_stays_unknown_and_is_left_to_a_person(
+async def test_effect_that_always_crashes_its_process_stays_unknown_and_opens_an_incident(
     ledger_db,
 ):
     """Guards against a sender or a look-up that takes its neighbours' attempts down, for ever."""

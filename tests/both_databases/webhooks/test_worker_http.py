@@ -1,4 +1,4 @@
-"""What proves over HTTP that nothing was sent: a closed list. And addresses that others chose."""
+"""The HTTP errors that prove a request was not sent, and untrusted addresses."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ PROVEN = {
 
 
 @pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.__name__)
-async def test_the_list_of_what_proves_not_sent_is_closed(kind):
+async def test_only_listed_errors_prove_that_nothing_was_sent(kind):
     answer = await send_failing(kind("it failed"))
     assert isinstance(answer, NotSent if kind in PROVEN else Ambiguous)
 
@@ -80,7 +80,7 @@ async def test_an_error_that_is_not_on_the_list_proves_nothing(error):
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("url", ["http://name.invalid/", "ftp://acme.test/"])
-async def test_a_name_nobody_knows_and_a_scheme_nobody_speaks_are_not_sent(url):
+async def test_unknown_host_and_unsupported_scheme_count_as_not_sent(url):
     assert isinstance(await send(url), NotSent)
 
 
@@ -94,7 +94,7 @@ async def test_tls_that_fails_before_the_request_is_not_sent():
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("fault", ["drop", "half", "wait"])
-async def test_what_breaks_after_connecting_is_ambiguous_and_sent_once(fault):
+async def test_failure_after_connecting_is_ambiguous_and_sent_once(fault):
     with fake_recipients(fault=fault) as far:
         answer = await send(far.url + "/effects", timeout_s=2.0)
         assert isinstance(answer, Ambiguous)
@@ -102,7 +102,7 @@ async def test_what_breaks_after_connecting_is_ambiguous_and_sent_once(fault):
 
 
 @pytest.mark.real_loop
-async def test_a_kept_connection_that_breaks_is_not_used_for_a_second_try():
+async def test_broken_keepalive_connection_is_not_retried():
     body = b'{"key": "k1", "pad": "%b"}' % (b"x" * 2_198)
     assert len(body) == 2_222
     with fake_recipients(has_keys=False) as far:
@@ -114,7 +114,7 @@ async def test_a_kept_connection_that_breaks_is_not_used_for_a_second_try():
 
 
 @pytest.mark.real_loop
-async def test_an_answer_whose_body_breaks_off_is_no_answer():
+async def test_truncated_response_counts_as_no_response():
     async def serve(reader, writer):
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nhalf")
@@ -180,7 +180,7 @@ def test_a_fence_is_read_as_it_was_written(key):
 
 
 @pytest.mark.parametrize("text", ["", "a/b", "a/b/c", "a/b/-1", "a/b/1/2", "a/b/²"])
-def test_what_is_no_fence_is_refused(text):
+def test_invalid_fence_is_rejected(text):
     with pytest.raises(ValueError, match="fence"):
         headers.parse_fence(text)
 

@@ -1,4 +1,4 @@
-"""What every command has in common: exit codes, one-line reasons, the environment."""
+"""Behavior shared by all commands: exit codes, one-line errors and the environment."""
 
 import json
 import subprocess
@@ -126,7 +126,7 @@ def test_a_flag_wins_over_the_environment_and_the_environment_over_the_default(m
 
 
 @pytest.mark.parametrize("port", ["65536", "-1", "http"])
-def test_the_demo_refuses_what_is_no_port(capsys, monkeypatch, tmp_path, port):
+def test_demo_rejects_an_invalid_port(capsys, monkeypatch, tmp_path, port):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("LANDED_DEMO_PORT", port)
     code, err = run_demo([]), capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""``make conform``: what it prints, and the page that is printed from it."""
+"""The output of ``make conform`` and the page that is generated from it."""
 
 from __future__ import annotations
 

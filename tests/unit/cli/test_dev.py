@@ -1,4 +1,4 @@
-"""What ``landed dev --send`` says."""
+"""The output of ``landed dev --send``."""
 
 import httpx
 import pytest
@@ -6,7 +6,7 @@ import pytest
 from landed.cli.app import run
 
 
-def test_sending_an_event_tells_what_became_of_it_step_by_step(
+def test_send_prints_the_events_timeline(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against an error of one function that reads as if the event had not been sent."""

@@ -19,7 +19,7 @@ def run(capsys, *arguments: object) -> tuple[int, str, str]:
     return code, out, err
 
 
-def test_what_is_appended_is_read_listed_trimmed_and_deleted(tmp_path, capsys):
+def test_appended_events_are_read_listed_trimmed_and_deleted(tmp_path, capsys):
     url = f"sqlite:///{tmp_path}/log.db"
     for at, value in enumerate(('{"cents": 5}', "plain text")):
         assert run(capsys, "append", url, KEY, value, "--expect", at) == (
@@ -65,7 +65,7 @@ def test_a_value_that_json_cannot_show_is_shown_as_text(tmp_path, capsys):
         assert json.loads(out)[-1]["events"][0]["value"] == value
 
 
-def test_a_key_for_a_program_may_write_as_another_client_of_it(capsys):
+def test_application_key_may_write_as_another_of_its_clients(capsys):
     """Guards against an option that is taken and then forgotten."""
     assert door.run(["log", "keygen", "gateway", "--app-name", "shop", "--client-id", "any"]) == 0
     out, err = capsys.readouterr()

@@ -1,4 +1,4 @@
-"""``make explore``: what a person sees of many runs, and of one that went wrong."""
+"""The output of ``make explore`` for passing and failing runs."""
 
 import json
 
@@ -23,7 +23,7 @@ def broken(monkeypatch):
     )
 
 
-def test_clean_runs_are_counted_with_what_they_went_through(capsys):
+def test_clean_runs_are_counted_with_their_coverage(capsys):
     code, out, err = run(capsys, "--seeds", "3", "--start", "40")
     assert (0, "") == (code, err)  # no bar where nobody looks
     assert out.startswith("3 runs from seed 40, 2 to 5 replicas on memory or SQLite: clean\n")
@@ -39,7 +39,7 @@ def test_the_same_as_json(capsys):
     assert told["calls"] > 0
 
 
-def test_a_failure_is_a_story_with_the_command_that_replays_it(capsys, broken):
+def test_failure_prints_a_trace_and_the_replay_command(capsys, broken):
     code, out, _ = run(capsys, "--seeds", "25", "--replicas", "3")
     assert code == 1
     assert "\nwhat is wrong\n  a " in out
@@ -82,7 +82,7 @@ def test_the_sqlite_engine_can_be_chosen(capsys):
 @pytest.mark.parametrize(
     "arguments", [("--seeds", "0"), ("--replicas", "9"), ("--engine", "paper"), ("--seed", "x")]
 )
-def test_what_cannot_be_meant_is_refused(capsys, arguments):
+def test_invalid_options_are_rejected(capsys, arguments):
     code, _, err = run(capsys, *arguments)
     assert code == 2
     assert arguments[0] in err
@@ -104,7 +104,7 @@ def test_a_world_is_drawn_as_one_page_that_needs_nothing_else(capsys, tmp_path):
         assert foreign not in html
 
 
-def test_what_went_wrong_is_saved_as_story_and_page(capsys, broken, tmp_path):
+def test_failure_is_saved_as_text_and_html(capsys, broken, tmp_path):
     folder = tmp_path / "wrong"
     code, out, err = run(capsys, "--seeds", "60", "--jobs", "1", "--save", str(folder))
     assert code == 1
@@ -122,7 +122,7 @@ def test_a_page_of_clean_runs_needs_a_seed(capsys, tmp_path):
     assert "name a run by --seed" in err
 
 
-def test_a_page_that_cannot_be_written_is_told_in_one_sentence(capsys, tmp_path):
+def test_unwritable_report_is_a_one_line_error(capsys, tmp_path):
     code, _, err = run(capsys, "--seed", "1", "--html", str(tmp_path / "no" / "run.html"))
     assert code == 2
     assert "cannot write" in err

@@ -1,4 +1,4 @@
-"""What `--help` shows to a person who sees a command for the first time."""
+"""The ``--help`` text of every command."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ALL = dict(commands(cli.app))
 @pytest.mark.parametrize(
     "group", [(), *sorted({path[:-1] for path in ALL if len(path) > 1})], ids=str
 )
-def test_a_list_of_commands_says_of_each_in_one_whole_line_what_it_does(capsys, group):
+def test_every_command_has_a_complete_one_line_summary(capsys, group):
     """Guards against lines that a terminal of 80 columns cuts short or wraps."""
     cli.run([*group, "--help"])
     shown = capsys.readouterr().out.partition("--help")[2].splitlines()[1:]
@@ -26,7 +26,7 @@ def test_a_list_of_commands_says_of_each_in_one_whole_line_what_it_does(capsys, 
     assert [] == [line for line in shown if line.endswith("...")]
 
 
-def test_there_are_commands_to_look_at():
+def test_command_list_is_not_empty():
     assert len(ALL) > 35  # groups are none of them
 
 
@@ -49,6 +49,6 @@ def test_every_command_shows_an_example_that_it_would_take(path: tuple[str, ...]
 
 
 @pytest.mark.parametrize("path", ALL, ids=" ".join)
-def test_every_option_says_what_it_is_for(path: tuple[str, ...]):
+def test_every_option_has_help(path: tuple[str, ...]):
     for param in ALL[path].params:
         assert getattr(param, "help", None), f"{param.name} says nothing"

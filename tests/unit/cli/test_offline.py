@@ -30,7 +30,7 @@ def block(store):
         queue._store.block(Run(1, KEY, entries, 0), code=2020, reason="no such kind")
 
 
-def test_status_shows_what_is_queued_and_what_stands_still(store, capsys):
+def test_status_shows_queued_and_blocked_events(store, capsys):
     assert run(["log", "queue", "status", str(store)]) == 0
     shown = capsys.readouterr().out
     assert "3 queued (0 of them may be in the log)" in shown
@@ -44,7 +44,7 @@ def test_status_shows_what_is_queued_and_what_stands_still(store, capsys):
     assert f"blocked: {KEY} at number 1, 3 waiting: no such kind (2020)" in capsys.readouterr().out
 
 
-def test_sync_sends_what_is_queued_and_says_how_far_it_came(store, tmp_path, capsys):
+def test_sync_sends_queued_events_and_reports_progress(store, tmp_path, capsys):
     log = f"sqlite:///{tmp_path}/log.db"
     assert run(["log", "queue", "sync", str(store), "--log", log, "--json"]) == 0
     fields = json.loads(capsys.readouterr().out)
@@ -56,7 +56,7 @@ def test_sync_sends_what_is_queued_and_says_how_far_it_came(store, tmp_path, cap
     assert capsys.readouterr().out == "0 landed, 0 left\n"
 
 
-def test_a_sync_that_leaves_something_says_why_and_fails(store, capsys):
+def test_incomplete_sync_prints_the_reason_and_fails(store, capsys):
     nobody = "landed://127.0.0.1:1"
     assert run(["log", "queue", "sync", str(store), "--log", nobody, "--timeout", "0.1"]) == 1
     shown = capsys.readouterr().out
@@ -64,7 +64,7 @@ def test_a_sync_that_leaves_something_says_why_and_fails(store, capsys):
     assert "timed out; last error:" in shown
 
 
-def test_a_person_can_abandon_and_unblock(store, tmp_path, capsys):
+def test_operator_can_abandon_and_unblock(store, tmp_path, capsys):
     block(store)
     log = f"sqlite:///{tmp_path}/log.db"
     assert run(["log", "queue", "sync", str(store), "--log", log]) == 1
@@ -80,7 +80,9 @@ def test_a_person_can_abandon_and_unblock(store, tmp_path, capsys):
     assert (status.abandoned, status.queued, status.next_seq) == (1, 0, 4)
 
 
-def test_what_a_device_cannot_send_is_decided_as_printed_while_its_program_runs(store, capsys):
+def test_blocked_device_event_is_resolved_with_the_printed_command_while_the_device_runs(
+    store, capsys
+):
     """Guards against a device that stands still until its program is stopped for the decision."""
     block(store)
 

@@ -1,4 +1,4 @@
-"""What an operator does at an application's database, command by command, as JSON and as lines."""
+"""The operator commands on an application's database, with text and JSON output."""
 
 import base64
 import hashlib
@@ -61,7 +61,9 @@ def stored(number: int, type_: str) -> str:
     return json.dumps({"headers": headers, "body": body})
 
 
-def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path, monkeypatch):
+def test_replay_and_its_quarantined_events_are_resolved_with_commands(
+    landed, tmp_path, monkeypatch
+):
     """Operators' commands share their options and their way to print: one that breaks breaks all."""
     (tmp_path / "old.jsonl").write_text(
         "\n".join([stored(1, "paid"), stored(2, "unheard"), stored(3, "unheard")])
@@ -126,7 +128,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     assert landed("retention", "explain", "operated_app:landed")[0] == 0
 
 
-def test_what_is_missing_or_malformed_is_one_sentence(landed):
+def test_missing_or_malformed_input_is_a_one_line_error(landed):
     for arguments, says in (
         (("incidents", "list"), "Pass --app"),
         (

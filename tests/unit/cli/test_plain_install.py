@@ -1,4 +1,4 @@
-"""What works after ``pip install landed``, with no extra, and what is said where something does not."""
+"""The features and error messages of ``pip install landed`` without extras."""
 
 import json
 import subprocess
@@ -38,7 +38,7 @@ def test_without_extras_every_command_works_or_names_the_extra_in_one_sentence()
     }
 
 
-def test_the_first_programs_run_with_what_the_readme_installs():
+def test_readme_examples_run_with_the_readme_install():
     """Guards against a newcomer whose first command is followed by an ImportError."""
     programs = ("route_once", "paid_orders", "gift_cards")
     ran = run("-m", "tests.unit.cli.plain_install", "fastapi", *programs)

@@ -33,7 +33,7 @@ def lower(capsys, path: Path, to: int, *more: str) -> tuple[int, str, str]:
     return run(capsys, "lower-sequence", path, *options, *more)
 
 
-def test_a_sound_log_is_said_to_be_sound(path, capsys):
+def test_intact_log_passes_the_check(path, capsys):
     code, out, _ = run(capsys, "verify", path)
     assert (0, "4 entries, 1 aggregates: sound\n") == (code, out)
     code, out, _ = run(capsys, "verify", path, "--json")
@@ -60,7 +60,7 @@ def test_no_damage_ends_a_check_in_a_traceback(tmp_path, capsys):
     assert run(capsys, "verify", path)[0] == 1
 
 
-def test_a_trigger_in_a_log_is_refused_by_name(path, capsys):
+def test_trigger_in_a_log_is_reported_by_name(path, capsys):
     """Guards against a file that changes what is written to it."""
     with raw(path) as connection:
         connection.execute("CREATE TRIGGER thief AFTER INSERT ON packs BEGIN SELECT 1; END")
@@ -89,7 +89,7 @@ def test_a_log_in_use_is_copied_as_it_is_at_one_moment(tmp_path, capsys):
         assert log.versions(key(1)) == [1]
 
 
-def test_a_damaged_log_is_told_finding_by_finding_and_fails(path, capsys):
+def test_damaged_log_reports_each_finding_and_fails(path, capsys):
     with raw(path) as connection:
         row = next(whole_packs(connection, 0))
         bodies, at = row[2], next(DecodedPack(row).entries()).size
@@ -103,7 +103,7 @@ def test_a_damaged_log_is_told_finding_by_finding_and_fails(path, capsys):
     assert (1, 1) == (code, len(json.loads(out)["findings"]))
 
 
-def test_what_is_no_log_is_one_line_and_no_traceback(tmp_path, capsys):
+def test_file_that_is_not_a_log_is_a_one_line_error(tmp_path, capsys):
     code, out, err = run(capsys, "verify", tmp_path / "nothing.db")
     assert (2, "") == (code, out)
     assert err.startswith("landed: there is no log at ")
@@ -132,7 +132,7 @@ def test_a_highest_sequence_is_lowered_and_the_repair_is_listed(path, capsys):
     assert ["lower-sequence", "lower-sequence"] == [repair["action"] for repair in json.loads(out)]
 
 
-def test_a_highest_sequence_below_a_readable_sequence_is_refused(path, capsys):
+def test_highest_sequence_below_a_readable_sequence_is_rejected(path, capsys):
     with opened(path) as log:
         log.write(key(1), 2, enforce=False)
     code, _, err = lower(capsys, path, 1)

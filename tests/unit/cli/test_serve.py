@@ -1,4 +1,4 @@
-"""What ``landed log serve`` takes, and what it refuses before it opens anything."""
+"""The options of ``landed log serve``, which are validated before it opens anything."""
 
 import asyncio
 import ctypes
@@ -54,14 +54,14 @@ def test_an_address_is_read_and_printed_the_same(text, address):
         "host:٣",
     ],
 )
-def test_what_is_no_address_is_said(text):
+def test_invalid_address_is_rejected(text):
     with pytest.raises(ConfigurationError, match="--listen"):
         parse_address(text, "--listen")
 
 
 @pytest.mark.parametrize("flag", ["--listen", "--admin"])
 @pytest.mark.parametrize("address", ["0.0.0.0:0", "[::]:0", "10.0.0.1:0", "example.org:0"])
-def test_beyond_loopback_it_listens_only_if_told_aloud(capsys, flag, address):
+def test_non_loopback_address_needs_an_explicit_option(capsys, flag, address):
     code = door.run(["log", "serve", "--engine", "memory:", flag, address])
     assert 2 == code
     err = capsys.readouterr().err
@@ -92,7 +92,7 @@ def test_beyond_loopback_it_listens_only_if_told_aloud(capsys, flag, address):
         (["--engine", "memory:", "--loop", "gevent"], "uvloop"),
     ],
 )
-def test_what_cannot_work_is_said_and_is_exit_code_2(capsys, arguments, says):
+def test_invalid_options_exit_with_2_and_a_reason(capsys, arguments, says):
     assert 2 == door.run(["log", "serve", "--listen", "127.0.0.1:0", *arguments])
     out, err = capsys.readouterr()
     assert "" == out
@@ -138,7 +138,7 @@ def test_frequent_facts_are_called_as_those_who_note_them_call_them():
     assert {name for name in FREQUENT if f'"{name}"' not in noted} == set()
 
 
-def test_frequent_facts_are_printed_only_when_asked_for():
+def test_frequent_events_are_logged_only_with_verbose():
     for is_verbose, lines in ((False, 0), (True, len(FREQUENT))):
         out = io.StringIO()
         note = log_to(LogFormat.TEXT, NoonClock(), is_verbose=is_verbose, out=out)
@@ -147,7 +147,7 @@ def test_frequent_facts_are_printed_only_when_asked_for():
         assert lines == out.getvalue().count("\n")
 
 
-def test_a_log_that_nobody_reads_any_more_does_not_stop_the_server():
+def test_closed_log_pipe_does_not_stop_the_server():
     class Gone(io.StringIO):
         def write(self, _text: str) -> int:
             raise BrokenPipeError
@@ -155,7 +155,7 @@ def test_a_log_that_nobody_reads_any_more_does_not_stop_the_server():
     log_to(LogFormat.TEXT, NoonClock(), out=Gone())("server.closed", {})
 
 
-def test_what_strangers_can_cause_is_one_line_a_second():
+def test_client_triggered_events_are_limited_to_one_line_per_second():
     """Guards against a disk full of lines, written by a stranger who sends garbage."""
     out, clock = io.StringIO(), ManualClock(0)
     note = log_to(LogFormat.TEXT, clock, out=out)
@@ -168,7 +168,7 @@ def test_what_strangers_can_cause_is_one_line_a_second():
     assert second.endswith("reason=garbage and_more=99")
 
 
-def test_a_reader_that_stands_still_stops_nothing():
+def test_stalled_log_reader_blocks_nothing():
     """Guards against a server that waits for the reader of its log."""
     program = """
 import sys
@@ -185,7 +185,7 @@ print("went on")
         assert process.wait(60) == 0, "nor does it wait at its end"
 
 
-async def test_a_commit_in_doubt_ends_the_process_with_a_reason(monkeypatch, capsys):
+async def test_commit_with_an_unknown_outcome_exits_with_a_reason(monkeypatch, capsys):
     opened = []
 
     async def open_engine(_url, *, limits, clock, on_event):
@@ -246,7 +246,7 @@ def test_the_threads_of_a_server_share_one_heap():
     assert told.stdout.count(b"<heap nr=") == 1
 
 
-def test_the_lines_of_a_key_are_read_whatever_its_caller_is_called(tmp_path, capsys):
+def test_key_lines_are_parsed_for_any_caller_name(tmp_path, capsys):
     """Guards against a callers' file that a command of ours has made unreadable."""
     assert door.run(["log", "keygen", 'the "new" till']) == 0
     path = tmp_path / "callers.toml"

@@ -1,4 +1,4 @@
-"""The end of ``landed worker`` where its database has gone silent."""
+"""The shutdown of ``landed worker`` when its database is unresponsive."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""A browser that leaves in the middle of what it sends."""
+"""A client that disconnects in the middle of its request."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from landed.dashboard import Dashboard
 from landed.fastapi.exchange import RecordedBody
 
 
-async def test_who_leaves_while_a_button_is_pressed_is_no_error():
+async def test_disconnect_during_a_dashboard_request_is_not_an_error():
     """Guards against a traceback in the log for each connection that breaks."""
     runtime = SimpleNamespace(name="shop", is_dev=False)
     intake = cast("Any", SimpleNamespace(runtime=runtime, sources={}))
@@ -36,7 +36,7 @@ async def test_who_leaves_while_a_button_is_pressed_is_no_error():
     assert sent == []
 
 
-async def test_who_leaves_in_the_middle_of_a_request_to_act_once_is_no_error():
+async def test_disconnect_during_an_idempotent_request_is_not_an_error():
     """Guards against the same in a program's own functions."""
 
     async def receive() -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Vendors: what they publish as examples verifies, and each is told apart from a forger."""
+"""Each provider verifies its published example and rejects forgeries."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ def lines(headers: dict[str, str]) -> dict[str, list[str]]:
     ],
     ids=["github", "slack", "svix", "square", "twilio", "sendgrid"],
 )
-def test_a_vendors_published_example_verifies_and_no_other_body(
+def test_providers_published_example_verifies_and_no_other_body(
     vendor, headers, body, now_s, monkeypatch
 ):
     """Guards against a signature that only our own tests can make."""
@@ -166,7 +166,7 @@ def test_while_a_secret_is_replaced_both_are_good_and_no_other(kind):
 
 
 @pytest.mark.parametrize("kind", [Square, Twilio])
-def test_a_vendor_that_signs_its_address_is_told_it_before_the_start(kind):
+def test_provider_that_signs_its_url_needs_it_at_startup(kind):
     """Guards against deliveries that are all refused behind a proxy, where the address is another."""
     with pytest.raises(ConfigurationError, match=rf"{kind.name.upper()}_WEBHOOK_URL.*url="):
         kind(OLD).load({})
@@ -177,7 +177,7 @@ def test_a_vendor_that_signs_its_address_is_told_it_before_the_start(kind):
 
 
 @pytest.mark.parametrize("kind", [Stripe, Slack, StandardWebhooks, Zendesk])
-def test_where_the_vendor_signs_a_time_an_old_delivery_is_refused(kind):
+def test_old_delivery_is_rejected_if_the_provider_signs_a_timestamp(kind):
     """Guards against a captured delivery that is sent again long after."""
     vendor = kind(OLD)
     headers, body = vendor.sign("paid", {}, id="e1", now_s=NOW_S)
@@ -199,7 +199,7 @@ def test_zendesks_time_is_a_date():
     assert isinstance(Zendesk(OLD).verify(headers, body, late_us), RejectedDelivery)
 
 
-def test_what_no_signature_covers_makes_no_new_event_of_twilios():
+def test_unsigned_changes_do_not_create_a_new_twilio_event():
     """Guards against a captured form whose fields come in another order, or end elsewhere."""
     twilio = Twilio(OLD, url="https://shop.example")
     headers, body = twilio.sign("message.received", {"Body": "10 EUR", "To": "+49"}, id="")
@@ -248,14 +248,14 @@ def test_a_click_in_slack_and_a_command_are_events():
 
 @pytest.mark.parametrize("kind", VENDORS)
 @pytest.mark.parametrize("given", [None, "", "short", ["", OLD]])
-def test_a_program_without_a_good_secret_is_imported_but_does_not_start(kind, given):
+def test_application_with_a_weak_secret_imports_but_does_not_start(kind, given):
     """Guards against a variable that is not set: anybody could sign, or nobody can import."""
     vendor = kind(given, **({"url": "https://shop.example"} if kind.signs_url else {}))
     with pytest.raises(ConfigurationError, match=kind.name):
         vendor.load({})
 
 
-def test_slacks_question_is_answered_with_its_challenge():
+def test_slack_url_verification_echoes_the_challenge():
     """Guards against an address that Slack refuses to send to."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     asked = {
@@ -270,7 +270,7 @@ def test_slacks_question_is_answered_with_its_challenge():
     assert (read.id, read.type) == ("Ev08", "app_mention")
 
 
-def test_two_functions_make_a_vendor():
+def test_two_functions_define_a_provider():
     """Guards against a check whose answer is taken for a yes because it is not empty."""
     acme = Webhook(
         "acme",
@@ -366,20 +366,20 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
     ],
     ids=["stripe", "github", "shopify", "square", "paystack", "zendesk", "sendgrid"],
 )
-def test_an_event_is_named_as_its_vendor_names_it(vendor, headers, body, event):
+def test_event_uses_its_providers_names(vendor, headers, body, event):
     """Guards against an id that changes between deliveries, or that is no id of the event."""
     (read,) = vendor.read(lines(headers), body)
     assert read._replace(data=None) == event
 
 
-def test_a_vendor_with_its_secret_signs_a_tests_delivery_before_the_program_starts() -> None:
+def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:
     """Guards against tests that have to know how a program starts."""
     headers, body = Stripe("whsec_of_the_tests_0123456789").sign("charge.refunded", {}, "evt_1")
     assert "stripe-signature" in headers
     assert b"evt_1" in body
 
 
-def test_a_program_says_what_its_people_call_the_thing_that_an_event_is_about():
+def test_subject_template_names_an_event():
     """Guards against events that nobody finds by the number of an order, and against one refused for it."""
     said = ["order/{metadata.order}", "invoice/{number}"]
     stripe = Stripe(OLD, subject=said)

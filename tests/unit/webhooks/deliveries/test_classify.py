@@ -1,4 +1,4 @@
-"""What becomes of an authentic event, and which payloads count as one."""
+"""Classification and fingerprints of authentic events."""
 
 from __future__ import annotations
 
@@ -44,11 +44,11 @@ def event(data=b'{"cents":5}', type="paid", **more):
     )
 
 
-def test_what_is_declared_is_accepted_with_its_data():
+def test_registered_type_is_accepted_with_its_data():
     assert classify(event(), SHOP) == AcceptedEvent(b'{"cents":5}')
 
 
-def test_what_is_ignored_says_why():
+def test_ignored_event_has_a_reason():
     assert classify(event(type="viewed"), SHOP) == IgnoredEvent("its type is ignored")
 
 
@@ -75,7 +75,7 @@ def test_every_payload_has_a_disposition_and_a_fingerprint(data, type):
     assert len(fingerprint_event(event(data, type)).digest) == 32
 
 
-def test_members_left_out_do_not_count_and_the_form_says_so():
+def test_excluded_members_are_omitted_and_change_the_scheme_name():
     out = (("meta", "attempt"),)
     one = event(b'{"meta":{"attempt":1,"x":2},"a":1}')
     two = event(b'{"a":1,"meta":{"x":2,"attempt":7}}')

@@ -1,4 +1,4 @@
-"""CloudEvents over HTTP: three modes, one meaning, and 400 for whatever is none."""
+"""CloudEvents over HTTP in binary, structured and batch mode."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_all_modes_of_one_event_have_one_identity_and_one_fingerprint():
     assert len({fingerprint_event(e) for e in (a, b, c, d)}) == 1
 
 
-def test_empty_bodies_and_missing_content_types_are_kept_as_bytes():
+def test_empty_bodies_and_missing_content_types_are_stored_as_bytes():
     assert binary(b"")[0].data == b""
     (event,) = binary(b"hello", content_type=None)
     assert (event.data, event.content_type) == (b"hello", None)
@@ -77,14 +77,14 @@ def test_a_body_without_any_sign_of_a_cloudevent_is_bad_syntax():
     assert refused(read(headers, b"123"))
 
 
-def test_data_that_mean_two_things_keep_an_exact_envelope_and_the_whole_document():
+def test_ambiguous_data_keeps_its_envelope_and_the_whole_document():
     body = b'{"id":"e","source":"s","type":"t","specversion":"1.0","data":{"a":1,"a":2}}'
     (event,) = structured(body)
     assert (event.id, event.data) == ("e", body)
     assert refused(structured(body.replace(b'"id":"e"', b'"id":"e","id":"f"')))
 
 
-def test_a_percent_encoded_attribute_is_what_it_encodes():
+def test_percent_encoded_attribute_is_decoded():
     (event,) = binary(subject="caf%C3%A9")
     assert event.subject == "café"
 
@@ -102,14 +102,14 @@ def test_a_percent_encoded_attribute_is_what_it_encodes():
         ("100%", "100%"),
     ],
 )
-def test_a_header_value_is_read_as_the_http_binding_says(sent, meant):
+def test_header_value_follows_the_http_binding(sent, meant):
     """Guards against one event with two identities, because its sender quoted or encoded a value."""
     (event,) = binary(subject=sent)
     assert event.subject == meant
 
 
 @pytest.mark.parametrize("sent", ["%C0%A0", "%ff", "a%C3", "%ED%A0%80", "caf\u00e9"])
-def test_a_header_value_that_is_no_utf_8_is_refused(sent):
+def test_header_value_that_is_not_utf_8_is_rejected(sent):
     """Guards against bytes that are no text but are kept as one."""
     assert refused(binary(subject=sent))
 
@@ -123,7 +123,7 @@ VALUES = st.sampled_from(["1.0", STRUCTURED, BATCH, "application/json", "", "%ff
 
 
 @given(st.dictionaries(NAMES, st.lists(VALUES, max_size=2)), st.binary(max_size=60))
-def test_whatever_arrives_is_read_or_refused_and_nothing_raises(headers, body):
+def test_arbitrary_request_is_parsed_or_rejected_without_raising(headers, body):
     result = read(headers, body)
     assert isinstance(result, RejectedDelivery) or all(
         isinstance(event, DeliveredEvent) for event in result
@@ -140,7 +140,7 @@ def test_whatever_arrives_is_read_or_refused_and_nothing_raises(headers, body):
         max_leaves=8,
     )
 )
-def test_whatever_document_arrives_is_read_or_refused(document):
+def test_arbitrary_document_is_parsed_or_rejected(document):
     for kind in (STRUCTURED, BATCH):
         result = structured(document, kind)
         assert isinstance(result, tuple | RejectedDelivery)
@@ -176,9 +176,7 @@ ENVELOPE = b'"specversion":"1.0","id":"e","source":"/s","type":"t"'
         ("bad_syntax", b"{" + ENVELOPE + b',"data":{"a":1,"a":2'),
     ],
 )
-def test_what_breaks_after_the_first_fault_or_is_no_text_is_refused_and_never_raised(
-    reason, body, kind
-):
+def test_later_syntax_errors_and_invalid_unicode_are_rejected_without_raising(reason, body, kind):
     whole = body if kind == STRUCTURED else b"[" + body + b"]"
     found = read({"content-type": [kind]}, whole)
     assert isinstance(found, RejectedDelivery)

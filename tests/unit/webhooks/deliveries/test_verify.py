@@ -1,4 +1,4 @@
-"""Signatures: over the raw bytes, by any key that is valid, within bounds, and never an exception."""
+"""Signature verification: raw bytes, key rotation, bounded work and malformed input."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def test_a_key_outside_its_time_signs_nothing():
         )
 
 
-def test_an_old_attempt_is_refused_unless_a_run_approves_it_and_a_wrong_signature_never_passes():
+def test_approved_replay_accepts_an_old_timestamp_but_never_a_wrong_signature():
     old = str(1767225610 - 360)
     signed = f"msg_0001.{old}.".encode() + BODY
     value = base64.b64encode(hmac.digest(ONE.secret, signed, hashlib.sha256)).decode()
@@ -167,27 +167,27 @@ def http_sink(**key):
         {"secret": b"", "public": b""},
     ],
 )
-def test_a_key_with_which_anybody_could_sign_is_refused_where_it_is_declared(declare, key):
+def test_insecure_key_is_rejected_at_construction(declare, key):
     """Guards against keys that prove nothing: empty, short, or cut while they were pasted."""
     with pytest.raises(ConfigurationError, match=r"k2: (secret|public)= (is empty|has \d+ bytes)"):
         declare(**key)
 
 
 @pytest.mark.parametrize("declare", [hmac_scheme, http_sink])
-def test_a_public_key_alone_is_refused_where_a_secret_signs(declare):
+def test_public_key_alone_is_rejected_for_hmac(declare):
     """Guards against HMAC with the empty secret of a key that has only its public half."""
     with pytest.raises(ConfigurationError, match="k2: secret= is empty"):
         declare(public=bytes(32))
 
 
 @pytest.mark.parametrize("secret", [b"whsec_", b"whsec_c2hvcnQ=", b"whsec_c2hvcnQgYXMgd2VsbA=="])
-def test_an_issued_secret_is_measured_by_what_it_stands_for(secret):
+def test_issued_secret_is_measured_after_decoding(secret):
     """Guards against secrets whose prefix and encoding make them look long enough."""
     with pytest.raises(ConfigurationError, match="k2: secret="):
         standard_scheme(secret=secret)
 
 
-def test_secrets_work_as_their_producers_issue_them():
+def test_secrets_work_in_their_providers_formats():
     """Guards against a 401 for each honest delivery after a secret was pasted as it was handed out.
 
     The first is the published example of Standard Webhooks, whose secret is base64 behind its prefix;
@@ -208,13 +208,13 @@ def test_secrets_work_as_their_producers_issue_them():
     assert key_of(vendor(f"t=1767225600,v1={value}", scheme=stripe)) == "issued"
 
 
-def test_a_secret_that_is_no_base64_behind_its_prefix_is_refused_in_one_sentence():
+def test_secret_with_invalid_base64_is_rejected_with_a_clear_error():
     """Guards against a secret that was cut or changed while it was pasted."""
     with pytest.raises(ConfigurationError, match="is not valid base64 after"):
         standard_scheme(secret=b"whsec_a secret with spaces in it")
 
 
-def test_a_body_is_digested_once_for_each_key_whatever_is_sent(monkeypatch):
+def test_body_is_hashed_once_per_key(monkeypatch):
     """Guards against one bogus request that costs a digest of its body for every token and key."""
     digests = []
     real = hmac.digest
