@@ -218,8 +218,8 @@ def test_a_late_success_after_mark_failed_is_an_incident(ledger_db):
         alerts = conn.execute(select(outbox.c.type).where(outbox.c.kind == "alert")).scalars()
         assert alerts.all() == ["contradiction"]
     assert sorted(map(tuple, opened)) == [
-        ("marked_failed", "warning"),
         ("contradiction", "critical"),
+        ("marked_failed", "warning"),
     ]
     with pytest.raises(ActionRejectedError, match="proof that it was executed"):
         ledger_db.transact(

@@ -9,15 +9,7 @@ import landed
 from landed.effects.models import EffectState
 
 SOURCE = Path(landed.__file__).parent
-PACKAGES = (
-    "effects/publishing",
-    "effects/queue",
-    "effects/reconciling",
-    "effects/records",
-    "effects/sending",
-    "effects/transactions",
-    "webhooks",
-)
+PACKAGES = ("effects", "inbox", "ops", "outbox", "worker")
 CREATES = ("effects/records.py", EffectState.PENDING)
 """An effect begins as pending."""
 
