@@ -181,6 +181,8 @@ class Landed:
         self._once: dict[Callable[..., Any], OnceFunction] = {}
         # Caches the inspection of undecorated functions, which takes longer than running them. It
         # is bounded because a caller may pass a new closure each time.
+        self._methods: dict[object, OnceFunction] = {}
+        """The methods under Django's ``method_decorator``, which decorates them at every request."""
         self._declared = lru_cache(_DECLARED_MAX)(self._declare)
         self._gateway: Gateway | None = None
         self._is_mounted = self._is_running = False
@@ -239,13 +241,22 @@ class Landed:
         def declared(found: Callable[..., Any]) -> Any:
             if not callable(found):
                 raise ConfigurationError(f"Write @landed.once or @landed.once(key={found!r}).")
+            options: Options = {"key": key, "wait": wait, "name": name, "fence": fence}
+            if _is_django_project():
+                from landed.django.views import decorate_method
+
+                bound = decorate_method(
+                    found, self._declare, options, _checked_caller(who), self._methods
+                )
+                if bound is not None:
+                    return bound
             refuse_routed(found, [*frame.f_globals.values(), *frame.f_locals.values()])
             if name is not None and any(name == other.name for other in self._once.values()):
                 raise ConfigurationError(
                     f"Two functions are named {name}, so they would share responses. Give "
                     f"{found.__name__} another name=."
                 )
-            once = self._declare(found, {"key": key, "wait": wait, "name": name, "fence": fence})
+            once = self._declare(found, options)
             wrapped = view(once, _checked_caller(who))
             self._once[wrapped] = once
             return wrapped
@@ -887,6 +898,10 @@ class Landed:
                 f"{function.__name__} takes no aggregate, and Landed has only an event log. To write to your own tables, "
                 f'pass your database too: Landed("{self.name}", sessionmaker(engine), log=...).'
             )
+        if _is_django_project():
+            from landed.django.once import DjangoFunction
+
+            return declare(self._key_store, function, options or {}, DjangoFunction)
         return declare(self._key_store, function, options or {})
 
     def _aggregates(self) -> ApplicationLog:

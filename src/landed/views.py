@@ -20,19 +20,16 @@ _LOGGER: Final = logging.getLogger("landed")
 
 def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., Any]:
     """Build the callable that ``@landed.once`` returns."""
-    is_async = inspect.iscoroutinefunction(once.function)
-    signature = inspect.Signature(once.parameters)
+    if "django" in sys.modules:
+        from landed.django import views
 
-    def call_directly(args: tuple[Any, ...], given: dict[str, Any]) -> Any:
-        if not callable(once.key):  # there is no key outside a request
-            return once.function(*args, **given)
-        arguments = dict(signature.bind_partial(*args, **given).arguments)
-        return (once.call_async if is_async else once.call)(None, arguments)
+        if views.is_view(once):
+            return views.make_view(once, caller, call_directly)
 
     @functools.wraps(once.function)
     def call(*args: Any, **given: Any) -> Any:
         if once.session in given:
-            return call_directly(args, given)
+            return call_directly(once, args, given)
         if "flask" in sys.modules:
             from landed import flask
 
@@ -42,16 +39,24 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., 
         if "django" in sys.modules:
             from landed.django import views
 
-            if views.is_request(once, args):
-                _refuse_async(once)
-                return views.answer(once, caller, args, given)
-        return call_directly(args, given)
+            if views.find_request(args, given) is not None:
+                return views.respond(once, caller, once.function, args, given)
+        return call_directly(once, args, given)
 
     if "fastapi" not in sys.modules:
         return call
     from landed.fastapi.once import make_endpoint
 
     return make_endpoint(once, caller, call)
+
+
+def call_directly(once: OnceFunction, args: tuple[Any, ...], given: dict[str, Any]) -> Any:
+    """Call a decorated function without HTTP, as a task queue does. A key function makes that idempotent."""
+    if not callable(once.key):  # there is no key outside a request
+        return once.function(*args, **given)
+    is_async = inspect.iscoroutinefunction(once.function)
+    arguments = dict(inspect.Signature(once.parameters).bind_partial(*args, **given).arguments)
+    return (once.call_async if is_async else once.call)(None, arguments)
 
 
 def refuse_routed(function: Callable[..., Any], places: Iterable[object]) -> None:

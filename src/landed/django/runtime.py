@@ -172,8 +172,10 @@ class DjangoRuntime(Runtime):
     def _connection(self) -> Iterator[Connection]:
         wrapper = connections[self.alias]
         is_autocommit = wrapper.get_autocommit()
+        # An idempotent view that was written for autocommit may continue after an error.
+        needs_block = is_autocommit or getattr(wrapper.savepoint_ids, "is_autocommit", False)
         with (
-            transaction.atomic(self.alias) if is_autocommit else nullcontext(),
+            transaction.atomic(self.alias) if needs_block else nullcontext(),
             _django_errors(wrapper),
             nullcontext(self.test_connection[1])
             if self.test_connection

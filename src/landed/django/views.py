@@ -1,134 +1,576 @@
-"""``@landed.once`` on a Django view, in Django's own transaction unless Landed was given a database."""
+"""``@landed.once`` on views of Django, Django REST framework (DRF) and django-ninja.
+
+The decorator sits on the handler, so authentication, permissions and throttling have already run. It builds
+the final response with the framework's own code, because the response must be stored before the commit.
+"""
 
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
-from typing import Any
+import inspect
+import json
+import traceback
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
 
+from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
+from django.conf import settings
+from django.core.exceptions import (
+    BadRequest,
+    MiddlewareNotUsed,
+    ObjectDoesNotExist,
+    PermissionDenied,
+    SuspiciousOperation,
+)
 from django.core.handlers.exception import response_for_exception
-from django.db import connection, transaction
+from django.db import connection
 from django.http import Http404, HttpRequest, HttpResponse, HttpResponseBase, JsonResponse
-from django.http.request import RawPostDataException
-from sqlalchemy import URL, Engine, create_engine, event
-from sqlalchemy.orm import Session
-from sqlalchemy.pool import NullPool
+from django.http.multipartparser import MultiPartParserError
+from django.template import TemplateDoesNotExist, loader
+from django.utils.html import format_html
+from django.utils.module_loading import import_string
+from django.views import View
+from sqlalchemy import URL
 
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected
-from landed._internal.fingerprint import join_parts
-from landed.idempotency.checks import no_stream
+from landed.django.once import DjangoFunction
+from landed.django.requests import fingerprint_request, read_form_keys
+from landed.idempotency.checks import dependency_of, no_stream
 from landed.idempotency.guard import StoredResponse
-from landed.idempotency.models import create_tables, request_fingerprint
-from landed.idempotency.once import OnceFunction
-from landed.idempotency.transaction import remember_tables
+from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, IdempotencyError, RejectionReason
+from landed.idempotency.once import OnceFunction, Options
+from landed.idempotency.transaction import IdempotentRequest, is_transient
+
+Caller = Callable[..., Any] | str
+
+_HANDLER_OF_HOOK: Final = {
+    "perform_create": "create",
+    "perform_update": "update",
+    "perform_destroy": "destroy",
+    "form_valid": "post",
+}
+"""A retry must not repeat the validation that precedes these methods, so their handler is protected."""
+_CLIENT_ERRORS: Final = (
+    Http404,
+    PermissionDenied,
+    BadRequest,
+    SuspiciousOperation,
+    MultiPartParserError,
+)
+_ACTIVE: Final = "_landed_is_active"
+_OPERATION: Final = "_landed_operation"
+_CHECKED_OBJECT: Final = ("landed-checked-object", "1")
+"""Stored with the response and never sent: the original request called ``get_object()``."""
+_PAGE: Final = (
+    '<!doctype html><html lang="en"><meta charset="utf-8">'
+    '<meta name="viewport" content="width=device-width"><title>{0}</title><main><h1>{0}</h1><p>{1}</p></main>'
+)
+_FORM_MESSAGES: Final[dict[str, str]] = {
+    RejectionReason.KEY_REUSED: "This form was already submitted. To submit it again, go back and reload it.",
+    RejectionReason.KEY_IN_USE: "Your submission is still being processed. Reload this page in a moment.",
+    RejectionReason.TEMPORARILY_UNAVAILABLE: "The server is busy. Reload this page in a moment.",
+    RejectionReason.KEY_INVALID: (
+        "The form has no valid idempotency key. Its template needs {% idempotency_key %}."
+    ),
+}
 
 
-class _RolledBackError(Exception):
-    """The view returned an error response from a transaction that Django marked for rollback."""
-
-    def __init__(self, response: StoredResponse) -> None:
-        super().__init__(response.status)
-        self.response = response
+# --- Decorating ---------------------------------------------------------------------------------
 
 
-def answer(
-    once: OnceFunction,
-    caller: Callable[..., Any] | str,
-    args: tuple[Any, ...],
-    given: dict[str, Any],
-) -> Any:
-    """Answer a request of Django; the view's arguments are as Django gives them."""
-    request: HttpRequest = args[0]
-    names = [parameter.name for parameter in once.parameters]
-    given = {**dict(zip(names, args, strict=False)), **given}
-    made: list[Any] = []
-
-    def answer_of(returned: Any) -> StoredResponse:
-        is_response = isinstance(returned, HttpResponseBase)
-        response = returned if is_response else JsonResponse(returned, safe=False)
-        if response.streaming:
-            raise no_stream(once.function)
-        if hasattr(response, "render"):  # a template's, which is rendered late
-            response.render()
-        made.append(response)
-        return StoredResponse.of_headers(response.status_code, response.content, response.items())
-
-    def answer_of_returned(returned: Any) -> StoredResponse:
-        stored = answer_of(returned)
-        if once.is_djangos and transaction.get_rollback():
-            # Django would undo rows and key without a word, and send this answer all the same.
-            if stored.status >= 400:
-                raise _RolledBackError(stored)
-            raise ConfigurationError(
-                f"{once.function.__name__} answers {stored.status}, but Django will roll its changes "
-                "back: catch a database error around `with transaction.atomic():`, and call "
-                "set_rollback(True) within such a block, so that only the block is undone"
-            )
-        return stored
-
-    def refusal_of(error: Exception) -> StoredResponse | None:
-        if isinstance(error, _RolledBackError):
-            return error.response
-        if isinstance(error, Http404):
-            return answer_of(response_for_exception(request, error))
-        return answer_of(_problem(error)) if isinstance(error, Rejected) else None
-
-    try:
-        fingerprint = request_fingerprint(
-            request.method or "",
-            request.path,
-            request.META.get("QUERY_STRING", ""),
-            request.headers.get("content-type", ""),
-            _body(request),
-            host=request.headers.get("host", ""),
-        )
-        who = caller(request) if callable(caller) else caller
-        asked = once.http_request(who, request.headers.items(), fingerprint, given)
-        with _session() if once.is_djangos else nullcontext() as session:
-            result = once.run(asked, given, answer_of_returned, refusal_of, session=session)
-    except Rejected as refused:
-        return _problem(refused)
-    kept = result.response
-    if result.is_replayed:
-        response = HttpResponse(kept.body, kept.content_type or None, kept.status)
-        for name, value in kept.headers:
-            response[name] = value
-    else:
-        response = made[-1]
-    response["Idempotent-Replayed"] = "true" if result.is_replayed else "false"
-    return response
+def is_view(once: OnceFunction) -> bool:
+    """Return whether a function uses the ORM, or has the signature of a Django view."""
+    if isinstance(once, DjangoFunction):
+        return True
+    first = next((p for p in once.parameters if p.name != "self"), None)
+    if not settings.configured or first is None or any(map(dependency_of, once.parameters)):
+        return False
+    if first.annotation in (first.empty, Any) or isinstance(first.annotation, str):
+        return first.name == "request"
+    packages = {
+        kind.__module__.partition(".")[0] for kind in getattr(first.annotation, "__mro__", ())
+    }
+    return not packages.isdisjoint({"django", "rest_framework"})
 
 
-def is_request(once: OnceFunction, args: tuple[Any, ...]) -> bool:
-    """Say whether Django calls, and not the program itself.
+def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) -> Any:
+    """Build the decorated view. Calls without a request go to ``direct``.
 
     Raises:
-        ConfigurationError: Django REST framework does, which answers its requests by itself.
+        ConfigurationError: A retry would skip the view's access checks.
     """
-    if args and isinstance(getattr(args[0], "_request", None), HttpRequest):
+    function = once.function
+    _check_order(function)
+    if function.__name__ in _HANDLER_OF_HOOK and once.parameters[0].name == "self":
+        return _Hook(once, caller)
+
+    def view(*args: Any, **given: Any) -> Any:
+        if find_request(args, given) is not None:
+            return respond(once, caller, function, args, given)
+        if args and isinstance(args[0], View) and not callable(once.key):
+            raise _not_a_handler(function)
+        return direct(once, args, given)
+
+    async def async_view(*args: Any, **given: Any) -> Any:
+        return await view(*args, **given)
+
+    wrapper: Any = functools.wraps(function)(async_view if iscoroutinefunction(function) else view)
+    # django-ninja would resolve string annotations in this module.
+    wrapper.__signature__ = inspect.Signature(
+        [p for p in once.parameters if p.name != once.session]
+    )
+    others = getattr(function, "_ninja_contribute_to_operation", [])
+    wrapper._ninja_contribute_to_operation = [_record_operation, *others]
+    return wrapper
+
+
+def decorate_method(
+    function: Callable[..., Any],
+    declare: Callable[[Callable[..., Any], Options], OnceFunction],
+    options: Options,
+    caller: Caller,
+    declared: dict[object, OnceFunction],
+) -> Any:
+    """Decorate what ``method_decorator`` passes, or return ``None`` for any other function.
+
+    It passes a placeholder at startup, and a bound method at every request. ``declared`` caches those.
+    """
+    if getattr(function, "__qualname__", "") == "_update_method_wrapper.<locals>.dummy":
+        declare(function, options)  # only to validate the options
+        return function
+    found: Any = inspect.unwrap(function, stop=lambda each: isinstance(each, functools.partial))
+    if not (hasattr(found, "__wrapped__") and inspect.ismethod(found.func)):
+        return None
+    instance, method = found.func.__self__, found.func.__func__
+    kind = type(instance)
+    if (identity := (kind, method, *options.values())) not in declared:
+        # The method may be inherited, as `create` is by every ViewSet.
+        name = options.get("name") or f"{kind.__module__}.{kind.__qualname__}.{method.__name__}"
+        declared[identity] = declare(method, {**options, "name": name})
+    once = declared[identity]
+
+    @functools.wraps(function)
+    def view(*args: Any, **given: Any) -> Any:
+        if find_request(args, given) is None:
+            raise _not_a_handler(function)
+        return respond(once, caller, function, args, given, instance)
+
+    return view
+
+
+class _Hook:
+    """A decorated ``perform_create`` or ``form_valid``, which protects the handler that calls it."""
+
+    def __init__(self, once: OnceFunction, caller: Caller) -> None:
+        self._once, self._caller = once, caller
+        for option in (once.key, once.fence):
+            if callable(option) and set(inspect.signature(option).parameters) - {"self", "request"}:
+                raise ConfigurationError(
+                    f"The key of {once.function.__name__} is needed before its arguments exist. Derive it "
+                    'from the request: key=lambda request: request.data["cart"].'
+                )
+
+    def __call__(self, *_args: Any, **_given: Any) -> Any:
         raise ConfigurationError(
-            f"{once.function.__name__} gets a request of Django REST framework: write @landed.once above "
-            "@api_view"
+            f"Another decorator hides @landed.once on {self._once.function.__name__}. Write "
+            "@landed.once above it, or decorate the handler."
         )
-    return bool(args) and isinstance(args[0], HttpRequest)
+
+    def __set_name__(self, owner: Any, name: str) -> None:
+        once, caller, handler_name = self._once, self._caller, _HANDLER_OF_HOOK[name]
+        own = vars(owner).get(handler_name)
+
+        @functools.wraps(own or getattr(owner, handler_name, once.function))
+        def handler(view: Any, /, *args: Any, **given: Any) -> Any:
+            inner = own.__get__(view) if own else getattr(super(owner, view), handler_name)
+            return respond(once, caller, inner, args, given, view)
+
+        @functools.wraps(once.function)
+        def hook(view: Any, /, *args: Any, **given: Any) -> Any:
+            if not vars(_unwrap(view.request)).get(_ACTIVE):
+                raise ConfigurationError(
+                    f"{type(view).__name__}.{name} was called outside of {owner.__name__}.{handler_name}, "
+                    "so a retry would repeat it. Add @landed.once to the method that handles this request."
+                )
+            return once.function(view, *args, **given)
+
+        handler.__name__ = handler_name
+        setattr(owner, handler_name, handler)
+        setattr(owner, name, hook)
 
 
-def _body(request: HttpRequest) -> bytes:
-    """The raw body; of a form that a middleware has read, its fields."""
-    try:
-        return bytes(request.body)
-    except RawPostDataException:
-        parts = [part.encode() for name, values in request.POST.lists() for part in [name, *values]]
-        for name, files in request.FILES.lists():
-            for file in files:
-                parts += [name.encode(), (file.name or "").encode(), file.read()]
-                file.seek(0)
-        return join_parts(parts)
+def _check_order(function: Callable[..., Any]) -> None:
+    name = getattr(function, "__name__", "view")
+    is_operation = type(getattr(function, "__self__", None)).__module__ == "ninja.operation"
+    if is_operation or hasattr(function, "_ninja_operation"):
+        fix = "Write @landed.once directly below @api.post(...), without decorate_view."
+    elif view_class := getattr(function, "cls", None) or getattr(function, "view_class", None):
+        name = view_class.__name__
+        fix = (
+            "Write @landed.once below @api_view. For a class, write it on the handler, or write "
+            '@method_decorator(landed.once, name="dispatch") on the class.'
+        )
+    elif hasattr(function, "login_url"):
+        fix = (
+            "Write @landed.once below @login_required, @permission_required and @user_passes_test."
+        )
+    else:
+        return
+    raise ConfigurationError(f"A retry of {name} would skip its access checks. {fix}")
 
 
-def _problem(refused: Rejected) -> HttpResponse:
-    return HttpResponse(refused.document(), PROBLEM_TYPE, refused.status, headers=refused.headers)
+def _not_a_handler(function: Callable[..., Any]) -> ConfigurationError:
+    return ConfigurationError(
+        f"{function.__qualname__} does not receive the request, so it has no idempotency key. Write "
+        "@landed.once on the method that handles the request, such as post or create."
+    )
+
+
+def _record_operation(operation: Any) -> None:
+    """Make a django-ninja operation known to its requests. A router copies it for each of its mounts."""
+    from ninja.decorators import decorate_view  # noqa: PLC0415  # only ninja calls this
+
+    def decorate(run: Any) -> Any:
+        @functools.wraps(run)
+        def run_recorded(request: HttpRequest, *args: Any, **given: Any) -> Any:
+            vars(request)[_OPERATION] = inspect.unwrap(run).__self__
+            return run(request, *args, **given)
+
+        return markcoroutinefunction(run_recorded) if iscoroutinefunction(run) else run_recorded
+
+    def placeholder() -> None: ...
+
+    vars(placeholder)["_ninja_operation"] = operation
+    decorate_view(decorate)(placeholder)
+
+
+# --- Responding ---------------------------------------------------------------------------------
+
+
+def find_request(args: tuple[Any, ...], given: dict[str, Any]) -> Any:
+    """Return the request among the arguments of a function or method, or ``None``."""
+    candidates = (*args[:2], given.get("request"))
+    return next((each for each in candidates if isinstance(_unwrap(each), HttpRequest)), None)
+
+
+def respond(
+    once: OnceFunction,
+    caller: Caller,
+    function: Callable[..., Any],
+    args: tuple[Any, ...],
+    given: dict[str, Any],
+    view: Any = None,
+) -> Any:
+    """Call a view at most once per key. Returns an awaitable if ``function`` is async."""
+    request = find_request(args, given)
+    if view is None and args and isinstance(args[0], View):
+        view = args[0]
+    raw, is_orm = _unwrap(request), isinstance(once, DjangoFunction)
+    # A protected handler may call another, as partial_update calls update.
+    if is_orm and (request.method in SAFE_METHODS or vars(raw).get(_ACTIVE)):
+        return function(*args, **given)
+    if view is not None and function.__name__ == "dispatch":
+        _protect_handler(once, caller, view, request.method.lower())
+        return function(*args, **given)
+    _check_order(function)
+    kind = (
+        _RestExchange
+        if raw is not request
+        else _NinjaExchange
+        if _OPERATION in vars(raw)
+        else _Exchange
+    )
+    exchange = kind(once.with_function(function, args), caller, request, view)
+    names = [p.name for p in once.parameters if p.name != "self" and p.kind is not p.VAR_POSITIONAL]
+    positional = dict(zip(names, (each for each in args if each is not view), strict=False))
+    defaults = {p.name: p.default for p in once.parameters if p.default is not p.empty}
+    arguments = {**defaults, **positional, **given, "self": view, "request": request}
+    if not iscoroutinefunction(function):
+        return exchange.run(given, arguments)
+    if once.session is not None:
+        raise ConfigurationError(
+            f"{function.__name__} is an async Django view with a SQLAlchemy session. Write `def`."
+        )
+    return sync_to_async(exchange.run)(given, arguments)
+
+
+def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str) -> None:
+    """Protect the handler instead of ``dispatch``, which also runs the access checks."""
+    if not any(hasattr(view, each) for each in ("post", "put", "patch", "delete", "get")):
+        raise _not_a_handler(view.dispatch)
+    if method in view.http_method_names and (handler := getattr(view, method, None)):
+
+        @functools.wraps(handler)
+        def protected(*args: Any, **given: Any) -> Any:
+            return respond(once, caller, handler, args, given, view)
+
+        setattr(view, method, protected)
+
+
+def _unwrap(request: Any) -> Any:
+    """Return the Django request inside a DRF request."""
+    return request if isinstance(request, HttpRequest) else getattr(request, "_request", None)
+
+
+class _Exchange:
+    """One request to a Django view."""
+
+    _catcher = "django.core.handlers.base"
+    """The module that converts the view's exception to a response."""
+
+    def __init__(self, once: OnceFunction, caller: Caller, request: Any, view: Any) -> None:
+        self._once, self._caller, self._view = once, caller, view
+        self._request, self._raw = request, _unwrap(request)
+        self._response: Any = None
+        self._given: dict[str, Any] = {}
+        self._has_form_key = self._has_checked_object = False
+
+    def run(self, given: dict[str, Any], arguments: dict[str, Any]) -> Any:
+        """Return the view's response, the stored response, or a rejection."""
+        once, self._given = self._once, given
+        options: dict[str, Any] = {"http": self} if isinstance(once, DjangoFunction) else {}
+        try:
+            identity = self._identify(arguments)
+            self._observe_get_object()
+            vars(self._raw)[_ACTIVE] = True
+            result = once.run(identity, given, self._render, self._render_error, **options)
+        except Rejected as rejection:
+            return self._send(self._reject(rejection))
+        finally:
+            vars(self._raw).pop(_ACTIVE, None)
+        response = self._replay(result.response) if result.is_replayed else self._response
+        response["Idempotent-Replayed"] = "true" if result.is_replayed else "false"
+        return self._send(response)
+
+    def is_atomic(self, alias: str) -> bool:
+        """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
+        match = getattr(self._raw, "resolver_match", None)
+        if match is None or not settings.DATABASES[alias].get("ATOMIC_REQUESTS"):
+            return False
+        return alias not in getattr(match.func, "_non_atomic_requests", ())
+
+    def is_error_contained(self, *, is_atomic_request: bool) -> bool:
+        """Return whether the view's exception becomes a response before it leaves any atomic block."""
+        if is_atomic_request:
+            return self._catcher != _Exchange._catcher
+        # The block is a middleware's or is around dispatch(), unless other code runs in between.
+        for frame, _line in traceback.walk_stack(None):
+            module = frame.f_globals.get("__name__", "")
+            if module == self._catcher:
+                return True
+            if not module.startswith(("landed.", "django.", "rest_framework.", "ninja.")):
+                break
+        return False
+
+    def asks_for_correction(self, response: StoredResponse) -> bool:
+        """Return whether a submitted form got another form as its response."""
+        return self._has_form_key and f'name="{FORM_FIELD}"'.encode() in response.body
+
+    def _identify(self, arguments: dict[str, Any]) -> IdempotentRequest:
+        if (
+            self._request.method in SAFE_METHODS
+        ):  # the function still needs its session or aggregates
+            return IdempotentRequest("", None, b"")
+        caller = self._caller(self._request) if callable(self._caller) else self._caller
+        headers = list(self._raw.headers.items())
+        if "Idempotency-Key" not in self._raw.headers and not callable(self._once.key):
+            keys = read_form_keys(self._request)
+            self._has_form_key = bool(keys)
+            headers += [("Idempotency-Key", key) for key in keys]
+        fingerprint = fingerprint_request(self._raw, self._request)
+        return self._once.http_request(caller, headers, fingerprint, arguments)
+
+    # --- The first request ----------------------------------------------------------------------
+
+    def _render(self, returned: Any) -> StoredResponse:
+        return self._record(self._to_response(returned))
+
+    def _render_error(self, error: Exception) -> StoredResponse | None:
+        if isinstance(error, IdempotencyError) or is_transient(error):
+            return None
+        if isinstance(error, Rejected):
+            return self._record(self._reject(error))
+        response = self._handle(error)
+        return None if response is None else self._record(response)
+
+    def _record(self, response: Any) -> StoredResponse:
+        if response.streaming:
+            raise no_stream(self._once.function)
+        if callable(getattr(response, "render", None)):
+            for hook in self._middleware("process_template_response"):
+                response = hook(self._raw, response)
+            response = response.render()
+        self._response = response
+        headers = [*response.items(), *([_CHECKED_OBJECT] if self._has_checked_object else [])]
+        return StoredResponse.of_headers(response.status_code, response.content, headers)
+
+    def _to_response(self, returned: Any) -> Any:
+        if isinstance(returned, HttpResponseBase):
+            return returned
+        if isinstance(self._once, DjangoFunction):
+            raise ValueError(  # noqa: TRY004  # as Django does
+                f"The view {self._once.stable_name} returned {type(returned).__name__}, not an HttpResponse."
+            )
+        return JsonResponse(returned, safe=False)
+
+    def _handle(self, error: Exception) -> Any:
+        """Return the response that Django gives a client error, or ``None`` for other exceptions."""
+        self._catcher = _Exchange._catcher
+        if not isinstance(error, _CLIENT_ERRORS):
+            return None
+        for hook in self._middleware("process_exception"):
+            if response := hook(self._raw, error):
+                return response
+        return response_for_exception(self._raw, error)
+
+    def _middleware(self, name: str) -> list[Any]:
+        if getattr(self._raw, "resolver_match", None) is None:  # a test called the view directly
+            return []
+        return _load_hooks(tuple(settings.MIDDLEWARE), name)
+
+    def _observe_get_object(self) -> None:
+        if (get_object := getattr(self._view, "get_object", None)) is None:
+            return
+
+        def observed(*args: Any, **given: Any) -> Any:
+            found = get_object(*args, **given)
+            self._has_checked_object |= not args and not given
+            return found
+
+        self._view.get_object = observed
+
+    # --- Retries and rejections -----------------------------------------------------------------
+
+    def _replay(self, stored: StoredResponse) -> Any:
+        if _CHECKED_OBJECT in stored.headers:
+            self._check_object()
+        response = HttpResponse(stored.body, stored.content_type or None, stored.status)
+        if not stored.content_type:
+            del response["Content-Type"]
+        for name, value in stored.headers:
+            if (name, value) != _CHECKED_OBJECT:
+                response[name] = value
+        if "Location" in response:
+            response.url = response["Location"]  # as on a redirect, which tests read
+        return response
+
+    def _check_object(self) -> None:
+        """Check the object permissions, which a generic view checks inside its handler."""
+        try:
+            self._view.get_object()
+        except Exception as e:
+            is_missing = isinstance(e, Http404 | ObjectDoesNotExist)
+            status = 404 if is_missing else getattr(e, "status_code", 500)
+            # Without callers, a 404 may be how the view hides the object from a stranger.
+            is_known = callable(self._caller) or self._request.method == "DELETE"
+            if not (is_known and self._once.replays_despite(status)):
+                raise
+
+    def _reject(self, rejection: Rejected) -> Any:
+        status, headers = rejection.status, rejection.headers
+        if "text/html" not in self._raw.headers.get("Accept", ""):
+            return HttpResponse(rejection.document(), PROBLEM_TYPE, status, headers=headers)
+        message = _FORM_MESSAGES.get(rejection.code) or rejection.detail or rejection.code
+        try:
+            context = {"rejection": rejection, "message": message}
+            page = loader.render_to_string("landed/rejected.html", context, self._raw)
+        except TemplateDoesNotExist:
+            page = format_html(_PAGE, f"Error {status}", message)
+        return HttpResponse(page, status=status, headers=headers)
+
+    def _send(self, response: Any) -> Any:
+        return response
+
+
+class _RestExchange(_Exchange):
+    """One request to a DRF view."""
+
+    _catcher = "rest_framework.views"
+
+    def __init__(self, once: OnceFunction, caller: Caller, request: Any, _view: Any) -> None:
+        super().__init__(once, caller, request, request.parser_context["view"])
+
+    def _to_response(self, returned: Any) -> Any:
+        view = self._view
+        if not isinstance(self._once, DjangoFunction):
+            returned = super()._to_response(returned)
+        return view.finalize_response(self._request, returned, *view.args, **view.kwargs)
+
+    def _handle(self, error: Exception) -> Any:
+        try:
+            response = self._view.handle_exception(error)
+        except Exception as e:
+            if e is not error:
+                raise
+            # Keep dispatch() from calling the application's exception handler a second time.
+            handle = self._view.handle_exception
+            self._view.handle_exception = lambda e: _reraise(e) if e is error else handle(e)
+            return super()._handle(error)
+        return self._to_response(response)
+
+    def _send(self, response: Any) -> Any:
+        """Keep ``dispatch`` from finalizing the response again."""
+        view, finalize = self._view, self._view.finalize_response
+        if not hasattr(response, "data"):
+            response.data = None
+            with suppress(ValueError):
+                response.data = json.loads(response.content)
+        data = repr(response.data)
+        for name, value in view.headers.items():
+            response.headers.setdefault(name, value)
+
+        def finalize_others(request: Any, final: Any, *args: Any, **given: Any) -> Any:
+            if final is not response:
+                return finalize(request, final, *args, **given)
+            if repr(response.data) != data:
+                raise ConfigurationError(
+                    f"{type(view).__name__} changes response.data after {self._once.function.__name__} has "
+                    "stored the response. Add @landed.once to the method that makes this change."
+                )
+            return response
+
+        view.finalize_response = finalize_others
+        return response
+
+
+class _NinjaExchange(_Exchange):
+    """One request to a django-ninja operation."""
+
+    _catcher = "ninja.operation"
+
+    def _to_response(self, returned: Any) -> Any:
+        operation = vars(self._raw)[_OPERATION]
+        if getattr(operation, "stream_format", None):
+            raise no_stream(self._once.function)
+        temporal = self._given.get(operation.signature.response_arg or "")
+        if temporal is None:
+            temporal = operation.api.create_temporal_response(self._raw)
+        return operation._result_to_response(self._raw, returned, temporal)
+
+    def _handle(self, error: Exception) -> Any:
+        try:
+            return vars(self._raw)[_OPERATION].api.on_exception(self._raw, error)
+        except Exception as e:
+            if e is not error:
+                raise
+            return super()._handle(error)
+
+
+def _reraise(error: Exception) -> None:
+    raise error
+
+
+@functools.cache
+def _load_hooks(paths: tuple[str, ...], name: str) -> list[Any]:
+    """Return the middleware methods that Django would call only after the commit, in its order."""
+    hooks = []
+    for factory in map(import_string, reversed(paths)):
+        if hasattr(factory, name):
+            with suppress(MiddlewareNotUsed):
+                hook = getattr(factory(lambda _request: None), name)
+                hooks.append(async_to_sync(hook) if iscoroutinefunction(hook) else hook)
+    return hooks
 
 
 def database_url() -> URL:
@@ -144,70 +586,3 @@ def database_url() -> URL:
         str(told["NAME"]),
         {n: v for n, v in told.get("OPTIONS", {}).items() if isinstance(v, str)},
     )
-
-
-# --- Django's own transaction ---------------------------------------------------------------------
-
-
-@contextmanager
-def _session() -> Iterator[Session]:
-    """A session within ``transaction.atomic()``: what it commits is a savepoint there."""
-    engine = _engine(connection.provider)
-    if not connection.in_atomic_block:  # a test's block would take the tables away again
-        _prepare(engine)
-    with (
-        transaction.atomic(),
-        engine.connect() as conn,
-        conn.begin(),
-        Session(conn) as session,
-    ):
-        before = len(connection.run_on_commit)
-
-        @event.listens_for(conn, "rollback_savepoint")
-        def _undone(*_: object) -> None:
-            """Tell Django, which knows nothing of this savepoint."""
-            del connection.run_on_commit[before:]
-            transaction.set_rollback(False)
-
-        yield session
-
-
-@functools.cache
-def _engine(provider: str) -> Engine:
-    """SQLAlchemy on the connection that Django has open in this thread."""
-    is_sqlite = provider == "sqlite"
-    return create_engine(
-        "sqlite://" if is_sqlite else "postgresql+psycopg://",
-        creator=lambda: _Borrowed(connection.connection),
-        poolclass=NullPool,
-        **({} if is_sqlite else {"use_native_hstore": False}),
-    )
-
-
-@functools.cache
-def _prepare(engine: Engine) -> None:
-    with transaction.atomic(), engine.connect() as conn:
-        create_tables(conn)
-    remember_tables(engine)
-
-
-class _Borrowed:
-    """A driver's connection whose transaction is Django's to end."""
-
-    def __init__(self, real: Any) -> None:
-        object.__setattr__(self, "_real", real)
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._real, name)
-
-    def __setattr__(self, name: str, value: object) -> None:
-        setattr(self._real, name, value)
-
-    def commit(self) -> None:
-        """Django does, when the view has ended."""
-
-    def rollback(self) -> None:
-        """Django does, if the view raises."""
-
-    def close(self) -> None:
-        """Django keeps it open."""

@@ -31,7 +31,6 @@ from landed._internal.errors import (
     ConfigurationError,
     LandedError,
     Rejected,
-    is_final,
 )
 from landed._internal.fingerprint import digest_parts
 from landed.idempotency.checks import no_stream
@@ -493,10 +492,9 @@ class Exchange:
     async def _replay_if_completed(self, status: int) -> None:
         """Replay the stored response if a dependency or validator rejected the retry of a completed request."""
         route = self._route
-        if not is_final(status) or status in (405, 413):
+        if not route.once.replays_despite(status) or status in (405, 413):
             return
-        # A derived key is no secret, so it must not get past a check that rejects with 400 or 404.
-        if callable(route.once.key) or "idempotency-key" not in Headers(scope=self.scope):
+        if "idempotency-key" not in Headers(scope=self.scope):
             return
         self._has_key = True
         await route.find_response(self)

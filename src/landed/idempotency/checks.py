@@ -6,6 +6,7 @@ import ast
 import collections.abc
 import functools
 import inspect
+import sys
 import textwrap
 import types
 import typing
@@ -45,6 +46,9 @@ def hints_of(function: Callable[..., Any], *, include_extras: bool = True) -> di
         try:
             hints |= typing.get_type_hints(single, namespace, include_extras=include_extras)
         except NameError as e:
+            if "django" in sys.modules and next(iter(parameters), "") in ("self", "request"):
+                hints[name] = annotation if name in parameters else Any  # Django does not read them
+                continue
             if name not in parameters or dependency_of(parameters[name]) is None:
                 raise ConfigurationError(
                     f"The annotations of {function.__name__} are read at startup, and {e}. Import it at "
@@ -66,7 +70,7 @@ def dependency_of(parameter: inspect.Parameter) -> Callable[..., Any] | None:
 
 def check(
     function: Callable[..., Any],
-    names: Sequence[str],
+    parameters: Sequence[inspect.Parameter],
     required_type: Any,
     *,
     key: object,
@@ -76,7 +80,7 @@ def check(
 
     Args:
         function: the declared function.
-        names: its parameters.
+        parameters: its parameters.
         required_type: the type that it must return.
         key: see ``KeyPolicy``.
         fence: see ``FencePolicy``.
@@ -85,17 +89,20 @@ def check(
         ConfigurationError: the function cannot be made idempotent. The message shows the fix.
     """
     name = function.__name__
-    if names[:1] == ["self"]:
+    names = [parameter.name for parameter in parameters]
+    if names[:1] == ["self"] and any(map(dependency_of, parameters)):
         raise ConfigurationError(
-            f"{name} is a method, which @landed.once does not support. Decorate a function instead, and "
-            "call the method from it."
+            f"{name} is a method, which @landed.once does not support with FastAPI. Decorate a function "
+            "instead, and call the method from it."
         )
+    known = {*names, "request"} if "self" in names else set(names)  # a view class has its request
+    takes_any = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters)
     for option, value, choices in (
         ("key", key, ("required", "optional")),
         ("fence", fence, (None, "header")),
     ):
         if callable(value):
-            for missing in inspect.signature(value).parameters.keys() - set(names):
+            for missing in () if takes_any else inspect.signature(value).parameters.keys() - known:
                 raise ConfigurationError(
                     f"The {option} function takes `{missing}`, which is not a parameter of {name}. The "
                     f"parameters are: {', '.join(names)}."

@@ -77,7 +77,7 @@ def _id_of(caller: object) -> object:
     state = None if is_identifier(caller) else inspect(caller, raiseerr=False)
     if isinstance(state, InstanceState) and state.identity is not None:
         return state.identity  # reading an expired attribute would run a query
-    return getattr(caller, "id", caller)
+    return getattr(caller, "id", getattr(caller, "pk", caller))
 
 
 def scope_of(application: str, caller: str | None) -> str:

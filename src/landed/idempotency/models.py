@@ -111,6 +111,8 @@ def database_busy() -> IdempotencyError:
 
 T = TypeVar("T")
 
+FORM_FIELD: Final = "idempotency_key"
+SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE"})
 _PORT: Final = re.compile(r":\d+$")
 _BOUNDARY: Final = re.compile(r'boundary="?([^";]+)', re.IGNORECASE)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import functools
 import inspect
 import sys
@@ -11,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, Literal, TypedDict
+from typing import Any, Final, Literal, Self, TypedDict
 from uuid import UUID
 
 import msgspec
@@ -54,7 +55,7 @@ RenderError = Callable[[Exception], StoredResponse | None]
 
 WAIT_S: Final = 5.0
 """Seconds that a duplicate waits for the original request before it is rejected."""
-_ATTEMPTS_MAX: Final = 5
+ATTEMPTS_MAX: Final = 5
 """The attempts for a call without HTTP, which has no client to retry it."""
 _VERSION_MAX: Final = 2**63 - 1
 
@@ -87,8 +88,7 @@ class OnceFunction:
     fence: FencePolicy = None
 
     def __post_init__(self) -> None:
-        names = [parameter.name for parameter in self.parameters]
-        check(self.function, names, self.required_type, key=self.key, fence=self.fence)
+        check(self.function, self.parameters, self.required_type, key=self.key, fence=self.fence)
         if not self.wait >= 0:
             raise ConfigurationError(f"The wait must be 0 seconds or more, not {self.wait!r}.")
 
@@ -101,11 +101,6 @@ class OnceFunction:
     def writes_events(self) -> bool:
         """Whether the function takes aggregates instead of a session."""
         return False
-
-    @property
-    def is_djangos(self) -> bool:
-        """Whether the function writes through Django's ORM."""
-        return self.session is None
 
     @property
     def is_async(self) -> bool:
@@ -151,6 +146,19 @@ class OnceFunction:
             None if arguments is None else fence or self._derive_fence(arguments),
             read_expiry(lines),
         )
+
+    def replays_despite(self, status: int) -> bool:
+        """Return whether the retry of a completed request is replayed although a check rejects it.
+
+        A derived key is no secret, so it must not get past a check that rejects with 400 or 404.
+        """
+        return is_final(status) and not callable(self.key)
+
+    def with_function(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Self:
+        """Return a copy that calls ``function`` instead, with ``args`` before the named arguments."""
+        bound, partial = copy.copy(self), functools.partial(function, *args)
+        vars(bound).update(function=functools.wraps(self.function)(partial), name=self.stable_name)
+        return bound
 
     def direct_request(
         self, key: object, arguments: Mapping[str, Any], caller: object = None
@@ -225,7 +233,6 @@ class OnceFunction:
         render: Render,
         render_error: RenderError,
         *,
-        session: Session | None = None,
         is_retrying: bool = False,
     ) -> Result:
         """Call the function once for a request, or return the stored response.
@@ -235,7 +242,6 @@ class OnceFunction:
             arguments: the function's arguments. Landed opens the session if they contain none.
             render: converts the return value to a response.
             render_error: converts an exception to a response, or returns ``None`` to re-raise it.
-            session: a session on the transaction that the function writes to through Django.
             is_retrying: retry transient database failures instead of rejecting the call.
 
         Raises:
@@ -246,7 +252,7 @@ class OnceFunction:
         queued = request.key and self.store.queue.lock(_queue_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         with queued or nullcontext():
-            if (given := session or unwrap_session(arguments.get(self.session or ""))) is not None:
+            if (given := unwrap_session(arguments.get(self.session or ""))) is not None:
                 return call.with_given_session(given, given)
             with self._open_session() as db:
                 return call.with_own_session(db, db, time.sleep)
@@ -382,7 +388,7 @@ class _Call:
                 if not is_transient(e, has_key=self.request.key is not None):
                     raise
                 # A function that modified its arguments would get other ones on its second run.
-                if attempt == _ATTEMPTS_MAX or before is None or before != _to_json(self.arguments):
+                if attempt == ATTEMPTS_MAX or before is None or before != _to_json(self.arguments):
                     raise database_busy() from e
             session.expunge_all()
             sleep(0.01 * attempt)
@@ -432,16 +438,19 @@ class _Call:
             if (rejection := self.render_error(e)) is None:
                 raise
             response, error = rejection, e
-            if once.is_djangos:
-                transaction.held.undo()
         if is_own:
             session.rollback()
         transaction.finish(response, error)
         return response
 
 
-def declare(store: KeyStore, function: Callable[..., Any], options: Options) -> OnceFunction:
-    """Inspect a function that writes through a session or through Django.
+def declare(
+    store: KeyStore,
+    function: Callable[..., Any],
+    options: Options,
+    orm: type[OnceFunction] | None = None,
+) -> OnceFunction:
+    """Inspect a function. In a Django project, one without a session becomes an instance of ``orm``.
 
     Raises:
         ConfigurationError: the function cannot be made idempotent. The message shows the fix.
@@ -452,7 +461,9 @@ def declare(store: KeyStore, function: Callable[..., Any], options: Options) -> 
     )
     sessions = [(p, kind) for p in parameters if (kind := session_class(p.annotation))]
     is_async = inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
-    may_be_django = store.sessions is None and not is_async
+    if sessions or store.sessions is not None or any(map(dependency_of, parameters)):
+        orm = None
+    may_be_django = orm is not None or (store.sessions is None and not is_async)
     if len(sessions) > 1:
         raise ConfigurationError(
             f"{name} takes {len(sessions)} sessions, and only one transaction can be idempotent. Keep one "
@@ -476,7 +487,7 @@ def declare(store: KeyStore, function: Callable[..., Any], options: Options) -> 
                     f"sessionmaker. Write `{session}: {'AsyncSession' if store.is_async else 'Session'}`, or "
                     "get the session from a dependency."
                 )
-    return OnceFunction(
+    return (orm or OnceFunction)(
         store=store,
         function=function,
         parameters=parameters,

@@ -1,13 +1,14 @@
 """One transaction for an idempotent call's writes and its stored response (rules K6 and K7).
 
-Every framework integration uses this class, so the rules are written once. It is synchronous: async code
-calls it through ``AsyncSession.run_sync``.
+Every framework integration uses ``KeyedTransaction``, so the rules are written once. It is synchronous:
+async code calls it through ``AsyncSession.run_sync``.
 """
 
 from __future__ import annotations
 
 import logging
-from typing import Any, Final, NamedTuple
+from contextlib import AbstractContextManager
+from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
 from weakref import WeakSet
 
 from sqlalchemy import Connection, Engine, Pool, select
@@ -56,21 +57,62 @@ class Result(NamedTuple):
     is_replayed: bool
 
 
-class IdempotentTransaction:
-    """A session's transaction for one call: ``begin``, the function, ``finish``, and always ``close``.
+class Held(Protocol):
+    """A transaction whose commit Landed controls. ``HeldTransaction`` documents the members."""
+
+    conn: Connection
+    is_external: bool
+    is_restarted: bool
+    has_commit: bool
+    may_have_changed_role: bool
+
+    def internal(self) -> AbstractContextManager[Connection]:
+        """Yield the connection for Landed's own statements."""
+
+    def mark_start(self) -> None:
+        """Limit rollbacks to the work that follows."""
+
+    def recover(self) -> None:
+        """Make the transaction usable after a failed statement."""
+
+    def has_uncommitted_writes(self) -> bool:
+        """Return whether the application has yet to commit or roll back some changes."""
+
+    def has_writes(self) -> bool:
+        """Return whether a commit would persist any change of the application's."""
+
+    def undo(self) -> None:
+        """Roll back everything, and keep holding."""
+
+    def commit(self) -> None:
+        """Commit, and stop holding."""
+
+    def release(self) -> None:
+        """Return the open transaction to the application."""
+
+    def abort(self) -> None:
+        """Roll back everything, unless the transaction was committed or released."""
+
+    def call_listeners(self) -> None:
+        """Call the listeners that waited for the commit."""
+
+
+H = TypeVar("H", bound=Held)
+
+
+class KeyedTransaction(Generic[H]):
+    """The transaction of one call: ``begin``, the function, ``finish``, and always ``close``.
 
     Args:
-        session: the session that the function writes through.
+        held: the transaction that the function writes in.
         auto_migrate: create the key tables if they are missing.
-        is_fresh: the session's transaction began in this request.
     """
 
-    def __init__(self, session: Session, *, auto_migrate: bool, is_fresh: bool = False) -> None:
-        self.session = session
+    def __init__(self, held: H, *, auto_migrate: bool) -> None:
         self._auto_migrate = auto_migrate
         self._guard: Guard | None = None
         self._lost_key: Exception | None = None
-        self.held = HeldTransaction(session, self._claim_again, is_fresh=is_fresh)
+        self.held = held
         self.stored: StoredResponse | None = None
         """The response of an earlier or concurrent request with this key. It replaces this call's own."""
 
@@ -101,23 +143,15 @@ class IdempotentTransaction:
         self.held.mark_start()
         return self.stored is None
 
-    def commit_session(self, *, is_borrowed: bool) -> None:
-        """Commit a session that Landed manages. Its objects stay loaded for the response."""
-        session, current = self.session, self.session.get_transaction()
-        if current is None:
-            return
-        if is_borrowed and current.origin is SessionTransactionOrigin.BEGIN:
-            session.flush()  # the begin() block of a dependency commits it
-            return
-        expires, session.expire_on_commit = session.expire_on_commit, False
-        try:
-            session.commit()
-        finally:
-            session.expire_on_commit = expires
-
     def finish(
-        self, response: StoredResponse, error: BaseException | None, *, has_tasks: bool = False
-    ) -> bool:
+        self,
+        response: StoredResponse,
+        error: BaseException | None,
+        *,
+        has_tasks: bool = False,
+        can_wait: bool = False,
+        is_form: bool = False,
+    ) -> bool | None:
         """Store the response with the call's writes if the rules allow it, and return whether it was stored.
 
         If the application has not committed yet and its session stays open, the stored response joins the
@@ -127,6 +161,9 @@ class IdempotentTransaction:
             response: the response that the application produced.
             error: the exception that it was made from, if any.
             has_tasks: background tasks are due, so the transaction must be committed now.
+            can_wait: if the session has uncommitted writes, return ``None`` and keep holding it. Call
+                this method again when the application has committed or dropped them.
+            is_form: the key came from an HTML form, which its user may correct and submit again.
 
         Raises:
             ConfigurationError: the writes and the response cannot commit together.
@@ -143,9 +180,14 @@ class IdempotentTransaction:
         if self._lost_key is not None:
             raise self._lost_key
         is_pending = held.has_uncommitted_writes()
+        if is_pending and can_wait:
+            return None
         if is_pending and (has_tasks or held.has_commit):
             raise _uncommitted_writes(has_tasks=has_tasks)
-        if status >= 400 and not is_final(status) and not (is_pending or held.has_writes()):
+        may_repeat = (status >= 400 and not is_final(status)) or (
+            is_form and not 300 <= status < 400
+        )
+        if may_repeat and not (is_pending or held.has_writes()):
             return False
         if not self._store(response):
             return False
@@ -227,9 +269,43 @@ class IdempotentTransaction:
             _LOGGER.exception("An after_commit listener failed. The transaction is committed.")
 
 
+class IdempotentTransaction(KeyedTransaction[HeldTransaction]):
+    """The transaction of a call that writes through a SQLAlchemy session.
+
+    Args:
+        session: the session that the function writes through.
+        auto_migrate: create the key tables if they are missing.
+        is_fresh: the session's transaction began in this request.
+    """
+
+    def __init__(self, session: Session, *, auto_migrate: bool, is_fresh: bool = False) -> None:
+        held = HeldTransaction(session, self._claim_again, is_fresh=is_fresh)
+        super().__init__(held, auto_migrate=auto_migrate)
+        self.session = session
+
+    def commit_session(self, *, is_borrowed: bool) -> None:
+        """Commit a session that Landed manages. Its objects stay loaded for the response."""
+        session, current = self.session, self.session.get_transaction()
+        if current is None:
+            return
+        if is_borrowed and current.origin is SessionTransactionOrigin.BEGIN:
+            session.flush()  # the begin() block of a dependency commits it
+            return
+        expires, session.expire_on_commit = session.expire_on_commit, False
+        try:
+            session.commit()
+        finally:
+            session.expire_on_commit = expires
+
+
 def remember_tables(engine: Engine) -> None:
     """Record that the key tables are committed, so that later requests skip the check."""
     _pools_with_tables.add(engine.pool)
+
+
+def forget_tables(engine: Engine) -> None:
+    """Record that the key tables were dropped."""
+    _pools_with_tables.discard(engine.pool)
 
 
 def ensure_tables(conn: Connection, *, auto_migrate: bool, inline: bool) -> None:
@@ -269,6 +345,10 @@ def is_transient(error: BaseException | None, *, has_key: bool = True) -> bool:
         if error.connection_invalidated:
             return has_key
         return sqlstate(error) in ("40001", "40P01") or "database is locked" in str(error.orig)
+    if error is not None and type(error).__module__ == "django.db.utils":
+        cause = error.__cause__  # the driver's error
+        code = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)
+        return code in ("40001", "40P01") or "database is locked" in str(error)
     return isinstance(error, RetryTransactionError | PoolTimeoutError)
 
 

@@ -1,11 +1,8 @@
-"""``@landed.once`` with synchronous sessions: FastAPI's ``def`` routes, Flask, Django, and no web at all."""
+"""``@landed.once`` with synchronous sessions: FastAPI's ``def`` routes, Flask, and no web at all."""
 
 import asyncio
-import json
-import sys
 from dataclasses import dataclass
 from datetime import timedelta
-from pathlib import Path
 
 import psycopg
 import pytest
@@ -20,7 +17,6 @@ from landed import Landed, Rejected
 from landed._internal.errors import ConfigurationError
 from tests.both_databases import worker_lives
 from tests.both_databases.idempotency.test_once_fastapi import Base, Row
-from tests.support import forked
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 
@@ -111,34 +107,6 @@ def test_a_flask_view_acts_once(ledger_db, landed):
         assert (first.status_code, first.data) == (again.status_code, again.data)
         assert (status, "true") == (first.status_code, again.headers["Idempotent-Replayed"])
     assert rows(ledger_db) == ["tea"]
-
-
-def test_a_django_view_acts_once_in_djangos_own_transaction(ledger_db):
-    """Guards against a key that is kept apart from the rows that Django writes."""
-    url = ledger_db.engine.url
-    where = (url.database, str(url.query.get("host", "")))
-    child = [sys.executable, str(Path(__file__).with_name("django_shop.py")), ledger_db.dialect]
-    ran = forked.run([*child, *where], timeout=100)
-    assert ran.returncode == 0, ran.stderr
-    told = json.loads(ran.stdout)
-    tea, again, milk, crash, crash_again, gone, gone_again, nowhere, nowhere_again, twice = told[
-        "answers"
-    ]
-    assert (tea[0], again) == (201, [201, tea[1], "true"])
-    assert [a[0] for a in (milk, crash, crash_again, twice)] == [422, 500, 500, 400]
-    assert (gone[0], gone_again) == (409, [409, gone[1], "true"])
-    assert (nowhere[0], nowhere_again) == (404, [404, nowhere[1], "true"])
-    assert told["other"][0] == 201
-    assert told["nobody"][0] == 401
-    assert "above @api_view" in told["rest"][1]
-    assert len({(status, body) for status, body, _ in told["copies"]}) == 1
-    assert [(status, json.loads(body)["cents"]) for status, body, _ in told["cards"]] == [
-        (200, 5),
-        (200, 5),
-        (200, 10),
-    ], "aggregates live in the project's database"
-    assert told["undone"] == [[500, None], [503, "false"], [409, "false"], [409, "true"]]
-    assert told["items"] == told["mailed"] == ["tea", "tea", "many"]
 
 
 @dataclass

@@ -61,7 +61,7 @@ async def generator(db: AsyncSession):
     yield {}
 
 
-async def method(self, db: AsyncSession) -> None: ...
+async def method(self, db: Annotated[AsyncSession, Depends(list)]) -> None: ...
 
 
 async def unknown_type(new: "NewOrder", db: AsyncSession) -> None: ...  # noqa: F821

@@ -18,7 +18,6 @@ import msgspec
 from sqlalchemy import URL, Engine
 from sqlalchemy.dialects.postgresql.psycopg import PGDialect_psycopg
 from sqlalchemy.ext.asyncio import AsyncEngine
-from sqlalchemy.orm import Session
 
 from landed._internal.errors import ConfigurationError, Rejected, is_final
 from landed.db.engines import connect_arguments, sync_engine_of
@@ -88,11 +87,6 @@ class AggregateFunction(OnceFunction):
         return True
 
     @property
-    def is_djangos(self) -> bool:
-        """Always false, because the function does not use Django's ORM."""
-        return False
-
-    @property
     def is_async(self) -> bool:
         """Always true, because callers wait for the log's event loop and not in a thread."""
         return True
@@ -104,7 +98,6 @@ class AggregateFunction(OnceFunction):
         render: Render,
         render_error: RenderError,
         *,
-        session: Session | None = None,  # noqa: ARG002  # aggregates need none
         is_retrying: bool = False,  # noqa: ARG002  # conflicts are always retried
     ) -> Result:
         """Run the function idempotently from synchronous code and return its result."""

@@ -1,0 +1,532 @@
+"""An idempotent function that writes through the Django ORM.
+
+``HeldAtomic`` gives ``KeyedTransaction``, which has the rules, control over Django's transaction.
+"""
+
+from __future__ import annotations
+
+import functools
+import logging
+import re
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, nullcontext
+from dataclasses import dataclass, field
+from typing import Any, Final, Protocol
+
+from asgiref.sync import async_to_sync, iscoroutinefunction, sync_to_async
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from sqlalchemy import Connection, Engine, event
+from sqlalchemy.exc import DBAPIError
+
+from landed._internal.errors import ConfigurationError, StorageError
+from landed.django.connection import Wrapper, borrow, check_database, is_test_block
+from landed.idempotency.guard import StoredResponse
+from landed.idempotency.models import IdempotencyError, database_busy, key_digest, keys
+from landed.idempotency.once import ATTEMPTS_MAX, OnceFunction, Render, RenderError
+from landed.idempotency.transaction import (
+    IdempotentRequest,
+    KeyedTransaction,
+    Result,
+    is_transient,
+    remember_tables,
+)
+from landed.worker.transactions import in_managed_transaction
+
+_LOGGER: Final = logging.getLogger("landed")
+_ORM_READ: Final = re.compile(r'\(*SELECT .* FROM \(*(SELECT |")', re.DOTALL)
+"""Raw SQL such as ``SELECT function()`` may write, so it does not match."""
+_ROW_LOCK: Final = re.compile(r" FOR (NO KEY )?UPDATE\b")
+_WRITE: Final = re.compile(r"\s*(INSERT|UPDATE|DELETE)\b", re.IGNORECASE)
+_SAVEPOINT: Final = re.compile(r"(SAVEPOINT|RELEASE SAVEPOINT|ROLLBACK TO SAVEPOINT) (\S+)")
+_BYPASSING: Final = ("callproc", "copy", "copy_expert", "copy_from")
+"""The cursor methods that can write, and that execute wrappers do not see."""
+_SAVEPOINTS_MAX: Final = 32
+"""PostgreSQL slows down for all sessions when a transaction has more than 64 subtransactions."""
+_IN_TRANSACTION, _ABORTED = 2, 3
+"""libpq's transaction statuses."""
+
+
+class Request(Protocol):
+    """The properties of an HTTP request that affect its transaction."""
+
+    def is_atomic(self, alias: str) -> bool:
+        """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
+
+    def is_error_contained(self, *, is_atomic_request: bool) -> bool:
+        """Return whether the view's exception becomes a response before it leaves any atomic block."""
+
+    def asks_for_correction(self, response: StoredResponse) -> bool:
+        """Return whether the response displays the submitted form again."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class DjangoFunction(OnceFunction):
+    """A function whose writes and stored response commit in one ``atomic()`` block."""
+
+    _reported_aliases: set[str] = field(default_factory=set, compare=False)
+
+    @property
+    def alias(self) -> str:
+        """The name of the database in ``DATABASES``."""
+        return self.store.using or DEFAULT_DB_ALIAS
+
+    def run(
+        self,
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: RenderError,
+        *,
+        is_retrying: bool = False,
+        http: Request | None = None,
+    ) -> Result:
+        """Call the function like ``OnceFunction.run``. ``http`` is given for a view."""
+        db, function = check_database(self.alias), self.function
+        # The ORM calls of an async function come back to this thread, and so use this connection.
+        call = functools.partial(
+            async_to_sync(function) if iscoroutinefunction(function) else function, **arguments
+        )
+        # A duplicate that holds a transaction must not wait here, where the database cannot see it.
+        is_outermost, name = not db.in_atomic_block, key_digest(request.scope, request.key or "")
+        is_queued = is_outermost and request.key is not None
+        with self.store.queue.lock(name, wait_s=self.wait) if is_queued else nullcontext():
+            attempt, before = 1, repr(arguments) if is_retrying else None
+            while True:
+                try:
+                    return self._attempt(db, request, call, render, render_error, http)
+                except Exception as e:
+                    if not is_transient(e, has_key=request.key is not None):
+                        raise
+                    # A function that modified its arguments would get other ones on its second run.
+                    may_retry = is_retrying and is_outermost and before == repr(arguments)
+                    if not may_retry or attempt == ATTEMPTS_MAX:
+                        raise database_busy() from e
+                time.sleep(0.01 * attempt)
+                attempt += 1
+
+    async def run_async(
+        self,
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: RenderError,
+        *,
+        is_retrying: bool = False,
+    ) -> Result:
+        """Call an async function like ``run``. Django's transactions are synchronous, so a thread holds it."""
+        run = sync_to_async(self.run)
+        return await run(request, arguments, render, render_error, is_retrying=is_retrying)
+
+    def _attempt(
+        self,
+        db: Wrapper,
+        request: IdempotentRequest,
+        call: Callable[[], Any],
+        render: Render,
+        render_error: RenderError,
+        http: Request | None,
+    ) -> Result:
+        blocks = [block for block in db.atomic_blocks if not is_test_block(block)]
+        is_atomic_request = http is not None and len(blocks) == 1 and http.is_atomic(db.alias)
+        with _hold(db, is_atomic_request=is_atomic_request) as held:
+            keyed = KeyedTransaction(held, auto_migrate=False)
+            try:
+                if _begin(keyed, request, self.wait):
+                    error = None
+                    with self._report_other_databases(), held.watch():
+                        try:
+                            with in_managed_transaction():
+                                response = render(call())
+                        except Exception as e:
+                            with held.handling_error():
+                                if (rendered := render_error(e)) is None:
+                                    raise
+                            response, error = rendered, e
+                    # Without Landed, an exception rolls back only if it leaves an atomic block.
+                    if error is not None and (
+                        http is None
+                        or (
+                            blocks
+                            and not http.is_error_contained(is_atomic_request=is_atomic_request)
+                        )
+                    ):
+                        held.undo()
+                    self._finish(keyed, response, error, http)
+                    if keyed.stored is None:
+                        return Result(response, is_replayed=False)
+            except IdempotencyError:
+                held.release_if_unchanged()
+                raise
+            else:
+                held.release_if_unchanged()
+            finally:
+                keyed.close()
+        assert keyed.stored is not None
+        return Result(keyed.stored, is_replayed=True)
+
+    def _finish(
+        self,
+        keyed: KeyedTransaction[HeldAtomic],
+        response: StoredResponse,
+        error: Exception | None,
+        http: Request | None,
+    ) -> None:
+        held = keyed.held
+        if held.must_roll_back():
+            held.undo()
+            if response.status < 400:  # it may claim a success that Django has just rolled back
+                if http is None:
+                    raise _unrecoverable()
+                return
+        is_form = http is not None and http.asks_for_correction(response)
+        if not keyed.finish(response, error, is_form=is_form) and response.status < 500:
+            held.release_if_unchanged()
+
+    @contextmanager
+    def _report_other_databases(self) -> Iterator[None]:
+        def report(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
+            alias = context["connection"].alias
+            if alias not in self._reported_aliases and _WRITE.match(str(sql)):
+                self._reported_aliases.add(alias)
+                _LOGGER.warning(
+                    "%s writes to the database %r, but its idempotency key is in %r, so a retry after "
+                    "an error repeats that write. Use Landed(..., using=%r) if it must not.",
+                    *(self.stable_name, alias, self.alias, alias),
+                )
+            return execute(sql, params, many, context)
+
+        with ExitStack() as stack:
+            for alias in connections:
+                if alias != self.alias:
+                    stack.enter_context(connections[alias].execute_wrapper(report))
+            yield
+
+
+def _begin(keyed: KeyedTransaction[HeldAtomic], request: IdempotentRequest, wait: float) -> bool:
+    try:
+        return keyed.begin(request, wait=wait)
+    except DBAPIError as e:
+        if keys.name not in str(e.orig) or not re.search(
+            "no such table|does not exist", str(e.orig)
+        ):
+            raise
+        raise ConfigurationError(
+            f'The table {keys.name} does not exist. Add "landed.django" to INSTALLED_APPS, and run '
+            "`manage.py migrate`."
+        ) from e
+
+
+@contextmanager
+def _hold(db: Wrapper, *, is_atomic_request: bool) -> Iterator[HeldAtomic]:
+    """Open an ``atomic()`` block, or use that of ``ATOMIC_REQUESTS``, which saves a savepoint."""
+    is_autocommit = db.get_autocommit()
+    shares_block = is_atomic_request and len(db.atomic_blocks) == 1 and db.commit_on_exit
+    block = transaction.atomic(db.alias)
+    # Like a test's block, this one must not make the function's atomic(durable=True) fail.
+    block._from_testcase = all(each._from_testcase for each in db.atomic_blocks)
+    block.is_landed = True
+    with nullcontext() if shares_block else block, borrow(db.alias) as conn:
+        _prepare(conn.engine, db.alias)
+        yield HeldAtomic(db, conn, was_autocommit=is_autocommit, shares_block=shares_block)
+
+
+@functools.cache
+def _prepare(engine: Engine, alias: str) -> None:
+    remember_tables(engine)  # migrations create them
+
+    @event.listens_for(engine, "after_cursor_execute")
+    def record(_conn: Connection, cursor: Any, sql: str, *_rest: Any) -> None:
+        """Count the writes of ``later()`` and ``publish()``, which bypass Django's cursors."""
+        for held in connections[alias].execute_wrappers:
+            if isinstance(held, HeldAtomic):
+                held.record_statement(sql, cursor.rowcount)
+
+
+class HeldAtomic:
+    """The innermost ``atomic()`` block of a connection, as the transaction of an idempotent call.
+
+    Code that was written for autocommit may catch a database error and continue. Inside a transaction that
+    needs a savepoint, so this class sets one after each write, in the same round trip as the next query.
+
+    Args:
+        db: Django's connection.
+        conn: The same connection, for Landed's statements.
+        was_autocommit: Without Landed, the function would run in autocommit mode.
+        shares_block: The block is that of ``ATOMIC_REQUESTS``, and continues after the call.
+    """
+
+    has_commit = is_external = may_have_changed_role = False
+
+    def __init__(
+        self, db: Wrapper, conn: Connection, *, was_autocommit: bool, shares_block: bool
+    ) -> None:
+        self._db, self.conn, self._driver = db, conn, db.connection
+        self._was_autocommit, self._shares_block = was_autocommit, shares_block
+        self._start = db.savepoint_ids[-1] if db.savepoint_ids else None
+        self._hooks_before = len(db.run_on_commit)
+        self.is_restarted = self.is_released = False
+        self._has_writes = False
+        self._had_writes_at: dict[str, bool] = {}
+        self._savepoint: str | None = None
+        self._savepoints = 0
+        self._is_dirty = False
+        """Rolling back to the last savepoint, or to the start, could lose work."""
+        self._is_rollback_requested = False
+
+    # --- For KeyedTransaction -------------------------------------------------------------------
+
+    @contextmanager
+    def internal(self) -> Iterator[Connection]:
+        """Yield the connection for Landed's own statements."""
+        yield self.conn
+
+    def mark_start(self) -> None:
+        """Do nothing, because the block marks the start."""
+
+    def recover(self) -> None:
+        """Do nothing, because ``must_roll_back`` has already checked the transaction."""
+
+    def call_listeners(self) -> None:
+        """Do nothing, because Django calls the ``on_commit`` functions."""
+
+    def has_uncommitted_writes(self) -> bool:
+        """Return ``False``, because the block commits all writes."""
+        return False
+
+    def has_writes(self) -> bool:
+        """Return whether a commit could change a row or call an ``on_commit`` function."""
+        has_hooks = len(self._db.run_on_commit) > self._hooks_before
+        return self._has_writes or has_hooks
+
+    def undo(self) -> None:
+        """Roll back the call's work, and keep the block open."""
+        db = self._db
+        db.needs_rollback = self._is_rollback_requested = False
+        if self._start is None:
+            self._restart()
+            db.run_on_commit = []
+        else:
+            db.savepoint_rollback(self._start)
+        self._hooks_before = len(db.run_on_commit)
+        self.is_restarted, self._has_writes = True, False
+
+    def commit(self) -> None:
+        """Let the block commit when it ends."""
+        self.is_released = True
+
+    release = commit
+
+    def abort(self) -> None:
+        """Roll back the call's work, unless it was released."""
+        if self.is_released:
+            return
+        self._db.needs_rollback = True
+        # The rest of an atomic request must still be able to run queries.
+        if self._shares_block and self._status() is not None:
+            self.undo()
+
+    # --- For DjangoFunction ---------------------------------------------------------------------
+
+    def release_if_unchanged(self) -> None:
+        """Keep what an atomic request wrote before the call, if the call has nothing to roll back."""
+        if self._shares_block and not self.has_writes() and self._status() == _IN_TRANSACTION:
+            self.release()
+
+    def must_roll_back(self) -> bool:
+        """Return whether Django would have rolled back the function's writes.
+
+        Raises:
+            ConfigurationError: The function continued after an error that Landed could not isolate.
+            StorageError: The transaction was lost.
+        """
+        self._check_not_lost()
+        is_aborted = self._status() == _ABORTED
+        if not self._was_autocommit:
+            return is_aborted or bool(self._db.needs_rollback)
+        if is_aborted:
+            raise _unrecoverable()
+        self._db.needs_rollback = False
+        return self._is_rollback_requested
+
+    @contextmanager
+    def watch(self) -> Iterator[None]:
+        """Observe the function's use of the connection."""
+        db = self._db
+        cursor, set_rollback = db.cursor, db.set_rollback
+
+        def open_cursor() -> Any:
+            opened = cursor()
+            for name in _BYPASSING:
+                if method := getattr(opened, name, None):
+                    setattr(opened, name, functools.partial(call_bypassing, method))
+            return opened
+
+        def call_bypassing(method: Callable[..., Any], /, *args: Any, **given: Any) -> Any:
+            self._has_writes = self._is_dirty = True
+            return method(*args, **given)
+
+        def request_rollback(rollback: bool) -> None:  # Django's signature
+            set_rollback(rollback)
+            if not db.savepoint_ids:
+                self._is_rollback_requested = rollback
+
+        replaced = {"cursor": open_cursor}
+        if self._was_autocommit:
+            replaced |= {"set_rollback": request_rollback, "savepoint_ids": _SavepointIds(self)}  # type: ignore[dict-item]
+        before = {name: vars(db)[name] for name in replaced if name in vars(db)}
+        vars(db).update(replaced)
+        try:
+            with db.execute_wrapper(self):
+                yield
+        finally:
+            for name in replaced:
+                del vars(db)[name]
+            vars(db).update(before)
+
+    @contextmanager
+    def handling_error(self) -> Iterator[None]:
+        """Ignore the ``set_rollback`` of DRF's exception handler where there would be no transaction."""
+        is_requested = self._is_rollback_requested
+        yield
+        self._is_rollback_requested = is_requested
+
+    # --- The function's statements --------------------------------------------------------------
+
+    def __call__(self, execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
+        """Run one of the function's statements. This is a Django execute wrapper."""
+        self._check_not_lost()
+        cursor, text = context["cursor"].cursor, str(sql)
+        if command := _SAVEPOINT.match(text):
+            self._record_savepoint(*command.groups())
+            return execute(sql, params, many, context)
+        if self._was_autocommit and not self._db.savepoint_ids:
+            result = self._isolate(execute, sql, params, many, context)
+        else:
+            result = execute(sql, params, many, context)
+        self.record_statement(text, cursor.rowcount)
+        return result
+
+    def record_statement(self, sql: str, rowcount: int) -> None:
+        """Record whether a successful statement may have changed or locked anything."""
+        if _ORM_READ.match(sql):
+            self._is_dirty |= _ROW_LOCK.search(sql) is not None
+            return
+        self._is_dirty = True
+        self._has_writes |= rowcount != 0 or not sql.startswith(("UPDATE", "DELETE"))
+
+    def begin_block(self) -> str | None:
+        """Give a savepoint to a block that would have been a transaction of its own."""
+        self._db.needs_rollback = self._is_rollback_requested
+        return None if self._is_rollback_requested else self._db.savepoint()
+
+    def _record_savepoint(self, command: str, name: str) -> None:
+        if command == "SAVEPOINT":
+            self._had_writes_at[name] = self._has_writes
+            return
+        self._is_dirty = True  # this may remove Landed's own savepoint
+        if command.startswith("ROLLBACK"):
+            self._has_writes = self._had_writes_at.get(name, self._has_writes)
+
+    def _isolate(self, execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
+        """Run a statement so that its failure affects nothing else, as in autocommit mode."""
+        db, cursor = self._db, context["cursor"].cursor
+        db.needs_rollback = self._is_rollback_requested
+        if db.vendor == "sqlite":  # there, a failed statement does not abort the transaction
+            return execute(sql, params, many, context)
+        if self._status() == _ABORTED:
+            raise _unrecoverable()
+        is_due = self._is_dirty and self._savepoints < _SAVEPOINTS_MAX
+        is_combined = is_due and not many and _can_combine(db, cursor, sql)
+        if is_due:
+            self._savepoints += 1
+            self._savepoint = f"landed_{self._savepoints}"
+            if is_combined:
+                sql = f"SAVEPOINT {self._savepoint}; {sql}"
+            else:
+                self._send(f"SAVEPOINT {self._savepoint}")
+        try:
+            result = execute(sql, params, many, context)
+        except Exception:
+            if self._status() == _ABORTED and (is_due or not self._is_dirty):
+                self._return_to_savepoint()
+            raise
+        if is_combined and db.Database.__name__ == "psycopg":  # psycopg2 keeps only the last result
+            cursor.nextset()
+        self._is_dirty &= not is_due
+        return result
+
+    def _return_to_savepoint(self) -> None:
+        if self._savepoint is None:
+            self._restart()
+            return
+        try:
+            self._send(f"ROLLBACK TO SAVEPOINT {self._savepoint}")
+        except self._db.Database.Error:  # a syntax error also kept the savepoint from being set
+            return
+        self._is_dirty = False
+
+    # --- The driver -----------------------------------------------------------------------------
+
+    def _restart(self) -> None:
+        """Roll back the real transaction, which releases the key, and begin another."""
+        self._check_not_lost()
+        self.is_restarted, self._is_dirty, self._savepoint = True, False, None
+        for sql in (
+            ("ROLLBACK", "BEGIN") if self._db.vendor == "sqlite" else ("ROLLBACK AND CHAIN",)
+        ):
+            self._send(sql)
+
+    def _send(self, sql: str) -> None:
+        cursor = self._driver.cursor()
+        try:
+            cursor.execute(sql)
+        finally:
+            cursor.close()
+
+    def _status(self) -> int | None:
+        """Return ``_IN_TRANSACTION`` or ``_ABORTED``, or ``None`` if the transaction has ended."""
+        db = self._db
+        if db.connection is not self._driver or db.closed_in_transaction:
+            return None
+        if db.vendor == "sqlite":
+            return _IN_TRANSACTION if self._driver.in_transaction else None
+        status = int(self._driver.info.transaction_status)
+        return status if status in (_IN_TRANSACTION, _ABORTED) else None
+
+    def _check_not_lost(self) -> None:
+        if self._status() is None:
+            raise StorageError(
+                "The transaction of an idempotent call ended early, because the connection was closed or "
+                "raw SQL ended the transaction. The response was not stored."
+            )
+
+
+class _SavepointIds(list[str | None]):
+    """Django's stack of savepoints, in which an outermost ``atomic(savepoint=False)`` gets one too."""
+
+    def __init__(self, held: HeldAtomic) -> None:
+        super().__init__()
+        self._held = held
+
+    @property
+    def is_autocommit(self) -> bool:
+        """Whether the function is outside of its own blocks, and so would be in autocommit mode."""
+        return not self
+
+    def append(self, savepoint: str | None) -> None:
+        super().append(savepoint if savepoint or self else self._held.begin_block())
+
+
+def _can_combine(db: Wrapper, cursor: Any, sql: object) -> bool:
+    """Return whether the driver accepts two statements in one call."""
+    options = db.settings_dict["OPTIONS"]
+    is_custom = options.get("server_side_binding") or options.get("cursor_factory")
+    return isinstance(sql, str) and not is_custom and getattr(cursor, "name", None) is None
+
+
+def _unrecoverable() -> ConfigurationError:
+    return ConfigurationError(
+        "An idempotent function continued after its transaction had failed, so nothing was saved. Put "
+        "the statement that may fail in `with transaction.atomic():`, and catch the error outside that block."
+    )

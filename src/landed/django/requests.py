@@ -1,0 +1,116 @@
+"""The form key and the fingerprint of a Django request. Uploads are never held in memory."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import weakref
+from tempfile import SpooledTemporaryFile
+from typing import Any, Final
+
+from django.conf import settings
+from django.core.files import File
+
+from landed._internal.errors import ConfigurationError
+from landed.idempotency.models import FORM_FIELD, BodyDigest
+
+_URLENCODED, _MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data"
+_FINGERPRINT: Final = "_landed_fingerprint"
+_MEMORY_BYTES: Final = 1024 * 1024
+_CHUNK_BYTES: Final = 256 * 1024
+
+
+def read_form_keys(request: Any) -> list[str]:
+    """Return the values of the hidden key field, or an empty list if the request is not a form."""
+    if request.method != "POST" or _media_type(request) not in (_URLENCODED, _MULTIPART):
+        return []
+    return list(request.POST.getlist(FORM_FIELD))
+
+
+def fingerprint_request(raw: Any, request: Any) -> bytes:
+    """Return the fingerprint of a request. The view can still read its body afterwards.
+
+    Args:
+        raw: Django's request.
+        request: The request that the view receives, which in DRF wraps ``raw``.
+
+    Raises:
+        ConfigurationError: Other code has consumed the body without keeping it.
+    """
+    if _FINGERPRINT not in vars(raw):
+        query, host = raw.META.get("QUERY_STRING", ""), raw.headers.get("Host", "")
+        digest = _digest_body(raw, request)
+        vars(raw)[_FINGERPRINT] = digest.fingerprint(raw.method, raw.path, query, host=host)
+    fingerprint: bytes = vars(raw)[_FINGERPRINT]
+    return fingerprint
+
+
+def _digest_body(raw: Any, request: Any) -> BodyDigest:
+    state, kind = vars(raw), _media_type(raw)
+    content_type = raw.headers.get("Content-Type", "")
+    has_stream = "_stream" in state  # django-ninja's test client has none
+    is_readable = "_body" in state or not has_stream or not raw._read_started
+    if kind == _URLENCODED and raw.method == "POST" and is_readable:
+        return _digest_parsed(raw.POST, {})
+    if "_body" in state or not has_stream:
+        digest, body = BodyDigest(content_type), raw.body
+        digest.update(body.encode() if isinstance(body, str) else body)
+        return digest
+    if is_readable:
+        return _digest_stream(raw, content_type)
+    if request is not raw:
+        return _digest_parsed(request.data, {})
+    if kind == _MULTIPART and (raw.POST or raw.FILES or state.get("_upload_handlers")):
+        return _digest_parsed(raw.POST, raw.FILES)
+    if not int(raw.META.get("CONTENT_LENGTH") or 0):
+        return _digest_parsed({}, {})
+    raise ConfigurationError(
+        f"The body of the request to {raw.path} was read as a stream before @landed.once could "
+        "fingerprint it. Read request.body there instead, or read the stream in the view."
+    )
+
+
+def _digest_stream(raw: Any, content_type: str) -> BodyDigest:
+    """Hash the unread body, and replace the request's stream with a copy."""
+    limit = settings.DATA_UPLOAD_MAX_MEMORY_SIZE
+    copy = SpooledTemporaryFile(_MEMORY_BYTES)  # noqa: SIM115  # middleware may read it after the view
+    weakref.finalize(raw, copy.close)
+    while chunk := raw.read(_CHUNK_BYTES):
+        copy.write(chunk)
+    # JSON is normalized in memory, which Django's limit for bodies must bound.
+    is_too_large = limit is not None and copy.tell() > limit and _media_type(raw) != _MULTIPART
+    digest = BodyDigest("" if is_too_large else content_type)
+    copy.seek(0)
+    while chunk := copy.read(_CHUNK_BYTES):
+        digest.update(chunk)
+    copy.seek(0)
+    raw._stream, raw._read_started = copy, False
+    return digest
+
+
+def _digest_parsed(data: Any, files: Any) -> BodyDigest:
+    digest = BodyDigest("")
+    for part in (data, files):
+        # A page gets a differently masked CSRF token each time that it is loaded.
+        fields = dict(part.lists()) if hasattr(part, "lists") else part
+        if isinstance(fields, dict):
+            fields = {
+                name: value for name, value in fields.items() if name != "csrfmiddlewaretoken"
+            }
+        digest.update(json.dumps(fields, sort_keys=True, default=_describe).encode())
+    return digest
+
+
+def _describe(value: object) -> object:
+    if not isinstance(value, File):
+        return repr(value)
+    position, content = value.tell(), hashlib.sha256()
+    value.seek(0)
+    while chunk := value.read(_CHUNK_BYTES):
+        content.update(chunk)
+    value.seek(position)
+    return {"name": value.name, "sha256": content.hexdigest()}
+
+
+def _media_type(request: Any) -> str:
+    return str(request.headers.get("Content-Type", "")).partition(";")[0].strip().lower()

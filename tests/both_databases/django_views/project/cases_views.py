@@ -1,0 +1,544 @@
+"""Forms, uploads, decorator order, object permissions and costs of ``@landed.once`` on Django views."""
+
+import asyncio
+import hashlib
+import re
+import threading
+import tracemalloc
+from contextlib import suppress
+from functools import partial
+from io import BytesIO
+from uuid import uuid4
+
+import ninja
+import pytest
+from asgiref.sync import async_to_sync
+from django import forms
+from django.contrib.auth.decorators import login_required, permission_required
+from django.core.files.uploadedfile import SimpleUploadedFile
+from django.core.handlers.asgi import ASGIHandler
+from django.db import IntegrityError, connection, transaction
+from django.http import HttpResponse, JsonResponse, StreamingHttpResponse
+from django.shortcuts import redirect, render
+from django.test import Client, RequestFactory
+from django.urls import path
+from django.utils.decorators import method_decorator
+from django.views import View, generic
+from ninja.decorators import decorate_view
+from ninja.testing import TestClient
+from rest_framework import parsers, serializers, viewsets
+from rest_framework.decorators import api_view, parser_classes
+from rest_framework.response import Response
+from sqlalchemy import Engine, event
+from store import access
+from store.effects import landed, restock
+from store.models import Row
+
+from landed import Aggregate, ConfigurationError, Landed, Rejected
+from landed import event as aggregate_event
+
+pytestmark = pytest.mark.usefixtures("committed")
+ANN = {"X-Session": "ann", "X-Token": "ann"}
+
+
+@pytest.fixture
+def route(settings):
+    """A function that serves a view, and returns a function that sends it requests with one key."""
+
+    def serve(view, pattern="rows"):
+        settings.ROOT_URLCONF = type("Urls", (), {"urlpatterns": [path(pattern, view)]})
+        key = uuid4().hex
+
+        def send(data=None, *, url="/rows", method="post", key=key, headers=ANN, **options):
+            headers = {**headers, **({"Idempotency-Key": key} if key else {})}
+            return getattr(Client(), method)(url, data, headers=headers, **options)
+
+        return send
+
+    return serve
+
+
+def names(using="default"):
+    return sorted(Row.objects.using(using).values_list("name", flat=True))
+
+
+def summary(*responses):
+    return [(each.status_code, each.get("Idempotent-Replayed")) for each in responses]
+
+
+def add(request):
+    return JsonResponse({"id": Row.objects.create(name=uuid4().hex).id}, status=201)
+
+
+class RowForm(forms.ModelForm):
+    class Meta:
+        model, fields = Row, ("name",)
+
+
+class RowSerializer(serializers.ModelSerializer):
+    class Meta:
+        model, fields = Row, ("name",)
+
+
+# --- Keys and callers ---------------------------------------------------------------------------
+
+
+def test_invalid_requests_do_not_run(route):
+    send = route(landed.once(add))
+    assert summary(send({"a": 1})) == [(201, "false")]
+    rejected = [send({"a": 2}), send(key=None), send(headers={}), send({"a": 1}, url="/rows?x")]
+    assert [each.json()["code"] for each in rejected] == [
+        *("idempotency_key_reused", "idempotency_key_invalid"),
+        *("unauthenticated", "idempotency_key_reused"),
+    ]
+    assert len(names()) == 1
+
+
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_a_rejection_is_rolled_back_and_stored(route, is_atomic):
+    @landed.once
+    def view(request):
+        add(request)
+        transaction.on_commit(partial(add, request))
+        raise Rejected("sold_out", left=0)
+
+    connection.settings_dict["ATOMIC_REQUESTS"] = is_atomic
+    send = route(view)
+    assert summary(send(), retry := send()) == [(409, "false"), (409, "true")]
+    assert (retry.json()["left"], names()) == (0, [])
+
+
+def test_a_key_is_derived_from_the_request_or_the_url(route):
+    @method_decorator(landed.once(key=lambda request, cart: (cart, request.POST["n"])), name="post")
+    class Pay(View):
+        def post(self, request, *args, **kwargs):
+            return add(request)
+
+    send = partial(route(Pay.as_view(), "rows/<cart>"), key=None)
+    sent = [send({"n": n}, url=f"/rows/{cart}") for cart, n in ("a1", "a1", "b1", "a2")]
+    assert [replayed for _, replayed in summary(*sent)] == ["false", "true", "false", "false"]
+
+
+def test_annotations_may_exist_only_for_the_type_checker(route):
+    @landed.once
+    def view(request: "OnlyChecked") -> "AlsoChecked":  # noqa: F821
+        return add(request)
+
+    send = route(view)
+    assert summary(send(), send()) == [(201, "false"), (201, "true")]
+
+
+def test_a_view_takes_an_aggregate(route):
+    class Card(Aggregate):
+        cents: int = 0
+
+        @aggregate_event
+        def added(self, cents: int) -> None:
+            self.cents += cents
+
+    @Landed("cards", log="memory:", caller="anonymous").once
+    def view(request, card: Card):
+        card.added(5)
+        return JsonResponse({"cents": card.cents})
+
+    send = partial(route(view, "<card>"), url="/c1")
+    assert [each.json()["cents"] for each in (send(), send(), send(key="2"))] == [5, 5, 10]
+
+
+# --- Forms and uploads --------------------------------------------------------------------------
+
+
+@landed.once
+def form_function(request):
+    form = RowForm(request.POST or None)
+    if form.is_valid():
+        form.save()
+        return redirect("/done")
+    return render(request, "form.html", {"form": form})
+
+
+class FormView(generic.CreateView):
+    form_class, template_name, success_url = RowForm, "form.html", "/done"
+
+
+class FormHook(FormView):
+    @landed.once
+    def form_valid(self, form):
+        return super().form_valid(form)
+
+
+@method_decorator(landed.once, name="dispatch")
+class FormDispatch(FormView): ...
+
+
+@pytest.mark.parametrize("view", [form_function, FormHook.as_view(), FormDispatch.as_view()])
+def test_a_form_is_displayed_corrected_and_submitted_twice(route, view):
+    send = partial(route(view), key=None, headers={**ANN, "Accept": "text/html"})
+    pages = [send(method="get").content.decode() for _ in range(2)]
+    key, other = (re.search('name="idempotency_key" value="(.*?)"', page)[1] for page in pages)
+    assert key != other
+
+    invalid = send({"idempotency_key": key, "name": ""})
+    assert b"is required" in invalid.content
+    assert (b"Sale today" in invalid.content) == (view is not form_function)
+    first, second = (send({"idempotency_key": key, "name": "tea"}) for _ in range(2))
+    assert summary(first, second) == [(302, "false"), (302, "true")]
+    assert second.url == "/done"
+
+    changed, keyless = send({"idempotency_key": key, "name": "milk"}), send({"name": "milk"})
+    assert (changed.status_code, b"already submitted" in changed.content) == (422, True)
+    assert (keyless.status_code, b"{% idempotency_key %}" in keyless.content) == (400, True)
+    assert names() == ["tea"]
+
+
+def test_a_form_that_only_sends_mail_is_stored(route):
+    sent = []
+    send = route(landed.once(lambda request: sent.append(1) or HttpResponse("Thank you")))
+    form = {"idempotency_key": uuid4().hex}
+    assert summary(send(form, key=None), send(form, key=None)) == [(200, "false"), (200, "true")]
+    assert sent == [1]
+
+
+def describe(file):
+    Row.objects.create(name=uuid4().hex)
+    return {"sha256": hashlib.sha256(file.read()).hexdigest()}
+
+
+def ninja_upload():
+    api = ninja.NinjaAPI(docs_url=None)
+
+    @api.post("rows")
+    @landed.once
+    def view(request, file: ninja.File[ninja.UploadedFile]):
+        return describe(file)
+
+    return api.urls
+
+
+@api_view(["POST"])
+@parser_classes([parsers.MultiPartParser])
+@landed.once
+def rest_upload(request):
+    return Response(describe(request.data["file"]))
+
+
+@landed.once
+def plain_upload(request):
+    return JsonResponse(describe(request.FILES["file"]))
+
+
+@pytest.mark.parametrize("view", [plain_upload, rest_upload, ninja_upload()])
+@pytest.mark.parametrize("in_form", [False, True])
+def test_an_upload_above_the_limit_for_bodies_is_fingerprinted(route, view, in_form):
+    send, content = route(view, "rows" if callable(view) else ""), b"x" * 3_000_000
+    form, options = ({"idempotency_key": uuid4().hex}, {"key": None}) if in_form else ({}, {})
+    first, retry, other = (
+        send({**form, "file": SimpleUploadedFile("a.bin", each)}, **options)
+        for each in (content, content, content[:-1] + b"y")
+    )
+    assert summary(first, retry, other) == [(200, "false"), (200, "true"), (422, None)]
+    assert first.json() == retry.json() == {"sha256": hashlib.sha256(content).hexdigest()}
+
+
+@pytest.mark.parametrize("content_type", ["application/octet-stream", "application/json"])
+def test_a_raw_body_is_not_held_in_memory(content_type):
+    @landed.once
+    def view(request):
+        return JsonResponse({"size": sum(map(len, iter(partial(request.read, 65536), b"")))})
+
+    size = 20_000_000
+    stream = {
+        "wsgi.input": BytesIO(b"1" * size),
+        "CONTENT_LENGTH": size,
+        "CONTENT_TYPE": content_type,
+    }
+    request = RequestFactory().generic(
+        "PUT", "/", headers={"Idempotency-Key": uuid4().hex}, **stream
+    )
+    request.user = access.User("ann")
+    tracemalloc.start()
+    try:
+        response, peak = view(request), tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert response.content == b'{"size": 20000000}'
+    assert peak < size / 4
+
+
+def test_the_body_of_a_put_counts_although_django_does_not_parse_it():
+    view, key = landed.once(add), {"Idempotency-Key": uuid4().hex}
+
+    def put(body):
+        request = RequestFactory().put("/", body, "multipart/form-data; boundary=b", headers=key)
+        request.user = access.User("ann")
+        assert (request.body, request.POST) == (body, {})  # as a middleware may
+        return view(request)
+
+    assert summary(put(b"1"), put(b"1"), put(b"2")) == [(201, "false"), (201, "true"), (422, None)]
+
+
+# --- DRF and django-ninja -----------------------------------------------------------------------
+
+
+class Rows(viewsets.ModelViewSet):
+    queryset, serializer_class, lookup_field = Row.objects.all(), RowSerializer, "name"
+
+    @landed.once
+    def perform_create(self, serializer):
+        serializer.save()
+
+    @landed.once
+    def update(self, request, *args, **kwargs):
+        return super().update(request, *args, **kwargs)
+
+    @landed.once
+    def partial_update(self, request, *args, **kwargs):
+        return super().partial_update(request, *args, **kwargs)
+
+    @landed.once
+    def perform_destroy(self, instance):
+        instance.delete()
+
+
+def test_the_retry_of_a_create_is_not_validated_again(route):
+    send = route(Rows.as_view({"post": "create"}))
+    first, retry = send({"name": "tea"}), send({"name": "tea"})
+    assert summary(first, retry) == [(201, "false"), (201, "true")]
+    assert first.data == retry.data == {"name": "tea"}
+
+
+def test_a_retry_checks_object_permissions_but_survives_a_deletion(route):
+    send = route(Rows.as_view({"patch": "partial_update", "delete": "destroy"}), "rows/<name>")
+    patch = partial(send, {}, url="/rows/tea", method="patch", content_type="application/json")
+    Row.objects.create(name="tea")
+    assert summary(patch(), retry := patch()) == [(200, "false"), (200, "true")]
+    assert "landed-checked-object" not in retry
+    Row.objects.update(owner="bob")
+    assert summary(patch()) == [(403, None)]
+    Row.objects.update(owner="ann")
+    delete = partial(send, url="/rows/tea", method="delete", key=uuid4().hex)
+    assert summary(delete(), delete()) == [(204, "false"), (204, "true")]
+
+
+def test_a_response_that_changes_after_it_was_stored_is_never_sent(route):
+    class Filtered(Rows):
+        def create(self, request):
+            response = super().create(request)
+            del response.data["name"]
+            return response
+
+    send = route(Filtered.as_view({"post": "create"}))
+    for _ in range(2):
+        with pytest.raises(ConfigurationError, match="changes response"):
+            send({"name": "secret"})
+
+
+def test_a_hook_does_not_run_outside_of_its_handler(route):
+    class Bypass(Rows):
+        def create(self, request):
+            self.perform_create(None)
+
+    with pytest.raises(ConfigurationError, match="outside of Rows"):
+        route(Bypass.as_view({"post": "create"}))()
+
+
+def test_ninjas_test_client_works():
+    api, key = ninja.NinjaAPI(docs_url=None), {"Idempotency-Key": uuid4().hex}
+    api.post("rows")(landed.once(caller="anonymous")(lambda request: {"id": uuid4().hex}))
+    first, retry = (TestClient(api).post("rows", json={"a": 1}, headers=key) for _ in range(2))
+    assert first.json() == retry.json()
+
+
+def ninja_operation():
+    def view(request): ...
+
+    return ninja.NinjaAPI().post("rows")(view)
+
+
+@pytest.mark.parametrize(
+    ("decorate", "fix"),
+    [
+        (lambda: landed.once(login_required(add)), "below @login_required"),
+        (lambda: landed.once(permission_required("store.add_row")(add)), "below @login_required"),
+        (lambda: landed.once(api_view(["POST"])(add)), "below @api_view"),
+        (lambda: landed.once(FormView.as_view()), "method_decorator"),
+        (lambda: landed.once(ninja_operation()), "below @api.post"),
+        (lambda: decorate_view(landed.once)(ninja_operation()), "without decorate_view"),
+        (lambda: method_decorator(landed.once(key="never"), name="post")(FormView), "key= must be"),
+    ],
+)
+def test_an_unsafe_decorator_order_fails_at_startup(decorate, fix):
+    with pytest.raises(ConfigurationError, match=fix):
+        decorate()
+
+
+def test_a_stream_is_rolled_back(route):
+    send = route(landed.once(lambda request: add(request) and StreamingHttpResponse([b"x"])))
+    with pytest.raises(ConfigurationError, match="stream"):
+        send()
+    assert names() == []
+
+
+# --- Transactions -------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_a_request_needs_three_more_statements_and_a_retry_two(route, is_atomic):
+    def view(request):
+        Row.objects.exists()
+        return add(request)
+
+    def count(send):
+        statements = []
+
+        def record_django(execute, sql, *rest):
+            statements.append(sql)
+            return execute(sql, *rest)
+
+        def record_landed(_conn, _cursor, sql, *_rest):
+            statements.append(sql)
+
+        event.listen(Engine, "before_cursor_execute", record_landed)
+        with connection.execute_wrapper(record_django):
+            assert send().status_code == 201
+        event.remove(Engine, "before_cursor_execute", record_landed)
+        return len([sql for sql in statements if not sql.startswith("BEGIN")])
+
+    connection.settings_dict["ATOMIC_REQUESTS"] = is_atomic
+    if connection.settings_dict["OPTIONS"].get("isolation_level"):
+        pytest.skip("a snapshot needs a savepoint")
+    plain, send = count(route(view)), route(landed.once(view))
+    assert (count(send) - plain, count(send)) == (3, 2)
+
+
+def test_a_caught_error_keeps_a_job_and_a_server_error_discards_it(route):
+    @landed.once
+    def view(request):
+        restock.later(request.POST["name"] + " 1")
+        with suppress(IntegrityError):
+            Row.objects.create(name="taken")
+        restock.later(request.POST["name"] + " 2")
+        return HttpResponse(status=int(request.POST["status"]))
+
+    def count_jobs():
+        schema = "landed." if connection.vendor == "postgresql" else ""
+        with connection.cursor() as cursor:
+            cursor.execute(f"select count(*) from {schema}landed_queue")
+            return cursor.fetchone()[0]
+
+    Row.objects.create(name="taken")
+    send, before = route(view), count_jobs()
+    send({"name": "lost", "status": 500})
+    assert count_jobs() == before
+    sent = [send({"name": "kept", "status": 429}) for _ in range(2)]
+    assert summary(*sent) == [(429, "false"), (429, "true")]
+    assert count_jobs() == before + 2
+
+
+def test_an_error_that_cannot_be_isolated_saves_nothing(route):
+    @landed.once
+    def view(request):
+        for _ in range(40):
+            add(request)
+        with suppress(IntegrityError):
+            Row.objects.create(name=names()[0])
+        return HttpResponse()
+
+    if connection.vendor != "postgresql":
+        pytest.skip("SQLite isolates every statement")
+    with pytest.raises(ConfigurationError, match="continued after"):
+        route(view)()
+    assert names() == []
+
+
+def test_a_failing_commit_hook_does_not_repeat_the_view(route):
+    send = route(landed.once(lambda request: transaction.on_commit(lambda: 1 / 0) or add(request)))
+    with pytest.raises(ZeroDivisionError):
+        send()
+    assert (summary(send()), len(names())) == ([(201, "true")], 1)
+
+
+@pytest.mark.django_db
+def test_a_view_works_inside_a_test_case(route, django_capture_on_commit_callbacks):
+    @landed.once
+    def view(request):
+        with transaction.atomic(durable=True):
+            transaction.on_commit(list)
+            response = add(request)
+        if "reject" in request.POST:
+            raise Rejected("no")
+        return response
+
+    Row.objects.create(name="fixture")
+    send = route(view)
+    with django_capture_on_commit_callbacks() as hooks:
+        sent = [send(), send(), *(send({"reject": 1}, key="2") for _ in range(2))]
+    assert summary(*sent) == [(201, "false"), (201, "true"), (409, "false"), (409, "true")]
+    assert (len(names()), len(hooks)) == (2, 1)
+
+
+@pytest.mark.django_db(databases=["default", "other"])
+def test_using_selects_the_database_and_other_writes_are_reported(route, caplog):
+    def view(request):
+        Row.objects.using("other").create(name=uuid4().hex)
+        return HttpResponse(status=next(statuses))
+
+    statuses = iter([503, 201, 201])
+    send = route(Landed("other", using="other", caller="anonymous").once(view))
+    assert summary(send(), send(), send()) == [(503, "false"), (201, "false"), (201, "true")]
+    assert (len(names("other")), "writes to the database" in caplog.text) == (1, False)
+    route(landed.once(view))()
+    assert "writes to the database 'other'" in caplog.text
+
+
+def test_a_task_runs_once_for_each_key():
+    @landed.once(key=lambda name: name)
+    def ship(name: str) -> int:
+        return Row.objects.create(name=name).id
+
+    @landed.once(key=lambda name: name)
+    async def ship_async(name: str) -> int:
+        return (await Row.objects.acreate(name=name)).id
+
+    assert ship("tea") == ship("tea") != ship("milk")
+    assert async_to_sync(ship_async)("salt") == async_to_sync(ship_async)("salt")
+    assert names() == ["milk", "salt", "tea"]
+
+
+def test_a_disconnect_rolls_an_async_view_back_under_asgi(route):
+    @landed.once
+    async def view(request):
+        await Row.objects.acreate(name="tea")
+        if not has_written.is_set():
+            has_written.set()
+            await asyncio.Future()
+        return HttpResponse(status=201)
+
+    async def post(*, disconnects):
+        messages, sent = [{"type": "http.request", "body": b"{}"}], []
+
+        async def receive():
+            if messages:
+                return messages.pop()
+            await (has_written.wait() if disconnects else asyncio.Future())
+            return {"type": "http.disconnect"}
+
+        async def send(message):
+            sent.append(message.get("status"))
+
+        headers = [(b"x-session", b"ann"), (b"idempotency-key", key)]
+        scope = {"type": "http", "method": "POST", "path": "/rows", "headers": headers}
+        await ASGIHandler()(scope, receive, send)
+        return sent[:1]
+
+    async def main():
+        statuses.append(await post(disconnects=True))
+        statuses.extend(await asyncio.gather(*(post(disconnects=False) for _ in range(3))))
+
+    has_written, key, statuses = asyncio.Event(), uuid4().hex.encode(), []
+    view.csrf_exempt = True
+    route(view)
+    thread = threading.Thread(target=asyncio.run, args=[main()])
+    thread.start()
+    thread.join()
+    assert (statuses, names()) == ([[], [201], [201], [201]], ["tea"])

@@ -1,0 +1,72 @@
+"""Who may call the views. Plain views know the user from a middleware, and APIs only from a token."""
+
+from dataclasses import dataclass
+
+from django.contrib.auth.models import AnonymousUser
+from django.db import transaction
+from django.http import Http404, HttpResponse
+from django.utils.deprecation import MiddlewareMixin
+
+denied = set()
+"""The checks that currently fail: authentication, permission or throttle."""
+
+
+@dataclass
+class User:
+    id: str
+    is_authenticated = True
+
+
+def find_user(name):
+    return User(name) if name and "authentication" not in denied else None
+
+
+def is_allowed(user):
+    return user.is_authenticated and not denied
+
+
+class Middleware(MiddlewareMixin):
+    def process_request(self, request):
+        request.user = find_user(request.headers.get("X-Session")) or AnonymousUser()
+
+        async def auser():
+            return request.user
+
+        request.auser = auser
+
+    def process_exception(self, request, error):
+        return HttpResponse("Try our search.", status=404) if isinstance(error, Http404) else None
+
+    def process_template_response(self, request, response):
+        if response.context_data is not None:
+            response.context_data["banner"] = "Sale today"
+        return response
+
+
+def atomic_middleware(get_response):
+    return transaction.atomic(get_response)
+
+
+class Token:
+    def authenticate(self, request):
+        user = find_user(request.headers.get("X-Token"))
+        return user and (user, user)
+
+    def authenticate_header(self, request):
+        return "Token"
+
+
+class Permission:
+    def has_permission(self, request, view):
+        return request.user.is_authenticated and "permission" not in denied
+
+    def has_object_permission(self, request, view, row):
+        return row.owner == request.user.id
+
+
+class Throttle:
+    def allow_request(self, request, view=None):
+        return "throttle" not in denied
+
+    def wait(self):
+        return 7
