@@ -72,7 +72,7 @@ class Shop:
     def _bank(self, request: httpx.Request) -> httpx.Response:
         self.charged.append(request.url.path)
         if not self.is_answering:
-            raise httpx.ReadTimeout("no answer within 10 s", request=request)
+            raise httpx.ReadTimeout("no response within 10 s", request=request)
         return httpx.Response(200)
 
     @asynccontextmanager

@@ -305,7 +305,7 @@ def approve(
 
 @command(replay)
 def start(db: OpenedDatabase, id: RunArgument) -> CommandResult:
-    """Run an approved replay in this process, until it completes or pauses.
+    """Run an approved replay in this process.
 
     Only a backfill needs this command, on the machine that has its file. Workers run the other
     kinds.

@@ -172,6 +172,7 @@ class Dashboard:
         receive: Callable[[], Awaitable[Scope]],
         send: Callable[[Scope], Awaitable[None]],
     ) -> None:
+        """Handle an ASGI request."""
         if scope["type"] != "http":
             return
         path = scope["path"].removeprefix(scope.get("root_path", "")).strip("/")

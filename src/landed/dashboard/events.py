@@ -102,7 +102,7 @@ class Events:
         """Sign and deliver a test event. Return the HTTP status and the event or an error.
 
         Args:
-            wish: The request body. ``payload`` is the whole event, or ``data`` is its
+            options: The request body. ``payload`` is the whole event, or ``data`` is its
                 ``event.object``. ``id`` names a stored event to copy; otherwise ``provider`` and
                 ``type`` describe it. If ``fresh`` is false, the copy keeps the stored event's id.
             key: The request's idempotency key, from which the event id is derived.

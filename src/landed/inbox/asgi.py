@@ -138,6 +138,7 @@ class WebhookApp:
         self._prefix = prefix.rstrip("/")
 
     async def __call__(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
+        """Handle an ASGI connection."""
         match scope["type"]:
             case "http":
                 await self._http(scope, receive, send)

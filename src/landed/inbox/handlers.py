@@ -569,7 +569,7 @@ class HandlerAgent(QueueRunner[Job]):
             await self._failed.overdue(job, timeout_s)
             return "overdue"
         except HandlerError as e:
-            return await self._failed.refused(job, e.cause)
+            return await self._failed.record_failure(job, e.cause)
         except RetryTransactionError as e:
             return await self._failed.put_off(
                 job, f"The database requested a retry of the transaction: {e}"
@@ -577,7 +577,7 @@ class HandlerAgent(QueueRunner[Job]):
         except StorageError as e:
             return await self._record_storage_error(job, e)
         except (SQLAlchemyError, ConfigurationError) as e:
-            return await self._failed.refused(job, e)
+            return await self._failed.record_failure(job, e)
 
     async def _record_storage_error(self, job: Job, error: StorageError) -> str:
         if not error.is_outcome_known:
@@ -585,7 +585,7 @@ class HandlerAgent(QueueRunner[Job]):
             return "unknown"
         if isinstance(error.__cause__, DBAPIError) and is_retryable(error.__cause__):
             return await self._failed.put_off(job, str(error))
-        return await self._failed.refused(job, error)
+        return await self._failed.record_failure(job, error)
 
 
 # --- Cron jobs

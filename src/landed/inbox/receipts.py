@@ -92,7 +92,7 @@ def new_receipt(
 
     Args:
         event: The parsed event.
-        producer: Its source, as this process declares it.
+        source_config: The settings of its source.
         verified: The result of authentication.
         routes: Names this process's handlers.
         forms: The excluded paths of earlier fingerprint schemes, by name.
@@ -376,7 +376,7 @@ def order_domain(namespace: str) -> str:
 
 
 def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
-    """Number the events that have an order key, in the order given (rule H27).
+    """Assign positions to the events that have an order key, in order (rule H27).
 
     A quarantined event takes a position too, so later events wait for it. An event of a type without a handler does not.
     Otherwise any new type from the provider would block its key.

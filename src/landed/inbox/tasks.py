@@ -410,7 +410,7 @@ class FailedJobs:
         failure = self._without_exception(job, queue.WORKER_DIED)
         return await self._open_incident(job, QuarantineReason.HANDLER_POISON, failure)
 
-    async def refused(self, job: Job, cause: BaseException) -> str:
+    async def record_failure(self, job: Job, cause: BaseException) -> str:
         """Record a handler's exception, then schedule a retry or open an incident."""
         failure = failure_of(cause, job.handler.name)
         self._emit_failure(job, failure.error, cause)

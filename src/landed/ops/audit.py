@@ -290,7 +290,7 @@ def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, 
     if get_encryption_keys().newest is None:
         return
     for id, kind in timelines.items():
-        own = uuid5(action.action_id, f"story/{id}")
+        own = uuid5(action.action_id, f"timeline/{id}")
         one = Action(action_id=own, actor=action.actor, reason=action.reason)
         perform(db, one, TIMELINE, f"{kind}/{id}", lambda: ({}, {}))
 

@@ -480,7 +480,7 @@ KIND_OF: Final[Mapping[str, str]] = {
 """The key in ``KINDS``, by the stored kind of an incident."""
 
 
-Review = Mapping[str, Any] | RowMapping
+IncidentRow = Mapping[str, Any] | RowMapping
 """A row of the incidents table."""
 
 
@@ -497,7 +497,7 @@ class SubjectInfo(NamedTuple):
 class Subjects:
     """A batch loader for the subjects of a page of incidents."""
 
-    def __init__(self, conn: Connection, rows: Sequence[Review]) -> None:
+    def __init__(self, conn: Connection, rows: Sequence[IncidentRow]) -> None:
         self._conn = conn
         ids: dict[str, list[UUID]] = {EFFECT: [], OUTBOX: [], RECEIPT: []}
         for row in rows:
@@ -513,24 +513,24 @@ class Subjects:
     def _abouts(self) -> Mapping[str, str]:
         return releases.abouts(self._conn)
 
-    def describe(self, review: Review) -> SubjectInfo:
+    def describe(self, incident: IncidentRow) -> SubjectInfo:
         """Describe the subject of one incident row."""
-        kind = KIND_OF.get(review["kind"], "failing")
-        match review["subject_kind"]:
+        kind = KIND_OF.get(incident["kind"], "failing")
+        match incident["subject_kind"]:
             case "effect":
-                return self._effect(kind, review, self._effects[UUID(review["subject_id"])])
+                return self._effect(kind, incident, self._effects[UUID(incident["subject_id"])])
             case "outbox":
-                return self._handling(kind, review, self._outbox[UUID(review["subject_id"])])
+                return self._handling(kind, incident, self._outbox[UUID(incident["subject_id"])])
             case "receipt":
-                return self._receipt(kind, review, self._receipts[UUID(review["subject_id"])])
+                return self._receipt(kind, incident, self._receipts[UUID(incident["subject_id"])])
             case _:
-                return self._queue(kind, review)
+                return self._queue(kind, incident)
 
     def about(self, effect: EffectView) -> str:
         """Return an effect's display name, such as ``order/77``."""
         return releases.format_key(self._abouts, effect.effect_type, effect.effect_key)
 
-    def _effect(self, kind: str, review: Review, effect: EffectView) -> SubjectInfo:
+    def _effect(self, kind: str, incident: IncidentRow, effect: EffectView) -> SubjectInfo:
         values = plain_values(if_readable(effect.payload), self._abouts.get(effect.effect_type))
         money = [v if n in _PLAIN_NAMES else f"{v} {n}" for n, v in values]
         words = {
@@ -539,12 +539,12 @@ class Subjects:
             "recipient": get_display_name(effect.recipient),
             "state": effect.state.value,
             "sum": " ".join([*money, ""]),
-            "detail": review["description"],
+            "detail": incident["description"],
         }
         if effect.is_contradicted:
             kind = "contradiction" if effect.state in TERMINAL else "late_success"
         if kind == "no_key":
-            return SubjectInfo(kind, self.about(effect), _for_key(review))
+            return SubjectInfo(kind, self.about(effect), _for_key(incident))
         error = _error(self._errors.get(effect.effect_id))
         # The operator can search for the key at the provider.
         sought = (
@@ -554,15 +554,15 @@ class Subjects:
             kind = str(effect.reason)
         return SubjectInfo(kind, self.about(effect), words, error, [*values, *sought])
 
-    def _handling(self, kind: str, review: Review, row: Row[Any]) -> SubjectInfo:
+    def _handling(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         if kind == "no_key":
-            return SubjectInfo(kind, row.subject or row.message_id, _for_key(review))
+            return SubjectInfo(kind, row.subject or row.message_id, _for_key(incident))
         error = _error(row.last_error, row.error_location)
         function = releases.function_name(row.destination)
         words = {
             "function": function,
             "source": get_display_name(row.namespace or ""),
-            "release": review["description"].partition(":")[0],
+            "release": incident["description"].partition(":")[0],
         }
         if row.kind == "settled":
             effect = self._effects[row.cause_id]
@@ -576,24 +576,24 @@ class Subjects:
         words |= {"is_unnamed": about is None}
         return SubjectInfo(kind, about or row.message_id, words, error, _known_as(row))
 
-    def _receipt(self, kind: str, review: Review, row: Row[Any]) -> SubjectInfo:
+    def _receipt(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         about = row.subject or row.event_id or str(row.receipt_id)
         if kind == "conflict":
             details = [*self._differences(row.receipt_id), *_known_as(row)]
             return SubjectInfo(kind, about, {}, None, details)
         detail = row.detail if row.detail != row.type else ""
-        why = QUARANTINE_TEXT.get(review["kind"], review["description"])
+        why = QUARANTINE_TEXT.get(incident["kind"], incident["description"])
         details = [("Type", row.type), *_known_as(row)]
         many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {get_display_name(row.namespace)}"
         return SubjectInfo(
             kind, about, {"detail": why, "many": many}, _error(detail or None), details
         )
 
-    def _queue(self, kind: str, review: Review) -> SubjectInfo:
-        name = review["subject_id"]
+    def _queue(self, kind: str, incident: IncidentRow) -> SubjectInfo:
+        name = incident["subject_id"]
         query = select(stopped_queues.c.reason).where(stopped_queues.c.queue == name)
         reason = self._conn.execute(query).scalar()
-        return SubjectInfo(kind, name, {"detail": reason or review["description"]})
+        return SubjectInfo(kind, name, {"detail": reason or incident["description"]})
 
     def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
         """Return the numbers and currencies that differ between two conflicting payloads."""
@@ -615,8 +615,8 @@ class Subjects:
         ]
 
 
-def _for_key(review: Review) -> Mapping[str, Any]:
-    why = review["description"]
+def _for_key(incident: IncidentRow) -> Mapping[str, Any]:
+    why = incident["description"]
     return {"detail": why[:1].upper() + why[1:], "command": "landed worker MODULE:APP"}
 
 

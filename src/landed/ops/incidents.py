@@ -140,7 +140,7 @@ def _forged(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
         .group_by(rejections.c.namespace)
     ).all()
     for row in rows:
-        id = f"refused.{row.namespace}"
+        id = f"invalid-signature.{row.namespace}"
         seen = select(func.max(audit_log.c.at)).where(audit_log.c.subject == f"incident.{id}")
         newest = max(_newest(conn, row.namespace), conn.execute(seen).scalar() or 0)
         if newest < row.last_at:
@@ -700,8 +700,8 @@ def _size(row: Row[Any], sample: RowMapping) -> int:
     return 1 if sample["cause"] == sample["subject_id"] else int(row.size)
 
 
-def _has_timeline(review: RowMapping) -> bool:
-    return review["subject_kind"] in (EFFECT, OUTBOX, RECEIPT)
+def _has_timeline(incident: RowMapping) -> bool:
+    return incident["subject_kind"] in (EFFECT, OUTBOX, RECEIPT)
 
 
 def format_timeline(lines: Iterable[TimelineEntry], now_us: int) -> list[Json]:

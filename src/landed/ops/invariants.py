@@ -341,7 +341,7 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
     before = effects.alias("before")
     rows = db.conn.execute(
         select(
-            before.c.idempotency_key.label("refused_key"),
+            before.c.idempotency_key.label("rejected_key"),
             effects.c.effect_id,
             effects.c.recipient,
             effects.c.effect_type,
@@ -368,8 +368,8 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
         if row.effect_key is not None:
             named = (row.recipient, row.effect_type, row.effect_key)
             keys = [idempotency_key(installation(db), *named)]
-            if row.refused_key is not None:  # it is the retry of a rejected effect
-                keys.append(key_after(row.refused_key))
+            if row.rejected_key is not None:  # it is the retry of a rejected effect
+                keys.append(key_after(row.rejected_key))
             if row.idempotency_key not in keys:
                 broken.append(
                     BrokenInvariant(

@@ -94,8 +94,8 @@ def decide(
         db: A connection in a durable transaction.
         registry: The application's registry, or ``None`` if only the database is available.
         id: The incident's id.
-        press: The resolution, its actor and its reason.
-        elsewhere: The incidents outside the database.
+        request: The resolution, its actor and its reason.
+        external: The incidents outside the database.
 
     Raises:
         ReasonMissingError: The reason or the approver is missing. Nothing was changed.

@@ -76,9 +76,9 @@ def in_state(db, state):
         (EffectState.RETRY, "not executed so far", "a worker runs it at 20"),
         (EffectState.ACCEPTED, "the recipient accepted it", "a worker runs it at 20"),
         (EffectState.UNKNOWN, "may or may not have been executed", "a worker runs it at 20"),
-        (EffectState.CONFIRMED, "it happened, proven", ""),
+        (EffectState.CONFIRMED, "it succeeded (proven)", ""),
         (EffectState.REJECTED, "the recipient rejected it", "manual review"),
-        (EffectState.CANCELLED, "cancelled (operator)", ""),
+        (EffectState.CANCELLED, "not sent again (operator)", ""),
     ],
 )
 def test_an_effect_reports_the_reason_for_its_state_and_the_next_step(ledger_db, state, why, waits):
