@@ -14,7 +14,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-debian-postgres test-oldest long explore conform check bench clean pins
+.PHONY: help setup demo test test-debian-postgres test-oldest test-django6 long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
@@ -60,6 +60,16 @@ test-oldest: $(VENV)/oldest/.ready ## The differential test of routes, on the ol
 	PYTHONPATH=$(abspath $(VENV)/oldest) $(BIN)/python -m pytest -q -m 'not long' \
 	  -W 'ignore:Please use `import python_multipart`' -W 'ignore:Unclosed <MemoryObject:ResourceWarning' \
 	  tests/both_databases/idempotency/test_differential.py
+
+# Django 6 needs Python 3.12. This environment has no FastAPI.
+PYTHON_DJANGO6 ?= python3.12
+$(VENV)/django6/.ready: Makefile pyproject.toml $(VENV)/.ready
+	$(PYTHON_DJANGO6) -m venv --clear $(@D)
+	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -e '.[django,postgres]' 'django>=6,<7' psycopg2-binary pytest-django
+	@touch $@
+
+test-django6: $(VENV)/django6/.ready ## The tests of the Django app on Django 6; option: PYTHON_DJANGO6=PATH
+	LANDED_TEST_DJANGO_PYTHON=$(abspath $(VENV)/django6/bin/python) $(BIN)/python -m pytest -n 2 -q tests/both_databases/django_app
 
 long: setup ## The same promises at large counts: seeds, kills, rows
 	LANDED_TEST_AFRESH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500

@@ -108,6 +108,20 @@ def jobs(bench: Bench) -> Iterator[Row]:
 
 
 @scenario
+def django(bench: Bench) -> Iterator[Row]:
+    """Jobs per second that each insert a row with Django's ORM."""
+    classes = {"Landed": "LandedDjango", "procrastinate": "ProcrastinateDjango"}
+    apps = {
+        name: bench.deploy(name).start_app(f"django_queues:{target}")
+        for name, target in classes.items()
+    }
+    for app in apps.values():
+        drain(app, "job", 30)
+    samples = bench.interleave(apps, lambda app: drain(app, "job", bench.size(1000, 300)))
+    yield Row("Django jobs that write a row", "per s", samples, "procrastinate", at_least=1)
+
+
+@scenario
 def effects(bench: Bench) -> Iterator[Row]:
     """Effects per second whose function returns at once."""
     apps = start_queues(bench, "effect", PEERS)

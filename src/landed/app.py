@@ -415,6 +415,8 @@ class Landed:
         Raises:
             LandedError: The event log failed. It is safe to call this method again.
         """
+        if self._database is None and _is_django_project() and not self._log_url:
+            _ = self.runtime  # its pool reaches Django's database
         erased = await self._key_store.purge_responses(older_than)
         if self._log is not None or isinstance(self._database, str):
             before_ms = SystemClock().wall_ms() - older_than // timedelta(milliseconds=1)

@@ -192,6 +192,8 @@ class KeyStore:
                 return _erase(conn)
 
         engine = None if self.sessions is None else self.sessions.kw.get("bind")
+        if self.runtime is not None and self.runtime.has_implicit_session:
+            engine = self.runtime.engine
         erased, found = 0, _ERASED_MAX
         while engine is not None and found == _ERASED_MAX:
             if isinstance(engine, AsyncEngine):

@@ -1,0 +1,53 @@
+from datetime import timedelta
+
+from django.core.mail import send_mail
+from django.db import transaction
+
+from landed import Landed
+from landed.providers import Stripe
+from shop.models import Order
+
+landed = Landed("shop", caller=lambda request: request.user)
+stripe = landed.webhooks(Stripe())
+
+
+@transaction.atomic
+def place_order(email):
+    order = Order.objects.create(email=email)
+    expire.later(order.pk, after=timedelta(minutes=30))  # commits with the order
+    return order
+
+
+@landed.job
+def expire(order: int):
+    Order.objects.filter(pk=order, state="new").update(state="expired")
+
+
+@stripe.on("checkout.session.completed")
+def paid(event):  # its rows, its effects and "handled" are one commit
+    order = Order.objects.select_for_update().get(pk=event.object["client_reference_id"])
+    if order.state == "expired":
+        refund.later(order.pk, payment=event.object["payment_intent"])
+    elif order.state == "new":
+        order.state = "paid"
+        order.save()
+        expire.cancel(order.pk)
+
+
+@landed.effect(Stripe.api())
+def refund(api, order: int, payment: str):
+    return api.post("/v1/refunds", data={"payment_intent": payment})
+
+
+@refund.done
+def refunded(result):
+    state = {True: "refunded", False: "refund rejected", None: "refund unknown"}[result.succeeded]
+    Order.objects.filter(pk=result.key).update(state=state)
+    if result.succeeded:
+        apologize.later(int(result.key))
+
+
+@landed.effect
+def apologize(api, order: int):
+    email = Order.objects.get(pk=order).email
+    send_mail(f"Order {order} was refunded", "Your payment arrived too late.", None, [email])

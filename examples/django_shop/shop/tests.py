@@ -1,0 +1,30 @@
+from datetime import timedelta
+
+from django.test import TestCase
+
+from landed.testing import harness_sync
+from shop.effects import apologize, landed, place_order, refund, stripe
+
+
+class PaymentTests(TestCase):
+    def setUp(self):
+        self.harness = self.enterContext(harness_sync(landed))
+        self.order = place_order("ann@example.org")
+
+    def pay(self):
+        checkout = {"client_reference_id": str(self.order.pk), "payment_intent": "pi_1"}
+        self.harness.receive(stripe, "checkout.session.completed", checkout, id="evt_1")
+        self.harness.settle(after=timedelta(hours=1))
+        self.order.refresh_from_db()
+
+    def test_a_paid_order_does_not_expire(self):
+        self.pay()
+        assert self.order.state == "paid"
+
+    def test_a_late_payment_is_refunded_once(self):
+        self.harness.settle(after=timedelta(minutes=31))
+        self.pay()
+        self.pay()
+        assert self.order.state == "refunded"
+        assert self.harness.sent(refund) == [{"order": self.order.pk, "payment": "pi_1"}]
+        assert len(self.harness.sent(apologize)) == 1

@@ -1,0 +1,7 @@
+from django.contrib import admin
+from django.urls import include, path
+
+urlpatterns = [
+    path("admin/", admin.site.urls),
+    path("landed/", include("landed.django.urls")),  # Stripe delivers to /landed/stripe
+]

@@ -1,0 +1,64 @@
+"""The dashboard inside Django's admin, served by ``runserver`` from the example project."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.browser.conftest import Visit
+from tests.support import forked
+
+SERVER = """
+import django
+django.setup()
+from django.contrib.auth.models import User
+from django.contrib.staticfiles.handlers import StaticFilesHandler
+from django.core.management import call_command
+from django.core.servers.basehttp import run
+from django.core.wsgi import get_wsgi_application
+from shop.effects import apologize
+
+call_command("migrate", verbosity=0)
+User.objects.create_superuser("ann", password="secret")
+apologize.later(7)  # fails with an unknown outcome, since there is no such order
+call_command("landed", "worker", "--once", stdout=open("worker.log", "w"))
+site = StaticFilesHandler(get_wsgi_application())
+run("127.0.0.1", 0, site, threading=True, on_bind=lambda port: print(port, flush=True))
+"""
+
+
+@pytest.fixture
+def admin_url(tmp_path: Path) -> Iterator[str]:
+    example = str(Path(__file__).parents[2] / "examples/django_shop")
+    environ = {**os.environ, "DJANGO_SETTINGS_MODULE": "shop.settings", "LANDED_DEV": "1"}
+    command = [sys.executable, "-c", f"import sys; sys.path.insert(0, {example!r})\n{SERVER}"]
+    with forked.Popen(command, cwd=tmp_path, env=environ, stdout=subprocess.PIPE) as server:
+        try:
+            yield f"http://127.0.0.1:{int(server.stdout.readline())}/admin/"
+        finally:
+            server.kill()
+
+
+def test_staff_resolve_an_incident_in_the_admin(admin_url: str, visit: Visit) -> None:
+    page = visit(admin_url)
+    page.get_by_label("Username").fill("ann")
+    page.get_by_label("Password").fill("secret")
+    page.get_by_role("button", name="Log in").click()
+    page.get_by_role("link", name="Incidents").click()
+    incident = page.frame_locator("iframe").get_by_role("article").filter(has_text="order/7")
+    resolve = incident.get_by_role("button").first
+    name = resolve.inner_text()
+    resolve.click()
+    page.keyboard.type("checked the mail server")
+    incident.get_by_role("checkbox").check()
+    incident.get_by_role("button", name=name, exact=True).click()
+    expect(incident).to_contain_text("“checked the mail server”")
+    page.screenshot(path="/tmp/dj-admin.png")
+    page.reload()
+    expect(page.frame_locator("iframe").locator("#ended")).to_contain_text("ann")
