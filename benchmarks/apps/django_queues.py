@@ -56,7 +56,7 @@ class LandedDjango(LandedQueue):
         self.job = self.landed.job(function)
         await self.landed.start()
 
-    async def add(self, kind: str, keys: range, ms: int) -> None:
+    async def add(self, kind: str, keys: range, ms: int) -> None:  # noqa: ARG002
         await in_transaction(self.job.later, keys)
 
 
@@ -67,7 +67,7 @@ class ProcrastinateDjango(ProcrastinateQueue):
 
         self.app, self.task = app, app.task(name="job")(function)
 
-    async def add(self, kind: str, keys: range, ms: int) -> None:
+    async def add(self, kind: str, keys: range, ms: int) -> None:  # noqa: ARG002
         await in_transaction(
             lambda key: self.task.configure(queueing_lock=f"{kind}{key}").defer(key=key), keys
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -52,13 +53,11 @@ def test_staff_resolve_an_incident_in_the_admin(admin_url: str, visit: Visit) ->
     page.get_by_role("button", name="Log in").click()
     page.get_by_role("link", name="Incidents").click()
     incident = page.frame_locator("iframe").get_by_role("article").filter(has_text="order/7")
-    resolve = incident.get_by_role("button").first
-    name = resolve.inner_text()
+    resolve = incident.get_by_role("button", name=re.compile("happened|succeeded"))
     resolve.click()
     page.keyboard.type("checked the mail server")
     incident.get_by_role("checkbox").check()
-    incident.get_by_role("button", name=name, exact=True).click()
+    resolve.click()
     expect(incident).to_contain_text("“checked the mail server”")
-    page.screenshot(path="/tmp/dj-admin.png")
     page.reload()
     expect(page.frame_locator("iframe").locator("#ended")).to_contain_text("ann")
