@@ -62,6 +62,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from fastapi import APIRouter, FastAPI
+    from flask import Flask
+    from flask_sqlalchemy import SQLAlchemy
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
@@ -99,25 +101,28 @@ def _engine_of(database: object) -> Engine | AsyncEngine | None:
 class Landed:
     """The application object, on which you register routes, webhooks, jobs and effects.
 
-    Create it at import time; it opens no connection yet. Call ``install(app)`` to add it to a FastAPI application.
+    Create it at import time; it opens no connection yet. Add it to FastAPI with
+    ``install(app)``, to Flask with ``init_app(app)``, or to Django through ``INSTALLED_APPS``.
 
     Args:
         name: The application's name, 1 to 200 characters. It is part of every idempotency key, so
             it must not change after deployment.
-        database: Your ``sessionmaker``, ``async_sessionmaker`` or engine, on PostgreSQL or SQLite.
-            An application that has only aggregates passes the URL of its event log instead.
+        database: Your ``sessionmaker``, ``async_sessionmaker`` or engine, or Flask-SQLAlchemy's
+            ``db``, on PostgreSQL or SQLite. With Django, omit it. An application that has only
+            aggregates passes the URL of its event log instead.
         caller: A function that returns the current user, so that users never share idempotency
-            keys. In FastAPI it is a dependency. It returns a str, int, UUID, an object with an
-            ``id``, or a tuple of them. ``None`` results in a 401. Pass ``"anonymous"`` if all
-            requests share one set of keys. Required for ``once``.
+            keys. In FastAPI it is a dependency, in Django it takes the request, and in Flask it takes
+            no arguments. It returns a str, int, UUID, an object with an ``id``, or a tuple of them.
+            ``None`` results in a 401. Pass ``"anonymous"`` if all requests share one set of keys.
+            Required for ``once``.
         log: The URL of the event log that stores aggregates: ``memory:``, ``sqlite:///file``,
             ``postgresql://…`` or ``landed://host``. Defaults to the schema ``landed`` of your
             PostgreSQL database, or a second file next to your SQLite file.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
         response_ttl: How long stored responses are retained; indefinitely by default. Older ones
-            are erased every hour while ``lifespan`` runs. Their keys stay, so a late retry is not
-            executed again.
+            are erased every hour while ``lifespan`` or ``landed worker`` runs. Their keys stay, so
+            a late retry is not executed again.
         encryption_keys: Keys that encrypt payloads and stored responses in your database. The first
             key encrypts, and all of them decrypt. Defaults to ``LANDED_ENCRYPTION_KEYS``. Without
             keys, nothing is encrypted.
@@ -127,17 +132,17 @@ class Landed:
         worker_engine: An engine for the same database, whose settings and pool size Landed uses for
             its own connections (worker, webhook intake, migrations, dashboard). By default Landed
             opens a separate pool with the settings of the engine in ``database``.
+        using: With Django, the alias in ``DATABASES`` that holds your rows and Landed's tables.
+            Defaults to ``"default"``.
 
     Raises:
         ConfigurationError: An argument is invalid. The message shows the fix.
-        using: With Django, the alias in ``DATABASES`` that holds your rows and Landed's tables.
-            Defaults to ``"default"``.
     """
 
     def __init__(
         self,
         name: str,
-        database: Database | str = None,
+        database: Database | SQLAlchemy | str = None,
         *,
         caller: Callable[..., object] | str | None = None,
         log: str | None = None,
@@ -149,6 +154,12 @@ class Landed:
         using: str | None = None,
     ) -> None:
         set_encryption_keys(encryption_keys)
+        self._flask_database = None
+        if isinstance(database, getattr(sys.modules.get("flask_sqlalchemy"), "SQLAlchemy", ())):
+            from landed.flask.database import FlaskDatabase
+
+            self._flask_database = FlaskDatabase(database, self._reopen)
+            database = self._flask_database.sessions
         if retention is not None and not _is_positive_duration(retention):
             raise ConfigurationError(
                 f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."
@@ -221,7 +232,8 @@ class Landed:
         everything back. docs/guides/once.md has the details.
 
         Args:
-            function: A function with a SQLAlchemy session, or with aggregates as parameters.
+            function: A function that writes through a SQLAlchemy session parameter, Flask-SQLAlchemy's
+                ``db.session`` or the Django ORM, or that takes aggregates as parameters.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
             key: ``"required"`` or ``"optional"`` for the ``Idempotency-Key`` header. A function such as
                 ``lambda cart: cart.id`` derives the key from the arguments that it names instead. It
@@ -286,6 +298,36 @@ class Landed:
             self.lifespan,
             lambda: self.asgi(auth=auth) if self._has_runtime or self._gateway else None,
         )
+
+    def init_app(
+        self, app: Flask, *, auth: Callable[[], object] | None = None, url_prefix: str = "/landed"
+    ) -> None:
+        """Add Landed to a Flask application. Call it in your application factory, after ``db.init_app``.
+
+        This enables ``@landed.once``, serves the webhook endpoints and the dashboard, and adds the command
+        ``flask landed``. It starts no worker, so run ``flask landed worker``. See docs/guides/flask.md.
+
+        Args:
+            app: The application, before or after its views and blueprints are added.
+            auth: Returns the name or user object of the operator who made the current request, or ``None``
+                to deny access. Without it, the dashboard is closed.
+            url_prefix: The path of the dashboard. A source's endpoint is below it, such as ``/landed/stripe``.
+
+        Raises:
+            ConfigurationError: The database is unsupported, or ``db.session`` would be unprotected.
+        """
+        from landed.flask.routes import Extension
+
+        check_routes(self._once.values(), app)
+        intake = lambda: self.intake if self._has_runtime else None  # noqa: E731
+        Extension(self, self._key_store, self._flask_database, intake, auth).install(
+            app, url_prefix
+        )
+
+    def _reopen(self) -> None:
+        if self._has_runtime:
+            self.intake.discard()
+            self.runtime.reopen()
 
     def key_router(
         self,
@@ -383,7 +425,10 @@ class Landed:
     @cached_property
     def _key_store(self) -> KeyStore:
         database = None if isinstance(self._database, str) else self._database
-        return KeyStore(self.name, database, auto_migrate=self._auto_migrate, using=self._using)
+        store = KeyStore(self.name, database, auto_migrate=self._auto_migrate, using=self._using)
+        if (flask_database := self._flask_database) is not None:
+            store.scoped, store.has_implicit_session = flask_database.current_session, True
+        return store
 
     async def get(self, kind: type[A], id: object) -> A:
         """Load the current state of an aggregate for reading. One without events has version 0.
@@ -422,6 +467,16 @@ class Landed:
             before_ms = SystemClock().wall_ms() - older_than // timedelta(milliseconds=1)
             erased += await self._aggregates().run(lambda store: store.purge_responses(before_ms))
         return erased
+
+    @asynccontextmanager
+    async def _expiring_responses(self) -> AsyncIterator[None]:
+        """Apply ``response_ttl`` for the duration of the block."""
+        async with AsyncExitStack() as stack:
+            if self._response_ttl is not None:
+                erasing = asyncio.create_task(self._erase_every_hour(self._response_ttl))
+                stack.push_async_callback(asyncio.wait, [erasing])
+                stack.callback(erasing.cancel)
+            yield
 
     async def _erase_every_hour(self, older_than: timedelta) -> None:
         while True:
@@ -808,10 +863,7 @@ class Landed:
                     running = asyncio.create_task(worker.run(), name="landed worker")
                     stack.push_async_callback(lambda: running)
                     stack.callback(worker.stop)
-            if self._response_ttl is not None:
-                erasing = asyncio.create_task(self._erase_every_hour(self._response_ttl))
-                stack.push_async_callback(asyncio.wait, [erasing])
-                stack.callback(erasing.cancel)
+            await stack.enter_async_context(self._expiring_responses())
             yield
 
     def asgi(
@@ -852,7 +904,12 @@ class Landed:
             "auto_migrate": self._auto_migrate,
             "worker_engine": self._worker_engine,
         }
-        if _is_django_project() and not isinstance(self._database, str):
+        runtime: Runtime
+        if self._flask_database is not None:
+            from landed.flask.database import FlaskRuntime
+
+            runtime = FlaskRuntime(self.name, self._flask_database, **options)
+        elif _is_django_project() and not isinstance(self._database, str):
             from landed.django.runtime import create_runtime
 
             runtime = create_runtime(self, sessions, options)
@@ -912,6 +969,8 @@ class Landed:
             from landed.log.integration.once import NO_LOG, default_django_log_url, default_log_url
 
             url: str | Callable[[], str] | None = self._log_url
+            if url is None and (flask_database := self._flask_database) is not None:
+                url = lambda: default_log_url(self._worker_engine or flask_database.engine) or ""  # noqa: E731
             if url is None:
                 url = default_log_url(self._worker_engine or _engine_of(self._database))
             if url is None and self._database is None and "django" in sys.modules:

@@ -25,29 +25,44 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., 
 
         if views.is_view(once):
             return views.make_view(once, caller, call_directly)
+    function = once.function
+    if once.store.has_implicit_session and not callable(once.key):  # it can only be a Flask view
+        from landed.flask.views import check_innermost
 
-    @functools.wraps(once.function)
+        check_innermost(function)
+
+    @functools.wraps(function)
     def call(*args: Any, **given: Any) -> Any:
-        if once.session in given:
+        if (exchange := _flask_exchange(once, args, given)) is None:
+            if "django" in sys.modules:
+                from landed.django import views
+
+                if views.find_request(args, given) is not None:
+                    return views.respond(once, caller, function, args, given)
             return call_directly(once, args, given)
-        if "flask" in sys.modules:
-            from landed import flask
+        arguments = once.bind(args, given)
+        if once.writes_events:
+            return exchange.decide(once, caller, arguments)
+        with exchange.calling(once, caller, arguments) as session:
+            return function(**arguments, **session)
 
-            if flask.is_asked():
-                _refuse_async(once)
-                return flask.answer(once, caller, given)
-        if "django" in sys.modules:
-            from landed.django import views
+    @functools.wraps(function)
+    async def call_async(*args: Any, **given: Any) -> Any:
+        if (exchange := _flask_exchange(once, args, given)) is None:
+            return await call_directly(once, args, given)
+        arguments = once.bind(args, given)
+        if once.writes_events:
+            return exchange.decide(once, caller, arguments)
+        with exchange.calling(once, caller, arguments) as session:
+            return await function(**arguments, **session)
 
-            if views.find_request(args, given) is not None:
-                return views.respond(once, caller, once.function, args, given)
-        return call_directly(once, args, given)
-
-    if "fastapi" not in sys.modules:
-        return call
+    wrapper: Any = call_async if inspect.iscoroutinefunction(function) else call
+    if "fastapi" not in sys.modules or once.store.has_implicit_session:
+        wrapper.__signature__ = once.signature
+        return wrapper  # type: ignore[no-any-return]
     from landed.fastapi.once import make_endpoint
 
-    return make_endpoint(once, caller, call)
+    return make_endpoint(once, caller, wrapper)
 
 
 def call_directly(once: OnceFunction, args: tuple[Any, ...], given: dict[str, Any]) -> Any:
@@ -55,8 +70,15 @@ def call_directly(once: OnceFunction, args: tuple[Any, ...], given: dict[str, An
     if not callable(once.key):  # there is no key outside a request
         return once.function(*args, **given)
     is_async = inspect.iscoroutinefunction(once.function)
-    arguments = dict(inspect.Signature(once.parameters).bind_partial(*args, **given).arguments)
-    return (once.call_async if is_async else once.call)(None, arguments)
+    return (once.call_async if is_async else once.call)(None, once.bind(args, given))
+
+
+def _flask_exchange(once: OnceFunction, args: tuple[Any, ...], given: dict[str, Any]) -> Any:
+    if "flask" not in sys.modules or once.is_given_session(args, given):
+        return None
+    from landed.flask.views import find_exchange
+
+    return find_exchange(once)
 
 
 def refuse_routed(function: Callable[..., Any], places: Iterable[object]) -> None:
@@ -75,9 +97,9 @@ def refuse_routed(function: Callable[..., Any], places: Iterable[object]) -> Non
 
         is_routed = is_routed or setup.is_routed(function, places)
     if "flask" in sys.modules:
-        from landed import flask
+        from landed.flask import views
 
-        is_routed = is_routed or flask.is_routed(function, places)
+        is_routed = is_routed or views.is_routed(function, places)
     if is_routed:
         raise ConfigurationError(
             f"{function.__name__} is registered as a route without Landed's protection. Write @landed.once "
@@ -103,11 +125,4 @@ def check_routes(declared: Collection[OnceFunction], app: object) -> None:
             "%s derives its idempotency key, and LANDED_DIGEST_KEY is not set. Anyone with a copy of the "
             "database can test guesses of its requests, including any password in them.",
             derived[0].stable_name,
-        )
-
-
-def _refuse_async(once: OnceFunction) -> None:
-    if inspect.iscoroutinefunction(once.function):
-        raise ConfigurationError(
-            f"{once.function.__name__} is an async view, which only works with FastAPI. Write `def`."
         )

@@ -11,6 +11,12 @@ from tests.support import forked
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 SAYS = {
+    "celery_task.py": ["shipments: [1, 1, 2]"],
+    "django_task.py": ["shipments: [1, 1, 2]"],
+    "mcp_tool.py": [
+        "arguments: ['order', 'cents']",
+        "500 cents: 1\n500 cents: 1\n900 cents: Error",
+    ],
     "lost_response.py": ["booked for Ann at version 1 - original", "Ann has it", "version=1"],
     "recipient_api.py": ["481: 422", "482: 410", "charges made: 1"],
     "field_notes.py": ["saved as 2", "(waiting)", "2 landed, 0 left"],

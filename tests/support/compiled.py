@@ -42,8 +42,11 @@ def share_compiled_statements() -> None:
     shared = Compiled(_STATEMENTS_MAX)
     make = Engine.__init__
 
-    def make_sharing(self: Engine, *arguments: Any, **options: Any) -> None:
-        make(self, *arguments, **options)
+    # create_engine passes only the options that it finds among the positional parameters' names.
+    def make_sharing(
+        self: Engine, pool: Any, dialect: Any, url: Any, echo: Any = None, **options: Any
+    ) -> None:
+        make(self, pool, dialect, url, echo=echo, **options)
         self._compiled_cache = shared
 
     Engine.__init__ = make_sharing  # type: ignore[method-assign]

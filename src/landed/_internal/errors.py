@@ -215,6 +215,7 @@ EXTRA_OF: Final = {
     "cryptography": _FASTAPI,
     "django": "django",
     "fastapi": _FASTAPI,
+    "flask": "flask",
     "httpx": _FASTAPI,
     "sqlalchemy": _FASTAPI,
     "starlette": _FASTAPI,

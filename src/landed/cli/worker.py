@@ -138,6 +138,8 @@ async def _work(app: Landed, options: WorkOptions) -> None:
         shutdown.stops(worker)
         if options.is_once:
             done = await worker.run_until_idle()
+            if app._response_ttl is not None:
+                await app.purge_responses(app._response_ttl)
             typer.echo(
                 json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
             )
@@ -148,7 +150,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
             if options.as_json
             else f"landed worker: working for {app.name}"
         )
-        async with serve_metrics(app, worker, options.admin):
+        async with serve_metrics(app, worker, options.admin), app._expiring_responses():
             await worker.run()
     finally:
         await app.close()

@@ -9,8 +9,8 @@ from typing import Any, Final, NoReturn, Self, TypeVar
 
 from sqlalchemy import Connection, RootTransaction, event
 from sqlalchemy.exc import SQLAlchemyError
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session, SessionTransaction
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, SessionTransaction, scoped_session
 
 from landed._internal.errors import ConfigurationError, StorageError
 
@@ -105,6 +105,8 @@ def within(db: Any, work: Callable[[Session], T]) -> Any:
 
     For an ``AsyncSession``, return an awaitable.
     """
+    if isinstance(db, scoped_session | async_scoped_session):
+        db = db()
     return DeferredEnqueue(db, work) if isinstance(db, AsyncSession) else work(db)
 
 

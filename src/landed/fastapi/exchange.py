@@ -487,7 +487,7 @@ class Exchange:
             self.replay(transaction.stored)
         elif is_stored or isinstance(self.error, Rejected):
             start["headers"] = [*start.get("headers", ()), (b"idempotent-replayed", b"false")]
-        return is_stored
+        return bool(is_stored)
 
     async def _replay_if_completed(self, status: int) -> None:
         """Replay the stored response if a dependency or validator rejected the retry of a completed request."""

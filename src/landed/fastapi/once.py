@@ -16,6 +16,7 @@ from fastapi.dependencies.utils import get_typed_signature
 from fastapi.encoders import jsonable_encoder
 from fastapi.routing import APIRoute
 from pydantic import TypeAdapter
+from pydantic.json_schema import SkipJsonSchema
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, SessionTransaction
 from starlette.datastructures import UploadFile
@@ -146,15 +147,20 @@ def make_endpoint(
     check_response_class(once.function, response_class_of(once.function))
     route = (_AggregateRoute if once.writes_events else _SessionRoute)(once, caller)
     endpoint = route.endpoint(direct)
-    endpoint.__signature__ = inspect.Signature(  # type: ignore[attr-defined]
-        [
-            _parameter(_FIRST, Annotated[Any, Depends(route.first_dependency())]),
-            *route.parameters.values(),
-            _parameter(_LAST, Annotated[Any, Depends(route.last_dependency())]),
-        ],
-        # FastAPI expects None itself for "no body", not its type.
-        return_annotation=None if once.returns is type(None) else once.returns,
+    first, last = (
+        _parameter(name, Annotated[SkipJsonSchema[Any], Depends(dependency)]).replace(default=None)
+        for name, dependency in (
+            (_FIRST, route.first_dependency()),
+            (_LAST, route.last_dependency()),
+        )
     )
+    parameters = [first, *route.parameters.values(), last]
+    if not any(map(dependency_of, route.parameters.values())):
+        # Their order does not matter, so the signature also suits task queues and MCP servers.
+        own = list(once.signature.parameters.values())
+        at = len(own) - any(p.kind is p.VAR_KEYWORD for p in own)
+        parameters = [*own[:at], first, last, *own[at:]]
+    endpoint.__signature__ = once.signature.replace(parameters=parameters)  # type: ignore[attr-defined]
     setattr(endpoint, ROUTE_ATTRIBUTE, route)
     if once.is_async and not inspect.iscoroutinefunction(once.function):
         return _SyncOutsideFastApi(endpoint, direct)
@@ -380,7 +386,7 @@ class _SessionRoute(_Route):
             return await db.run_sync(lambda _: self._returned(exchange, value))
 
         def sync_endpoint(*args: Any, **given: Any) -> Any:
-            if _FIRST not in given:
+            if not _is_from_fastapi(given):
                 return direct(*args, **given)
             with given[_FIRST].thread_lock:
                 if given[_FIRST].is_closed or (exchange := self._enter(given)) is None:
@@ -403,7 +409,7 @@ class _SessionRoute(_Route):
 
     def _enter(self, given: dict[str, Any]) -> Exchange | None:
         """Remove Landed's own arguments, and find or open the session."""
-        exchange: Exchange | None = given.pop(_FIRST, None)
+        exchange: Exchange | None = given.pop(_FIRST) if _is_from_fastapi(given) else None
         if exchange is not None:
             exchange.db = self._session(exchange, given)
             if self.once.opens_session:
@@ -492,7 +498,7 @@ class _AggregateRoute(_Route):
     def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(self.once.function)
         async def endpoint(*args: Any, **given: Any) -> Any:
-            exchange: Exchange | None = given.pop(_FIRST, None)
+            exchange: Exchange | None = given.pop(_FIRST) if _is_from_fastapi(given) else None
             if exchange is None:
                 return await direct(*args, **given)
             del given[_LAST]
@@ -611,7 +617,16 @@ class _SyncOutsideFastApi:
         self.__call__ = endpoint  # type: ignore[method-assign]
 
     def __call__(self, *args: Any, **given: Any) -> Any:
-        return (self._endpoint if _FIRST in given else self._direct)(*args, **given)
+        return (self._endpoint if _is_from_fastapi(given) else self._direct)(*args, **given)
+
+
+def _is_from_fastapi(given: dict[str, Any]) -> bool:
+    """Return whether FastAPI makes the call. Otherwise, remove the defaults that an MCP server fills in."""
+    if isinstance(given.get(_FIRST), Exchange):
+        return True
+    for name in (_FIRST, _LAST):
+        given.pop(name, None)
+    return False
 
 
 def _as_session(parameter: inspect.Parameter) -> inspect.Parameter:

@@ -42,6 +42,9 @@ def hints_of(function: Callable[..., Any], *, include_extras: bool = True) -> di
     parameters = inspect.signature(function).parameters
     hints: dict[str, Any] = {}
     for name, annotation in function.__annotations__.items():
+        if name == "return" and _is_flask_response(annotation):
+            hints[name] = Any
+            continue
         single = types.SimpleNamespace(__annotations__={name: annotation})
         try:
             hints |= typing.get_type_hints(single, namespace, include_extras=include_extras)
@@ -56,6 +59,13 @@ def hints_of(function: Callable[..., Any], *, include_extras: bool = True) -> di
                 ) from None
             hints[name] = Any
     return hints
+
+
+def _is_flask_response(annotation: object) -> bool:
+    """Return whether it is Flask's ``ResponseReturnValue``, which cannot be resolved at run time."""
+    if isinstance(annotation, str):
+        return annotation.endswith("ResponseReturnValue")
+    return annotation is getattr(sys.modules.get("flask.typing"), "ResponseReturnValue", ...)
 
 
 def dependency_of(parameter: inspect.Parameter) -> Callable[..., Any] | None:

@@ -523,8 +523,11 @@ class _DeferredListeners:
 
     def call(self) -> None:
         for instance, values in self._loaded.values():
-            for name in inspect(instance).unloaded & values.keys():
-                set_committed_value(instance, name, values[name])
+            state = inspect(instance)
+            for name in state.unloaded & values.keys():
+                # These collections are queries, so they have no loaded value.
+                if getattr(state.mapper.attrs[name], "lazy", None) not in ("dynamic", "write_only"):
+                    set_committed_value(instance, name, values[name])
         self._session.info.update(self._queues)
         for listener in self._due:
             listener(self._session)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
@@ -103,7 +103,12 @@ class KeyStore:
         self.name = name
         self.auto_migrate = auto_migrate
         self._has_only_engine = isinstance(database, Engine | AsyncEngine)
+        self.scoped: Callable[[], Session] | None = None
+        """Returns the session that the application uses for the current request, if it has a registry."""
+        self.has_implicit_session = False
+        """Whether functions use Flask-SQLAlchemy's ``db.session`` instead of a parameter."""
         if isinstance(database, scoped_session):
+            self.scoped = database
             database = database.session_factory
         if isinstance(database, Engine):
             database = sessionmaker(database)

@@ -9,7 +9,7 @@ import inspect
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Literal, Self, TypedDict
@@ -111,6 +111,36 @@ class OnceFunction:
     def stable_name(self) -> str:
         """The name that derived keys and calls without HTTP are bound to."""
         return self.name or full_name(self.function)
+
+    @functools.cached_property
+    def signature(self) -> inspect.Signature:
+        """The function's signature for its callers, without a session that Landed supplies."""
+        omitted = self.session if self.opens_session else None
+        parameters = [p for p in self.parameters if p.name != omitted]
+        returns = None if self.returns is type(None) else self.returns
+        return inspect.Signature(parameters, return_annotation=returns)
+
+    def is_given_session(self, args: tuple[Any, ...], given: Mapping[str, Any]) -> bool:
+        """Return whether a call passes the function's session itself."""
+        kinds = (Session, AsyncSession, scoped_session, async_scoped_session)
+        is_positional = self.session is not None and any(isinstance(a, kinds) for a in args)
+        return is_positional or self.session in given
+
+    def bind(self, args: tuple[Any, ...], given: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the arguments of a call by name."""
+        if not args:
+            return dict(given)
+        signature = self.signature
+        if self.is_given_session(args, {}):
+            signature = inspect.Signature(self.parameters)
+        positional = signature.bind_partial(*args, **given).arguments
+        kinds = {signature.parameters[name].kind for name in positional}
+        if kinds & {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.POSITIONAL_ONLY}:
+            raise ConfigurationError(
+                f"Landed passes the arguments of {self.function.__name__} by name. Remove `*args` and `/` "
+                "from its parameters."
+            )
+        return {**dict(zip(signature.parameters, args, strict=False)), **given}
 
     # --- The identity of a call -----------------------------------------------------------------
 
@@ -249,7 +279,7 @@ class OnceFunction:
         """
         if (runtime := self.store.unprepared()) is not None:
             runtime.prepare()
-        queued = request.key and self.store.queue.lock(_queue_name(request), wait_s=self.wait)
+        queued = request.key and self.queue_for(request)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         with queued or nullcontext():
             if (given := unwrap_session(arguments.get(self.session or ""))) is not None:
@@ -288,7 +318,13 @@ class OnceFunction:
                     )
         return result
 
+    def queue_for(self, request: IdempotentRequest) -> AbstractContextManager[None]:
+        """Return a block that waits for duplicates of the request in this process."""
+        return self.store.queue.lock(_queue_name(request), wait_s=self.wait)
+
     def _open_session(self) -> Any:
+        if self.session is None and self.store.has_implicit_session:
+            return self.store.open_session()
         if self.session is None:
             raise ConfigurationError(
                 f"{self.function.__name__} has no session parameter. Add `db: AsyncSession`, or "
@@ -469,7 +505,8 @@ def declare(
             f"{name} takes {len(sessions)} sessions, and only one transaction can be idempotent. Keep one "
             "session parameter, and get the other session from a dependency or a sessionmaker."
         )
-    if not sessions and not may_be_django and not any(map(dependency_of, parameters)):
+    is_implicit = may_be_django or store.has_implicit_session
+    if not sessions and not is_implicit and not any(map(dependency_of, parameters)):
         raise missing_session(function)
     session, opens_session = None, None
     for parameter, kind in sessions:
@@ -542,6 +579,17 @@ def rejection_response(error: Exception) -> StoredResponse | None:
     )
 
 
+def _is_task_context(value: object) -> bool:
+    """Return whether a value describes one attempt of a task or tool, and so is no part of its identity."""
+    return any(
+        kind.__name__ in ("Task", "TaskContext", "Context")
+        and kind.__module__.startswith(
+            ("celery.", "django.tasks", "django_tasks", "mcp.", "fastmcp.")
+        )
+        for kind in type(value).__mro__
+    )
+
+
 def _apply(function: Callable[..., object], arguments: Mapping[str, Any]) -> object:
     return function(**{name: arguments[name] for name in inspect.signature(function).parameters})
 
@@ -568,9 +616,10 @@ def _queue_name(request: IdempotentRequest) -> bytes:
     return key_digest(request.scope, request.key or "")
 
 
-def _to_json(value: Any) -> bytes:
+def _to_json(arguments: Mapping[str, Any]) -> bytes:
     """Encode with sorted keys, so that equal calls have equal fingerprints."""
-    return msgspec.json.encode(value, enc_hook=_dump_model, order="deterministic")
+    values = {name: value for name, value in arguments.items() if not _is_task_context(value)}
+    return msgspec.json.encode(values, enc_hook=_dump_model, order="deterministic")
 
 
 def _dump_model(value: Any) -> Any:

@@ -566,6 +566,10 @@ class Intake:
                 self._app = WebhookApp(receiver)
             return self._app
 
+    def discard(self) -> None:
+        """Drop the receiver of a synchronous application, because its database has changed."""
+        self._app = None
+
     async def close(self) -> None:
         """Respond to the deliveries in progress, and stop the receiver."""
         if self._app is not None:

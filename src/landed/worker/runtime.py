@@ -241,6 +241,11 @@ class Runtime:
         if "engine" in vars(self):
             close_engine(self.engine)
 
+    def reopen(self) -> None:
+        """Close the pool, so that the next use opens and prepares the sessions' current database."""
+        self.close()
+        self._reset()
+
     @contextmanager
     def borrow(self, database: WorkerDatabase) -> Iterator[None]:
         """Run on a test's connection within the block, with a new registry that the test may patch."""
@@ -317,7 +322,7 @@ class Runtime:
             session.connection()  # otherwise the session's rollback would not cover the write
             return found
         try:
-            self.prepare()
+            self._prepare_for(session)
         except StorageError as e:
             if not session.in_transaction():
                 raise
@@ -329,6 +334,9 @@ class Runtime:
         reject_autocommit(conn)
         event.listen(session, "after_commit", lambda _: self.notify(), once=True)
         return self._begin(self.app_context.on(conn), "local", session)
+
+    def _prepare_for(self, _session: Session) -> None:
+        self.prepare()
 
     async def transact(self, work: Callable[[Tx], R], *, cause: str) -> R:
         """Run ``work`` in a new transaction, commit it, and wake the workers."""

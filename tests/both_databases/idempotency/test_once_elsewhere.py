@@ -77,6 +77,7 @@ def from_form(db: Session) -> dict:
 def test_a_flask_view_acts_once(ledger_db, landed):
     """Guards against a framework whose views are called without protection."""
     app = Flask("shop")
+    landed.init_app(app)
     app.post("/rows/<what>")(landed.once(add))
 
     @app.post("/none")

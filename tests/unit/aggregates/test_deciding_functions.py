@@ -58,6 +58,7 @@ def test_a_plain_function_decides_without_an_event_loop(landed):
 
 def test_a_flask_view_decides_once(landed):
     app = Flask("shop")
+    landed.init_app(app)
 
     @app.post("/cards/<card>/add")
     @landed.once

@@ -8,7 +8,7 @@ import tomllib
 import pytest
 
 from landed._internal.errors import EXTRA_OF
-from tests.unit.cli.plain_install import PROJECT
+from tests.unit.cli.plain_install import PROJECT, brought
 
 
 def run(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -42,6 +42,12 @@ def test_readme_examples_run_with_the_readme_install():
     """Guards against a newcomer whose first command is followed by an ImportError."""
     programs = ("route_once", "paid_orders", "gift_cards")
     ran = run("-m", "tests.unit.cli.plain_install", "fastapi", *programs)
+    assert ran.returncode == 0, ran.stderr
+
+
+def test_the_flask_extra_runs_an_application_without_fastapi():
+    assert not {"fastapi", "uvicorn", "pydantic"} & brought("flask")
+    ran = run("-m", "tests.unit.cli.plain_install", "flask", "tests.unit.cli.flask_only")
     assert ran.returncode == 0, ran.stderr
 
 

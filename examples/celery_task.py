@@ -1,0 +1,31 @@
+"""A Celery task that ships an order once, however often it is delivered.    python celery_task.py"""
+
+from celery import Celery
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session
+
+from landed import Landed
+
+engine = create_engine("sqlite:///shipments.sqlite")
+landed = Landed("shop", engine, caller="anonymous")
+celery = Celery("shop", broker="memory://", backend="cache+memory://")
+
+
+@celery.task(acks_late=True)
+@landed.once(key=lambda order: order, name="ship")
+def ship(db: Session, order: int) -> int:  # Landed supplies and commits the session
+    return db.scalar(
+        text("INSERT INTO shipments VALUES (NULL, :order) RETURNING id"), {"order": order}
+    )
+
+
+if __name__ == "__main__":
+    from celery.contrib.testing.worker import start_worker
+
+    with engine.begin() as conn:
+        conn.execute(
+            text("CREATE TABLE IF NOT EXISTS shipments (id INTEGER PRIMARY KEY, order_id)")
+        )
+    celery.conf.broker_transport_options = {"polling_interval": 0.01}
+    with start_worker(celery, perform_ping_check=False):
+        print("shipments:", [ship.delay(order).get(10, interval=0.01) for order in (7, 7, 8)])

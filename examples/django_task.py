@@ -1,0 +1,37 @@
+"""A Django task that ships an order once, however often it runs.    python django_task.py"""
+
+import django
+from django.conf import settings
+from django.core.management import call_command
+from django.db import connection, models
+from django_tasks import task  # with Django 6: from django.tasks import task
+
+from landed import Landed
+
+settings.configure(
+    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shipments.sqlite"}},
+    INSTALLED_APPS=["landed.django"],
+)
+django.setup()
+landed = Landed("shop", caller="anonymous")
+
+
+class Shipment(models.Model):
+    order = models.IntegerField()
+
+    class Meta:
+        app_label = "shop"
+
+
+@task()
+@landed.once(key=lambda order: order, name="ship")
+def ship(order: int) -> int:  # runs in transaction.atomic()
+    return Shipment.objects.create(order=order).pk
+
+
+if __name__ == "__main__":
+    call_command("migrate", verbosity=0)
+    if "shop_shipment" not in connection.introspection.table_names():
+        with connection.schema_editor() as editor:
+            editor.create_model(Shipment)
+    print("shipments:", [ship.enqueue(order).return_value for order in (7, 7, 8)])

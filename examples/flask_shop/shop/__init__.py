@@ -1,0 +1,28 @@
+"""A Flask shop with an idempotent API and form, a Stripe webhook, a job and an effect."""
+
+import os
+
+from flask import Flask
+from flask_login import current_user
+
+from shop.extensions import db, landed, login_manager
+from shop.views import orders
+
+
+def create_app(**config):
+    app = Flask(__name__)
+    app.config["SQLALCHEMY_DATABASE_URI"] = os.environ.get("DATABASE_URL", "sqlite:///shop.sqlite")
+    app.config["SECRET_KEY"] = os.environ.get("SECRET_KEY", "development only")
+    app.config.update(config)
+    db.init_app(app)
+    login_manager.init_app(app)
+    landed.init_app(app, auth=staff)  # after db.init_app
+    app.register_blueprint(orders)
+    with app.app_context():
+        db.create_all()  # or Flask-Migrate
+    return app
+
+
+def staff():
+    """Return the user if they may open the dashboard."""
+    return current_user if current_user.is_authenticated and current_user.is_staff else None

@@ -1,0 +1,36 @@
+"""Background work. A worker runs each function in an application context."""
+
+from landed.providers import Stripe
+from shop.extensions import db, landed
+from shop.models import Order
+
+stripe = landed.webhooks(Stripe())
+
+
+@stripe.on("checkout.session.completed")
+def paid(event):
+    order = db.session.get_one(
+        Order, int(event.object["client_reference_id"]), with_for_update=True
+    )
+    if order.state == "new":
+        order.state = "paid"
+    elif order.state == "expired":
+        refund.later(db.session, order.id, payment=event.object["payment_intent"])
+
+
+@landed.job
+def expire(order: int):
+    found = db.session.get_one(Order, order, with_for_update=True)
+    if found.state == "new":
+        found.state = "expired"
+
+
+@landed.effect(Stripe.api())
+def refund(api, order: int, payment: str):
+    return api.post("/v1/refunds", data={"payment_intent": payment})
+
+
+@refund.done
+def refunded(result):
+    order = db.session.get_one(Order, int(result.key))
+    order.state = "refunded" if result.succeeded else "refund failed"

@@ -1,0 +1,75 @@
+import re
+
+import pytest
+from shop import create_app
+from shop.extensions import db, landed
+from shop.models import Order, User
+from shop.payments import expire, refund, stripe
+
+ADA = {"Authorization": "Bearer ada"}
+
+
+@pytest.fixture
+def app(monkeypatch):
+    monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "whsec_" + "0" * 32)
+    monkeypatch.setenv("STRIPE_API_KEY", "sk_test_0")
+    app = create_app(TESTING=True, SQLALCHEMY_DATABASE_URI="sqlite://")
+    with app.app_context():
+        db.session.add(User(email="ada@example.org", token="ada"))
+        db.session.commit()
+    yield app
+    landed.runtime.close()
+    with app.app_context():
+        db.engine.dispose()
+
+
+def states(app):
+    with app.app_context():
+        return list(db.session.scalars(db.select(Order.state)))
+
+
+def place_order(app):
+    headers = {**ADA, "Idempotency-Key": "1"}
+    return app.test_client().post("/api/orders", json={"item": "tea"}, headers=headers)
+
+
+def run_worker(app):
+    result = app.test_cli_runner().invoke(args="landed worker --once --queues handle")
+    assert result.exit_code == 0, result.output
+
+
+def pay(app, order):
+    checkout = {"client_reference_id": str(order), "payment_intent": "pi_1"}
+    headers, body = stripe.provider.sign("checkout.session.completed", checkout, "evt_1")
+    assert app.test_client().post("/landed/stripe", headers=headers, data=body).status_code == 200
+    run_worker(app)
+
+
+def test_a_retried_order_is_placed_once_and_paid(app):
+    first, retry = place_order(app), place_order(app)
+    assert (first.status_code, first.json) == (retry.status_code, retry.json) == (201, {"id": 1})
+    run_worker(app)
+    pay(app, 1)
+    assert states(app) == ["paid"]
+
+
+def test_a_double_click_places_one_order(app):
+    client = app.test_client()
+    form = dict(re.findall(r'name="(\w+)" value="(.+?)"', client.get("/", headers=ADA).text))
+    for _ in range(2):
+        assert client.post("/", data={**form, "item": "tea"}, headers=ADA).status_code == 302
+    assert states(app) == ["new"]
+
+
+def test_a_late_payment_is_refunded(app):
+    place_order(app)
+    with app.app_context():
+        expire(1)  # a job is an ordinary function in a test
+        db.session.commit()
+    run_worker(app)
+    pay(app, 1)
+    assert refund.get_sync(1).state == "pending"
+
+
+def test_the_dashboard_is_for_staff(app):
+    assert app.test_client().get("/landed/", headers=ADA).status_code == 403

@@ -1,0 +1,40 @@
+"""An MCP tool that refunds an order once, however often a model calls it.    python mcp_tool.py"""
+
+import asyncio
+
+from mcp import Client
+from mcp.server.mcpserver import MCPServer
+from sqlalchemy import text
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+
+from landed import Landed
+
+engine = create_async_engine("sqlite+aiosqlite:///refunds.sqlite")
+landed = Landed("tools", engine, caller="anonymous")
+server = MCPServer("shop", log_level="CRITICAL")
+
+
+@server.tool()
+@landed.once(key=lambda order: order, name="refund")
+async def refund(order: int, cents: int, db: AsyncSession) -> int:
+    """Refund an order, and return the refund's id."""
+    insert = text("INSERT INTO refunds VALUES (NULL, :order, :cents) RETURNING id")
+    return await db.scalar(insert, {"order": order, "cents": cents})
+
+
+async def main():
+    async with engine.begin() as conn:
+        await conn.execute(
+            text("CREATE TABLE IF NOT EXISTS refunds (id INTEGER PRIMARY KEY, order_id, cents)")
+        )
+    async with Client(server) as client:
+        (tool,) = (await client.list_tools()).tools
+        print("arguments:", list(tool.input_schema["properties"]))
+        for cents in (500, 500, 900):
+            result = await client.call_tool("refund", {"order": 7, "cents": cents})
+            print(cents, "cents:", result.content[0].text)
+    await engine.dispose()
+
+
+if __name__ == "__main__":
+    asyncio.run(main())

@@ -1,0 +1,254 @@
+"""Flask-SQLAlchemy's ``db`` as the database of a ``Landed`` object."""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+import tempfile
+import threading
+import weakref
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
+from pathlib import Path
+from typing import Any, Final, Self
+
+import flask
+from sqlalchemy import Connection, Engine, MetaData, event, inspect
+from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.schema import DropTable
+
+from landed._internal.errors import ConfigurationError, LandedError
+from landed.db import migrations
+from landed.idempotency import models
+from landed.idempotency.transaction import forget_tables
+from landed.worker.runtime import Runtime
+
+_ENGINE: Final = "landed.engine"
+
+
+class FlaskDatabase:
+    """A ``flask_sqlalchemy.SQLAlchemy`` object, whose engine depends on the current application.
+
+    Landed has one worker and one connection pool. They follow the application that was used last, so a
+    test suite can create any number of applications.
+
+    Args:
+        db: The extension object.
+        on_switch: Called when the database has changed, or has lost its tables.
+    """
+
+    def __init__(self, db: Any, on_switch: Callable[[], None]) -> None:
+        self.db = db
+        self._on_switch = on_switch
+        self._app: flask.Flask | None = None
+        self._apps: weakref.WeakSet[flask.Flask] = weakref.WeakSet()
+        self._requests: Counter[object] = Counter()
+        """The requests in progress, by database URL."""
+        self._lock = threading.Lock()
+        factory = db.session.session_factory
+        self.sessions: sessionmaker[Session] = sessionmaker(
+            class_=_with_app_context(factory.class_, self), **factory.kw
+        )
+        """Creates sessions that are ``db.session`` while they are used in a ``with`` block."""
+        event.listen(db.metadata, "after_drop", self._drop_tables)
+
+    @property
+    def app(self) -> flask.Flask:
+        """The current application, or else the one that was used last."""
+        if (current := self._current_app()) is not None:
+            return current
+        if self._app is None:
+            raise ConfigurationError(
+                "Landed has no Flask application yet. Call landed.init_app(app) after db.init_app(app), "
+                "and run commands as `flask landed ...`."
+            )
+        return self._app
+
+    @property
+    def engine(self) -> Engine:
+        """The default engine of ``app``."""
+        engine: Engine = self.app.extensions[_ENGINE]
+        return engine
+
+    def current_session(self) -> Session:
+        """Return ``db.session`` of the current context. Tests may have replaced its registry."""
+        session: Session = self.db.session()
+        return session
+
+    def add_app(self, app: flask.Flask) -> None:
+        """Register an application, and make it the one that Landed works for."""
+        if app.extensions.get("sqlalchemy") is not self.db:
+            raise ConfigurationError("Call db.init_app(app) before landed.init_app(app).")
+        engine = self.db._app_engines[app].get(None)  # `db.engine` would run the app's teardown
+        if engine is None:
+            raise ConfigurationError(
+                "Landed stores its rows in the default database. Set SQLALCHEMY_DATABASE_URI."
+            )
+        if engine.dialect.name not in ("postgresql", "sqlite"):
+            raise ConfigurationError(
+                f"Landed supports PostgreSQL and SQLite, not {engine.dialect.name}."
+            )
+        if engine.dialect.name == "sqlite" and engine.url.database in (None, "", ":memory:"):
+            _move_to_file(engine)
+        app.extensions[_ENGINE] = engine
+        self._apps.add(app)
+        self._app = app
+        self.sessions.configure(bind=engine)
+        self._on_switch()
+        flask.appcontext_pushed.connect(self._follow, app)
+        flask.appcontext_popped.connect(self._follow, app)
+
+    def count_request(self) -> Callable[[], None]:
+        """Record that a request has started, and return a function that records its end.
+
+        Raises:
+            ConfigurationError: Another application is serving a request with another database.
+        """
+        url = self.engine.url
+        with self._lock:
+            if any(count for other, count in self._requests.items() if other != url):
+                raise ConfigurationError(
+                    "Two Flask applications with different databases use one Landed object at the same "
+                    "time. Its jobs, effects and webhooks belong to one database, so create one for each."
+                )
+            self._requests[url] += 1
+
+        def end() -> None:
+            with self._lock:
+                self._requests -= Counter([url])
+
+        return end
+
+    @contextmanager
+    def providing(self, session: Session) -> Iterator[None]:
+        """Make ``session`` the ``db.session`` of an application context within the block."""
+        with ExitStack() as stack:
+            # A handler must not share `g` with others, even if its thread inherited a context.
+            if self._current_app() is None or isinstance(session.bind, Connection):
+                stack.enter_context(self.app.app_context())
+            registry = self.db.session.registry
+            if registry.has():
+                stack.callback(registry.set, registry())
+            else:
+                stack.callback(registry.clear)
+            registry.set(session)
+            yield
+
+    def _current_app(self) -> flask.Flask | None:
+        app = flask.current_app._get_current_object() if flask.has_app_context() else None
+        return app if app is not None and app in self._apps else None
+
+    def _follow(self, _sender: flask.Flask, **_: object) -> None:
+        app, previous = self._current_app(), self._app
+        if app is not None and isinstance(self.sessions.kw["bind"], Connection):
+            if (
+                not self.db.session.registry.has()
+            ):  # the test harness has a connection for all sessions
+                self.db.session.registry.set(self.sessions())
+            return
+        if app is None or previous is None or app is previous:
+            return
+        with self._lock:
+            engine = app.extensions[_ENGINE]
+            is_other_database = engine.url != previous.extensions[_ENGINE].url
+            if is_other_database and self._requests:
+                return  # count_request reports it
+            self._app = app
+            self.sessions.configure(bind=engine)
+        if is_other_database:
+            self._on_switch()
+
+    def _drop_tables(self, metadata: MetaData, conn: Connection, **_: object) -> None:
+        """Let ``db.drop_all()`` remove keys and jobs too. They would refer to rows that no longer exist."""
+        found = inspect(conn)
+        if any(found.has_table(table.name, table.schema) for table in metadata.tables.values()):
+            return
+        if self._current_app() is None or conn.engine.url != self.engine.url:
+            return
+        for own in (migrations.CORE, models.TABLES):
+            if migrations.version(conn, own):
+                own.metadata.drop_all(conn, checkfirst=False)
+        conn.execute(DropTable(migrations.applied, if_exists=True))
+        for app in self._apps:
+            forget_tables(app.extensions[_ENGINE])
+        self._on_switch()
+
+
+def _with_app_context(base: Any, database: FlaskDatabase) -> Any:
+    class AppSession(base):  # type: ignore[misc]
+        def get_bind(self, *args: Any, **kwargs: Any) -> Any:
+            chosen = super().get_bind(*args, **kwargs)  # Flask-SQLAlchemy ignores `bind`
+            is_default = chosen is database.db.engines.get(None)
+            return self.bind if is_default and isinstance(self.bind, Connection) else chosen
+
+        def __enter__(self) -> Self:
+            self._exit_stack = ExitStack()
+            self._exit_stack.enter_context(database.providing(self))
+            self._exit_stack.callback(self.close)
+            return self
+
+        def __exit__(self, *error: object) -> None:
+            self._exit_stack.__exit__(*error)  # type: ignore[arg-type]
+
+    return AppSession
+
+
+def _move_to_file(engine: Engine) -> None:
+    """Back an in-memory SQLite database with a temporary file, so that Landed's own pool can reach it."""
+    directory = tempfile.mkdtemp(prefix="landed-")
+    weakref.finalize(engine, shutil.rmtree, directory, ignore_errors=True)
+    path = str(Path(directory, "memory.sqlite"))
+    with engine.connect() as conn, closing(sqlite3.connect(path)) as file:
+        memory: Any = conn.connection.driver_connection
+        memory.backup(file)
+    engine.dispose()
+    engine.url = engine.url.set(database=path)
+
+    @event.listens_for(engine, "do_connect")
+    def connect(dialect: Any, _record: object, _args: object, options: dict[str, Any]) -> Any:
+        connection = dialect.connect(path, **options)
+        connection.execute("PRAGMA synchronous = OFF")
+        return connection
+
+
+class FlaskRuntime(Runtime):
+    """A runtime whose functions run in an application context, and use ``db.session``."""
+
+    has_implicit_session = True
+
+    def __init__(self, name: str, database: FlaskDatabase, **options: Any) -> None:
+        super().__init__(name, database.sessions, **options)
+        self._database = database
+        self._is_opened_early = False
+        event.listen(database.db.session, "after_transaction_create", self._open_early)
+
+    def application_context(self) -> AbstractContextManager[object]:
+        """Return a new Flask application context."""
+        context: AbstractContextManager[object] = self._database.app.app_context()
+        return context
+
+    def reopen(self) -> None:
+        """Close the pool, so that the next use opens the current database."""
+        super().reopen()
+        self._is_opened_early = False
+
+    def check_not_started(self, name: str) -> None:
+        """Accept registrations after a factory's first query, which does not start the application."""
+        if self._is_opened_early and not self.is_prepared:
+            self.reopen()
+        super().check_not_started(name)
+
+    def _open_early(self, *_: object) -> None:
+        """Create the tables before a script's or test's session takes SQLite's only write lock."""
+        engine = self.sessions.kw.get("bind")
+        if self._is_opened_early or self.is_prepared or engine is None or engine.name != "sqlite":
+            return
+        self._is_opened_early = True
+        with self._preparing, suppress(LandedError):  # later() reports a failure that matters
+            self.open(auto_migrate=self.auto_migrate)
+
+    def _prepare_for(self, session: Session) -> None:
+        is_locked = self._is_opened_early and not self.is_prepared and session.in_transaction()
+        if not (is_locked and self._is_open):  # the worker records the release
+            self.prepare()

@@ -1,0 +1,152 @@
+"""The webhook endpoints, the dashboard and the ``flask landed`` command of a Flask application."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
+from unittest.mock import patch
+from uuid import uuid4
+
+import click
+import flask
+from markupsafe import Markup
+from werkzeug.exceptions import NotFound
+
+from landed._internal.errors import ConfigurationError, StorageError
+from landed.flask import views
+from landed.flask.database import FlaskDatabase
+from landed.idempotency.key_store import KeyStore
+from landed.idempotency.models import FORM_FIELD
+from landed.inbox.source import Intake
+
+_EXTENSION: Final = "landed"
+_END_REQUEST: Final = "landed.end_request"
+
+
+class Extension:
+    """One ``Landed`` object's part of one Flask application.
+
+    Args:
+        landed: The application object, for ``flask landed``.
+        store: Its idempotency keys.
+        database: Its Flask-SQLAlchemy database, if it has one.
+        intake: Returns its webhook sources, or ``None`` if it has no webhooks, jobs or effects.
+        auth: Returns the operator of a dashboard request.
+    """
+
+    def __init__(
+        self,
+        landed: object,
+        store: KeyStore,
+        database: FlaskDatabase | None,
+        intake: Callable[[], Intake | None],
+        auth: Callable[[], object] | None,
+    ) -> None:
+        self.landed, self._store, self._database = landed, store, database
+        self._intake, self._auth = intake, auth
+
+    def install(self, app: flask.Flask, url_prefix: str) -> None:
+        """Add the hooks, routes, template function and command."""
+        if _EXTENSION in app.extensions:
+            raise ConfigurationError(
+                f"init_app was already called for {app.name}. Use one Landed object per application."
+            )
+        if not url_prefix.startswith("/") or not url_prefix.strip("/"):
+            raise ConfigurationError(
+                f'url_prefix must be a path such as "/landed", not {url_prefix!r}.'
+            )
+        if self._database is not None:
+            self._database.add_app(app)
+        elif "sqlalchemy" in app.extensions and self._store.sessions is not None:
+            raise ConfigurationError(
+                "Writes through Flask-SQLAlchemy's db.session would be outside Landed's transaction. Write "
+                f'Landed("{self._store.name}", db).'
+            )
+        app.extensions[_EXTENSION] = self
+        views.install(app)
+        prefix = url_prefix.rstrip("/")
+        for rule in (f"{prefix}/", f"{prefix}/<path:path>"):
+            app.add_url_rule(rule, _EXTENSION, _serve, methods=["GET", "POST", "OPTIONS"])
+        app.before_request_funcs.setdefault(None, []).insert(0, self._before_request)
+        app.teardown_request(_end_request)
+        app.add_template_global(landed_once)
+        app.cli.add_command(command)
+
+    def _before_request(self) -> Any:
+        """Serve webhooks ahead of the application's login and CSRF checks, which no provider can pass."""
+        request, intake = flask.request, self._intake()
+        if intake is None:
+            return None
+        if self._database is not None:
+            request.environ[_END_REQUEST] = self._database.count_request()
+        runtime = self._store.unprepared()
+        if runtime is not None and runtime.sessions.kw["bind"].dialect.name == "sqlite":
+            # Later, the request may hold the write lock. If the database matters, later() reports a failure.
+            with suppress(StorageError):
+                runtime.prepare()
+        if request.endpoint != _EXTENSION:
+            return None
+        if (csrf := flask.current_app.extensions.get("csrf")) is not None and hasattr(
+            csrf, "exempt"
+        ):
+            csrf.exempt(_serve)  # the dashboard checks the origin of its requests itself
+        path = (request.view_args or {}).get("path", "")
+        return self.serve(path) if path.strip("/") in intake.sources else None
+
+    def serve(self, path: str) -> Any:
+        """Respond to a webhook or a dashboard request."""
+        if (intake := self._intake()) is None:
+            raise NotFound
+        from landed.dashboard.sync import HttpRequest, respond  # noqa: PLC0415  # slow to import
+
+        request = flask.request
+        response = respond(
+            intake,
+            HttpRequest(
+                request.method,
+                path,
+                request.query_string.decode("latin-1"),
+                request.headers,
+                request.stream.read,
+                request.remote_addr,
+            ),
+            actor=self._operator,
+        )
+        return flask.current_app.response_class(
+            response.body, response.status_code, dict(response.headers)
+        )
+
+    def _operator(self) -> object:
+        return None if self._auth is None else views.unwrap_proxy(self._auth())
+
+
+def _serve(path: str = "") -> Any:
+    return flask.current_app.extensions[_EXTENSION].serve(path)
+
+
+def _end_request(_error: BaseException | None) -> None:
+    if (end := flask.request.environ.pop(_END_REQUEST, None)) is not None:
+        end()
+
+
+def landed_once() -> Markup:
+    """Return a hidden form field with a new idempotency key. This is a template function."""
+    return Markup('<input type="hidden" name="{}" value="{}">').format(FORM_FIELD, uuid4())
+
+
+def current_landed() -> object:
+    """Return the ``Landed`` object of the current application."""
+    return flask.current_app.extensions[_EXTENSION].landed
+
+
+@click.command("landed", add_help_option=False, context_settings={"ignore_unknown_options": True})
+@click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+@flask.cli.with_appcontext  # type: ignore[untyped-decorator]
+def command(arguments: tuple[str, ...]) -> None:
+    """Run Landed's worker and its operator commands."""
+    from landed.cli.app import run  # noqa: PLC0415  # slow to import
+
+    with patch.dict(os.environ, LANDED_APP=f"{__name__}:{current_landed.__name__}"):
+        raise SystemExit(run(list(arguments) or ["--help"], name="flask landed"))

@@ -1,0 +1,550 @@
+"""``@landed.once`` on a Flask view. Flask handles the request as usual, while Landed holds back the commit.
+
+The view's return value passes through its outer decorators, and its exceptions reach the error handlers.
+The resulting response is stored before the application's ``after_request`` functions run, because those
+also run for a retry. If the session has uncommitted writes by then, the commit waits for the teardown.
+"""
+
+from __future__ import annotations
+
+import copy
+import functools
+import hashlib
+import inspect
+import logging
+import tempfile
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from typing import IO, Any, Final
+
+import flask
+from sqlalchemy.orm import Session
+from werkzeug.exceptions import HTTPException
+from werkzeug.local import LocalProxy
+
+from landed._internal.errors import (
+    PROBLEM_TYPE,
+    ConfigurationError,
+    Rejected,
+    is_final,
+)
+from landed._internal.fingerprint import digest_parts
+from landed.idempotency.checks import no_stream
+from landed.idempotency.guard import StoredResponse
+from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, BodyDigest, database_busy
+from landed.idempotency.once import OnceFunction
+from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
+from landed.worker.transactions import commit_session, in_managed_transaction
+
+Caller = Callable[..., Any] | str
+
+_EXTENSION: Final = "landed.once"
+_EXCHANGE: Final = "landed_exchange"
+_WAITING: Final = "landed.waiting"
+_FORM_TYPES: Final = ("application/x-www-form-urlencoded", "multipart/form-data")
+_OF_ONE_RESPONSE: Final = frozenset(
+    {
+        "content-encoding",
+        "content-length",
+        "content-type",
+        "etag",
+        "idempotent-replayed",
+        "set-cookie",
+    }
+)
+_VIEW_METHODS: Final = ("dispatch_request", "get", "post", "put", "patch", "delete")
+_CHUNK_BYTES: Final = 64 * 1024
+_SPOOL_BYTES: Final = 1024 * 1024
+_LOGGER: Final = logging.getLogger("landed")
+
+
+def install(app: flask.Flask) -> None:
+    """Add the hooks that idempotent views need. Repeating the call has no effect."""
+    if _EXTENSION in app.extensions:
+        return
+    app.extensions[_EXTENSION] = True
+    app.wsgi_app = _TeardownMiddleware(app)
+    flask.request_started.connect(_start_exchange, app)
+    flask.got_request_exception.connect(_roll_back_unhandled, app)
+    flask.request_tearing_down.connect(_end_exchange, app)
+    app.register_error_handler(_SkipView, _SkipView.get_response)
+    if Rejected not in app.error_handler_spec[None][None]:
+        app.register_error_handler(Rejected, _problem)
+
+
+def find_exchange(once: OnceFunction) -> Exchange | None:
+    """Return the current request's exchange if this call of the function is the request's view.
+
+    Raises:
+        ConfigurationError: The application lacks ``init_app``, or a retry would skip a decorator.
+    """
+    if not flask.has_request_context():
+        return None
+    app, request = flask.current_app, flask.request
+    view = app.view_functions.get(request.endpoint)
+    if callable(once.key) and not _leads_to(view, once.function):
+        return None  # for example, a task that the view runs eagerly
+    if _EXTENSION not in app.extensions:
+        raise ConfigurationError(
+            f"{once.function.__name__} is an idempotent view, but Landed is not installed in its "
+            "application. Call landed.init_app(app)."
+        )
+    exchange: Exchange | None = getattr(request, _EXCHANGE, None)
+    if exchange is None or exchange.is_claimed:
+        return None
+    check_innermost(once.function)
+    if once.function.__qualname__.endswith(".as_view.<locals>.view"):  # `decorators = [once]`
+        for name in ("dispatch_request", request.method.lower()):
+            check_innermost(getattr(view.view_class, name, None))
+    return exchange
+
+
+def check_innermost(function: Any) -> None:
+    """Raise ``ConfigurationError`` if a decorator runs after Landed, and so not at all for a retry."""
+    if hasattr(function, "__wrapped__"):
+        raise ConfigurationError(
+            f"{function.__name__} has a decorator below @landed.once. A retry would skip it, so it could "
+            "bypass a login or permission check. Write @landed.once directly above `def`."
+        )
+
+
+def is_routed(function: Callable[..., Any], places: Iterable[Any]) -> bool:
+    """Return whether an application or blueprint among ``places`` has the function itself as a view."""
+    for place in places:
+        if issubclass(type(place), flask.Flask) and function in place.view_functions.values():
+            return True
+        if issubclass(type(place), flask.Blueprint) and any(
+            value is function for later in place.deferred_functions for value in _closure(later)
+        ):
+            return True
+    return False
+
+
+class _SkipView(HTTPException):  # type: ignore[misc]
+    """Carries a response past the decorators around a view, which expect the view's own return value."""
+
+
+class Exchange:
+    """The state of one request."""
+
+    def __init__(self) -> None:
+        self.is_claimed = False
+        """An idempotent view has been called."""
+        self._waiting: list[Exchange] | None = flask.request.environ.pop(_WAITING, None)
+        """The middleware's exchanges. ``None`` if the application dispatches the request itself."""
+        self._cleanup = ExitStack()
+        self._transaction: IdempotentTransaction | None = None
+        self._error: Exception | None = None
+        self._response = StoredResponse(500)
+        self._has_key = self._is_form = False
+        self._restore_cookie: Callable[[], None] = lambda: None
+        self.outer_sessions: set[Session] = set()
+        """Sessions whose transaction began before the request, such as a test's."""
+
+    # --- The view ---------------------------------------------------------------------------------
+
+    @contextmanager
+    def calling(
+        self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
+    ) -> Iterator[dict[str, Any]]:
+        """Surround the view's call, and yield its session argument. Raises if the view must not run."""
+        self.is_claimed = True
+        if flask.request.method in SAFE_METHODS:
+            with self._without_key(once) as given:
+                yield given
+            return
+        if self._waiting is not None:
+            self._waiting.append(self)
+        transaction = self._begin(once, caller, arguments)
+        try:
+            with in_managed_transaction():
+                yield {} if once.session is None else {once.session: transaction.session}
+            if once.session is not None:
+                transaction.commit_session(is_borrowed=False)
+        except Exception as e:
+            self._error = e
+            if (replacement := self._replacement_for(e)) is not None:
+                self.close()
+                raise _SkipView(response=replacement) from e
+            if once.session is not None and _is_redirect(e):
+                transaction.commit_session(is_borrowed=False)
+            elif once.session is not None:
+                transaction.session.rollback()
+            raise
+        finally:
+            flask.after_this_request(functools.partial(self._after_view, once))
+
+    @contextmanager
+    def _without_key(self, once: OnceFunction) -> Iterator[dict[str, Any]]:
+        if once.session is None:
+            yield {}
+            return
+        with self._cleanup:
+            session = self._open_session(once)
+            yield {once.session: session}
+            commit_session(session)
+
+    def _open_session(self, once: OnceFunction) -> Session:
+        if once.store.scoped is not None:
+            return once.store.scoped()
+        if once.store.is_async:
+            raise ConfigurationError(
+                f"{once.function.__name__} is a Flask view, which cannot use an AsyncSession. Give Landed "
+                "a synchronous sessionmaker, or Flask-SQLAlchemy's db."
+            )
+        session: Session = once.store.open_session(once.opens_session)
+        return self._cleanup.enter_context(session)
+
+    def _begin(
+        self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
+    ) -> IdempotentTransaction:
+        try:
+            request = self._identify(once, caller, arguments)
+            if (runtime := once.store.unprepared()) is not None:
+                runtime.prepare()
+            session, wait = self._open_session(once), once.wait
+            # A request that is already in a transaction may hold a lock that its duplicate needs.
+            if self._has_key and not session.in_transaction():
+                began = time.monotonic()
+                self._cleanup.enter_context(once.queue_for(request))
+                wait = max(0, wait - (time.monotonic() - began))
+            self._transaction = transaction = IdempotentTransaction(
+                session,
+                auto_migrate=once.store.auto_migrate,
+                is_fresh=session not in self.outer_sessions,
+            )
+            if transaction.begin(request, wait=wait):
+                self._restore_cookie = _snapshot_cookie_session()
+                return transaction
+            response = self._replay()
+        except Exception as e:
+            response = _problem(e) if isinstance(e, Rejected) else self._replacement_for(e)
+            if response is None:
+                self.close()
+                raise
+        self.close()
+        raise _SkipView(response=response)
+
+    def _identify(
+        self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
+    ) -> IdempotentRequest:
+        request, user = flask.request, _resolve_caller(caller)
+        fingerprint = _fingerprint(request)
+        headers = list(request.headers.items())
+        if request.mimetype in _FORM_TYPES and "Idempotency-Key" not in request.headers:
+            keys = request.form.getlist(FORM_FIELD)
+            headers += [("Idempotency-Key", key) for key in keys]
+            self._is_form = bool(keys)
+        identity = once.http_request(user, headers, fingerprint, {"request": request, **arguments})
+        self._has_key = identity.key is not None
+        return identity
+
+    def decide(self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]) -> Any:
+        """Return the response of a view that takes aggregates. It is rendered before the write."""
+        self.is_claimed = True
+        app, responses = flask.current_app, []
+
+        def render(returned: Any) -> StoredResponse:
+            responses.append(app.make_response(returned))
+            return _to_stored(once, responses[-1])
+
+        def render_error(error: Exception) -> StoredResponse | None:
+            is_rejection = isinstance(error, HTTPException) and is_final(error.code or 500)
+            if is_rejection or isinstance(error, Rejected):
+                return render(app.handle_user_exception(error))
+            return None
+
+        try:
+            request = self._identify(once, caller, arguments)
+            stored, is_replayed = once.run(request, arguments, render, render_error)
+        except Rejected as rejected:
+            return _problem(rejected)
+        if is_replayed:
+            return _from_stored(stored)
+        responses[-1].headers["Idempotent-Replayed"] = "false"
+        return responses[-1]
+
+    # --- After the view ---------------------------------------------------------------------------
+
+    def _after_view(self, once: OnceFunction, response: Any) -> Any:
+        """Commit the response with the view's writes, or leave that to the middleware."""
+        if self._transaction is None:
+            return response
+        if response.status_code >= 500:
+            self.close()
+            return response
+        try:
+            self._response = _to_stored(once, response)
+        except Exception:
+            self.close()
+            raise
+        replacement = self.finish(can_wait=self._waiting is not None)
+        if replacement is None:
+            response.headers["Idempotent-Replayed"] = "false"
+        return response if replacement is None else replacement
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the request still holds its transaction."""
+        return self._transaction is not None
+
+    def finish(self, *, can_wait: bool) -> Any:
+        """Commit if the response allows it. Return a response to send instead, or ``None``."""
+        transaction = self._transaction
+        assert transaction is not None
+        try:
+            if isinstance(self._error, Rejected) and transaction.held.has_commit:
+                self._restore_cookie()
+            is_stored = transaction.finish(
+                self._response, self._error, can_wait=can_wait, is_form=self._is_form
+            )
+        except Exception as e:
+            replacement = self._replacement_for(e)
+            self.close()
+            if replacement is None:
+                raise
+            return replacement
+        if is_stored is None:
+            return None
+        replacement = None if transaction.stored is None else self._replay()
+        self.close()
+        return replacement
+
+    def added_headers(self, sent: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
+        """Return the headers from ``after_request`` that also apply to another response, such as CORS."""
+        own = {name for name, _ in self._response.headers} | _OF_ONE_RESPONSE
+        return [(name, value) for name, value in sent if name.lower() not in own]
+
+    def close(self) -> None:
+        """Roll back unless the response is stored, and release the session and the key."""
+        transaction, self._transaction = self._transaction, None
+        with self._cleanup:
+            if transaction is not None and not transaction.held.is_released:
+                if transaction.held.has_commit or transaction.stored is not None:
+                    self._restore_cookie()
+                transaction.close()
+
+    def end_request(self) -> None:
+        """Finish a request that no middleware waits for."""
+        if self._waiting is None:
+            self.close()
+
+    def _replacement_for(self, error: Exception) -> Any:
+        if self._transaction is not None and self._transaction.stored is not None:
+            return self._replay()
+        if not is_transient(error, has_key=self._has_key):
+            return None
+        _LOGGER.warning("The transaction failed, and the client is asked to retry: %s", error)
+        return _problem(database_busy())
+
+    def _replay(self) -> Any:
+        assert self._transaction is not None
+        assert self._transaction.stored is not None
+        return _from_stored(self._transaction.stored)
+
+
+class _TeardownMiddleware:
+    """WSGI middleware that commits after the teardown, which decides about uncommitted writes."""
+
+    def __init__(self, app: flask.Flask) -> None:
+        self._app, self._wsgi_app = app, app.wsgi_app
+
+    def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Any:
+        exchanges: list[Exchange] = []
+        deferred: list[tuple[Any, ...]] = []
+        environ[_WAITING] = exchanges
+
+        def start_or_defer(*args: Any) -> Any:
+            if exchanges and exchanges[0].is_open:
+                return deferred.append(args)
+            return start_response(*args)
+
+        try:
+            body = self._wsgi_app(environ, start_or_defer)
+            if not deferred:
+                return body
+            if int(deferred[-1][0][:3]) < 500:
+                with self._app_context():
+                    replacement = exchanges[0].finish(can_wait=False)
+                if replacement is not None:
+                    replacement.headers.extend(exchanges[0].added_headers(deferred[-1][1]))
+                    return replacement(environ, start_response)
+            start_response(*deferred[-1])
+            return body
+        finally:
+            if exchanges and exchanges[0].is_open:
+                with self._app_context():
+                    exchanges[0].close()
+
+    def _app_context(self) -> AbstractContextManager[Any]:
+        """Flask-SQLAlchemy finds its engine through the context, which has ended by now."""
+        return nullcontext() if flask.has_app_context() else self._app.app_context()
+
+
+def _start_exchange(app: flask.Flask, **_: object) -> None:
+    exchange = Exchange()
+    setattr(flask.request, _EXCHANGE, exchange)
+    registry = getattr(getattr(app.extensions.get("sqlalchemy"), "session", None), "registry", None)
+    if registry is not None and registry.has() and registry().in_transaction():
+        exchange.outer_sessions.add(registry())
+
+
+def _roll_back_unhandled(_app: flask.Flask, exception: Exception, **_: object) -> None:
+    """Roll back before the handler for 500 runs, whatever status it returns."""
+    # Flask-RESTful also sends this signal for the HTTP errors that it handles.
+    is_handled = isinstance(exception, HTTPException) and (exception.code or 0) < 500
+    if not is_handled and (exchange := getattr(flask.request, _EXCHANGE, None)) is not None:
+        exchange.close()
+
+
+def _end_exchange(_app: flask.Flask, **_: object) -> None:
+    if (exchange := getattr(flask.request, _EXCHANGE, None)) is not None:
+        exchange.end_request()
+
+
+# --- Requests and responses -----------------------------------------------------------------------
+
+
+def unwrap_proxy(value: object) -> Any:
+    """Return the object behind a proxy such as Flask-Login's ``current_user``."""
+    return value._get_current_object() if issubclass(type(value), LocalProxy) else value  # type: ignore[attr-defined]
+
+
+def _resolve_caller(caller: Caller) -> object:
+    is_function = callable(caller) and not issubclass(type(caller), LocalProxy)
+    return _to_identity(caller() if is_function else caller)  # type: ignore[operator]
+
+
+def _to_identity(value: object) -> object:
+    user = unwrap_proxy(value)
+    if isinstance(user, tuple):
+        return tuple(map(_to_identity, user))
+    if getattr(user, "is_anonymous", False) is True:
+        return None
+    if hasattr(user, "get_id") and not hasattr(user, "id") and not hasattr(user, "__table__"):
+        return type(user).__name__, user.get_id()
+    return user
+
+
+def _fingerprint(request: Any) -> bytes:
+    """Hash the request, and leave its body readable in every way that the view could have read it."""
+    is_form = request.mimetype in _FORM_TYPES
+    digest = BodyDigest("" if is_form else request.content_type or "")
+    spool = tempfile.SpooledTemporaryFile(_SPOOL_BYTES)  # noqa: SIM115  # closed with the request
+    request.close = functools.partial(_close_both, request.close, spool)
+    while chunk := request.stream.read(_CHUNK_BYTES):
+        spool.write(chunk)
+        if not is_form:
+            digest.update(chunk)
+    size = spool.tell()
+    spool.seek(0)
+    request.stream = spool
+    if is_form:  # by its fields, because a CSRF check may have parsed and discarded the raw body
+        for name, value in request.form.items(multi=True):
+            digest.update(digest_parts(name.encode(), value.encode()))
+        for name, upload in request.files.items(multi=True):
+            position = upload.tell()
+            upload.seek(0)
+            content = hashlib.sha256()
+            while chunk := upload.read(_CHUNK_BYTES):
+                content.update(chunk)
+            upload.seek(position)
+            details = (name, upload.filename or "", upload.content_type or "")
+            digest.update(digest_parts(*(text.encode() for text in details), content.digest()))
+        spool.seek(0)
+    elif not size:
+        size = len(body := request.get_data())
+        digest.update(body)
+    if not is_form and size < (request.content_length or 0):
+        raise ConfigurationError(
+            "The request body was consumed before the idempotent view, so Landed cannot compare it with "
+            "that of a retry. Read it with request.get_data() or request.get_json(), without cache=False."
+        )
+    query = request.query_string.decode("latin-1")
+    path = request.script_root + request.path
+    return digest.fingerprint(request.method, path, query, host=request.host)
+
+
+def _close_both(close: Callable[[], None], spool: IO[bytes]) -> None:
+    with spool:
+        close()
+
+
+def _snapshot_cookie_session() -> Callable[[], None]:
+    """Return a function that undoes the view's changes to ``flask.session``.
+
+    They may refer to rolled-back rows. A login for a user id that is later reused would be a takeover.
+    """
+    # Reading flask.session would add `Vary: Cookie` to the response.
+    context = vars(unwrap_proxy(flask.globals.request_ctx))
+    session = context.get("_session", context.get("session"))
+    before = copy.deepcopy(dict(dict.items(session))) if isinstance(session, dict) else None
+
+    def restore() -> None:
+        if before is not None and dict(dict.items(session)) != before:
+            session.clear()
+            session.update(before)
+
+    return restore
+
+
+def _is_redirect(error: Exception) -> bool:
+    if not isinstance(error, HTTPException):
+        return False
+    return bool((error.code or getattr(error.response, "status_code", 500)) < 400)
+
+
+def _to_stored(once: OnceFunction, response: Any) -> StoredResponse:
+    # Flask wraps an HTTPException's body in an iterator too, but with a known length.
+    if response.direct_passthrough or (response.is_streamed and response.content_length is None):
+        response.close()
+        raise no_stream(once.function)
+    return StoredResponse.of_headers(response.status_code, response.get_data(), response.headers)
+
+
+def _from_stored(stored: StoredResponse) -> Any:
+    response = flask.current_app.response_class(stored.body, stored.status, list(stored.headers))
+    del response.headers["Content-Type"]
+    if stored.content_type:
+        response.headers["Content-Type"] = stored.content_type
+    response.headers["Idempotent-Replayed"] = "true"
+    return response
+
+
+def _problem(rejected: Rejected) -> Any:
+    headers = {**rejected.headers, "Content-Type": PROBLEM_TYPE}
+    return flask.current_app.response_class(rejected.document(), rejected.status, headers)
+
+
+@functools.lru_cache(1024)
+def _leads_to(view: object, function: Callable[..., Any]) -> bool:
+    """Return whether a registered view is the function, through decorators or a class-based view."""
+    waiting, seen = [view], set()
+    while waiting:
+        found = waiting.pop()
+        if found is function:
+            return True
+        if issubclass(type(found), LocalProxy) or not callable(found) or id(found) in seen:
+            continue
+        seen.add(id(found))
+        if (inner := getattr(found, "__wrapped__", None)) is not None:
+            waiting.append(inner)
+        if (view_class := getattr(found, "view_class", None)) is not None:
+            waiting += [getattr(view_class, name, None) for name in _VIEW_METHODS]
+        elif inner is None and _is_wrapper(found):  # a decorator without functools.wraps
+            waiting += _closure(found)
+    return False
+
+
+def _is_wrapper(function: object) -> bool:
+    code = getattr(function, "__code__", None)
+    return code is not None and bool(code.co_flags & inspect.CO_VARARGS)
+
+
+def _closure(function: Any) -> list[object]:
+    values = []
+    for cell in function.__closure__ or ():
+        with suppress(ValueError):  # not assigned yet
+            values.append(cell.cell_contents)
+    return values

@@ -1,0 +1,570 @@
+"""Landed in a Flask application with Flask-SQLAlchemy: what the differential test does not cover."""
+
+import io
+import json
+import re
+import threading
+import tracemalloc
+from contextlib import ExitStack
+from datetime import timedelta
+from itertools import count
+
+import flask
+import flask_migrate
+import pytest
+from flask import Flask, abort, current_app, g, redirect, render_template_string, request
+from flask.views import MethodView
+from flask_login import LoginManager, UserMixin, current_user, login_required, login_user
+from flask_sqlalchemy import SQLAlchemy
+from sqlalchemy import create_engine, event, text
+from sqlalchemy.exc import OperationalError
+from sqlalchemy.orm import Session, scoped_session, sessionmaker
+
+from landed import Aggregate, ConfigurationError, Landed, Rejected
+from landed import event as aggregate_event
+from landed.providers import Stripe
+from landed.testing import harness
+
+SECRET = "whsec_" + "0123456789abcdef" * 2
+KEY = {"Idempotency-Key": "1"}
+
+
+class Shop:
+    """The module-level objects of a project with an application factory."""
+
+    def __init__(self, url, cleanup, **options):
+        self.url, self._cleanup = url, cleanup
+        self.db = db = SQLAlchemy()
+        self.landed = Landed("shop", db, **{"caller": "anonymous", **options})
+        self.blueprint = flask.Blueprint("shop", __name__)
+
+        class Row(UserMixin, db.Model):
+            id = db.Column(db.Integer, primary_key=True)
+            what = db.Column(db.String)
+
+        self.Row = Row
+
+    def create_app(self, url=None):
+        app = Flask("shop")
+        app.config.update(SQLALCHEMY_DATABASE_URI=url or self.url, SECRET_KEY="test")
+        self.db.init_app(app)
+        self.landed.init_app(app, auth=lambda: request.headers.get("staff"))
+        app.register_blueprint(self.blueprint)
+        with app.app_context():
+            self.db.create_all()
+            self._cleanup.callback(self.db.engine.dispose)
+        self._cleanup.callback(lambda: self.landed._has_runtime and self.landed.runtime.close())
+        self.app = app
+        return app
+
+    def add(self, what):
+        self.db.session.add(row := self.Row(what=what))
+        self.db.session.flush()
+        return row
+
+    def rows(self, app=None):
+        with (app or self.app).app_context():
+            return [row.what for row in self.Row.query.order_by(self.Row.id)]
+
+    def run(self, command, app=None, *, exit_code=0):
+        result = (app or self.app).test_cli_runner().invoke(args=f"landed {command}")
+        assert result.exit_code == exit_code, result.output or repr(result.exception)
+        return result.stdout
+
+    def add_route_with_job(self):
+        @self.landed.job
+        def thank(order: str):
+            self.add(f"thanked {order}")
+
+        @self.blueprint.post("/orders/<order>")
+        @self.landed.once
+        def place(order):
+            self.add(order)
+            thank.later(self.db.session, order)
+            self.db.session.commit()
+            return "placed"
+
+        return thank
+
+
+@pytest.fixture
+def new_shop(monkeypatch):
+    monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", SECRET)
+    with ExitStack() as cleanup:
+        yield lambda url, **options: Shop(url, cleanup, **options)
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def url(request, tmp_path):
+    if request.param == "sqlite":
+        yield f"sqlite:///{tmp_path / 'shop.db'}"
+        return
+    cluster = request.getfixturevalue("postgres_cluster")
+    name = cluster.create()
+    yield cluster.url(name).replace("postgresql://", "postgresql+psycopg://")
+    cluster.drop(name)
+
+
+@pytest.fixture
+def shop(url, new_shop):
+    return new_shop(url)
+
+
+@pytest.fixture
+def small_shop(new_shop):
+    """For behavior that does not depend on the database."""
+    return new_shop("sqlite://")
+
+
+def sign(id="evt_1"):
+    provider = Stripe()
+    provider.load({"STRIPE_WEBHOOK_SECRET": SECRET})
+    headers, body = provider.sign("invoice.paid", {"id": "in_1"}, id)
+    return {"headers": headers, "data": body}
+
+
+# --- Views --------------------------------------------------------------------------------------
+
+
+def test_a_form_is_corrected_with_its_key_and_a_double_click_gets_the_first_redirect(shop):
+    @shop.blueprint.route("/", methods=["GET", "POST"])
+    @shop.landed.once
+    def checkout():
+        if not request.form.get("item"):
+            return render_template_string("{{ landed_once() }}")
+        row = shop.add(request.form["item"])
+        shop.db.session.commit()
+        return redirect(f"/orders/{row.id}")
+
+    client = shop.create_app().test_client()
+    field = dict(re.findall(r'name="(.+?)" value="(.+?)"', client.get("/").text))
+    assert field
+    assert next(iter(field.values())) not in client.get("/").text
+    assert client.post("/", data={**field, "item": ""}).status_code == 200
+    clicks = [client.post("/", data={**field, "item": "tea"}) for _ in range(2)]
+    assert [(click.status_code, click.location) for click in clicks] == [(302, "/orders/1")] * 2
+    assert client.post("/", data={"item": "tea"}).status_code == 400
+    assert shop.rows() == ["tea"]
+
+
+def test_an_upload_is_hashed_as_a_stream(small_shop, tmp_path):
+    @small_shop.blueprint.post("/")
+    @small_shop.landed.once
+    def upload():
+        return {"size": request.files["file"].seek(0, io.SEEK_END)}
+
+    client, size = small_shop.create_app().test_client(), 16 * 2**20
+    (path := tmp_path / "upload").write_bytes(b"a" * size)
+    client.post("/", data={"file": (io.BytesIO(), "a")}, headers={"Idempotency-Key": "warm-up"})
+    tracemalloc.start()
+    try:
+        with client.post("/", data={"file": (path.open("rb"), "a")}, headers=KEY) as response:
+            _, peak = tracemalloc.get_traced_memory()
+            response.request.input_stream.close()
+    finally:
+        tracemalloc.stop()
+    assert response.json == {"size": size}
+    assert peak < size / 4
+
+
+def test_a_rejection_rolls_back_a_commit_and_is_stored(shop):
+    @shop.blueprint.post("/")
+    @shop.landed.once
+    def place():
+        shop.add("tea")
+        shop.db.session.commit()
+        raise Rejected("sold_out", left=0)
+
+    client = shop.create_app().test_client()
+    first, retry = (client.post("/", headers=KEY) for _ in range(2))
+    assert (first.status_code, first.json["code"]) == (409, "sold_out")
+    assert (retry.data, retry.headers["Idempotent-Replayed"]) == (first.data, "true")
+    assert shop.rows() == []
+
+
+@pytest.mark.parametrize("failure", ["view", "commit"])
+def test_a_login_for_a_user_that_is_rolled_back_is_not_sent(small_shop, failure):
+    """The next user would get the same id."""
+    shop = small_shop
+
+    @shop.blueprint.post("/")
+    @shop.landed.once
+    def sign_up():
+        user = shop.add("ada")
+        shop.db.session.commit()
+        login_user(user)
+        if failure == "view":
+            abort(500)
+        return "welcome"
+
+    def fail(_conn):
+        raise OperationalError("COMMIT", None, Exception("database is locked"))
+
+    app = shop.create_app()
+    LoginManager(app).user_loader(lambda _: None)
+    with app.app_context():
+        event.listen(shop.db.engine, "commit", fail)
+    client = app.test_client()
+    assert client.post("/", headers=KEY).status_code == (500 if failure == "view" else 503)
+    with client.session_transaction() as session:
+        assert "_user_id" not in session
+    assert shop.rows() == []
+
+
+@pytest.mark.parametrize("lazy", ["write_only", "dynamic"])
+def test_a_listener_runs_after_a_commit_of_a_model_with_a_query_collection(small_shop, lazy):
+    db, indexed = small_shop.db, []
+
+    class Post(db.Model):
+        id = db.Column(db.Integer, primary_key=True)
+        row_id = db.Column(db.ForeignKey("row.id"))
+        author = db.relationship(small_shop.Row, backref=db.backref("posts", lazy=lazy))
+
+    @small_shop.blueprint.post("/")
+    @small_shop.landed.once
+    def publish():
+        db.session.add(post := Post(author=small_shop.add("ada")))
+        event.listen(db.session(), "after_commit", lambda _: indexed.append(post.id))
+        db.session.commit()
+        return ""
+
+    small_shop.create_app().test_client().post("/", headers=KEY)
+    assert indexed == [1]
+
+
+def test_an_unhandled_error_rolls_back_even_if_its_handler_responds_with_200(small_shop):
+    shop = small_shop
+
+    @shop.blueprint.post("/")
+    @shop.landed.once
+    def place():
+        shop.add("tea")
+        shop.db.session.commit()
+        raise ZeroDivisionError
+
+    @shop.blueprint.app_errorhandler(500)
+    def apologize(_error):
+        shop.add("logged")
+        shop.db.session.commit()
+        return "sorry"
+
+    client = shop.create_app().test_client()
+    assert [client.post("/", headers=KEY).text for _ in range(2)] == ["sorry"] * 2
+    assert shop.rows() == ["logged"] * 2
+
+
+@pytest.mark.parametrize("caller", [current_user, lambda: ("acme", current_user)], ids=["a", "b"])
+def test_flask_logins_users_are_callers(new_shop, caller):
+    class Member(UserMixin):
+        def __init__(self, name):
+            self.name = name
+
+        def get_id(self):
+            return self.name
+
+    shop, ids = new_shop("sqlite://", caller=caller), count()
+    shop.blueprint.post("/", endpoint="next")(shop.landed.once(lambda: str(next(ids))))
+    app = shop.create_app()
+    LoginManager(app).request_loader(
+        lambda r: ("user" in r.headers and Member(r.headers["user"])) or None
+    )
+    client = app.test_client()
+    users = ("ada", "bob", "ada")
+    assert [client.post("/", headers={**KEY, "User": u}).text for u in users] == ["0", "1", "0"]
+    if caller is current_user:
+        assert client.post("/", headers=KEY).status_code == 401
+
+
+def test_a_derived_key_protects_a_view_and_a_function_that_the_view_calls(shop):
+    @shop.landed.once(key=lambda order: order)
+    def ship(order: str) -> int:
+        return shop.add(f"shipped {order}").id
+
+    class Orders(MethodView):
+        @shop.landed.once(key=lambda order: order)
+        def post(self, order):
+            shop.add(order)
+            shop.db.session.commit()
+            return "placed"
+
+    shop.blueprint.add_url_rule("/orders/<order>", view_func=Orders.as_view("orders"))
+    shop.blueprint.post("/ship/<order>", endpoint="ship")(lambda order: {"id": ship(order)})
+    client = shop.create_app().test_client()
+    replayed = [client.post("/orders/a").headers["Idempotent-Replayed"] for _ in range(2)]
+    assert replayed == ["false", "true"]
+    assert [client.post("/ship/a").json["id"], ship("a")] == [2, 2]
+    assert shop.rows() == ["a", "shipped a"]
+
+
+def test_a_test_session_on_an_outer_transaction_works(shop):
+    shop.add_route_with_job()
+    app = shop.create_app()
+    shop.landed.runtime.prepare()
+    shop.db.session.session_factory.configure(join_transaction_mode="create_savepoint")
+    with app.app_context():
+        engines, engine = shop.db.engines, shop.db.engine
+    with engine.connect() as conn, conn.begin() as transaction:
+        if conn.dialect.name == "sqlite":
+            conn.exec_driver_sql("BEGIN")
+        engines[None] = conn
+        responses = [app.test_client().post("/orders/a", headers=KEY) for _ in range(2)]
+        assert [r.headers["Idempotent-Replayed"] for r in responses] == ["false", "true"]
+        assert shop.rows() == ["a"]
+        transaction.rollback()
+    engines[None] = engine
+    assert shop.rows() == []
+
+
+def test_a_scoped_session_without_flask_sqlalchemy_is_the_views_session(url):
+    engine = create_engine(url)
+    sessions, app = scoped_session(sessionmaker(engine)), Flask("shop")
+    app.teardown_appcontext(lambda _: sessions.remove())
+    landed = Landed("shop", sessions, caller="anonymous")
+    landed.init_app(app)
+
+    @app.post("/")
+    @landed.once
+    def place(db: Session):
+        return {"is_same": db is sessions()}
+
+    assert app.test_client().post("/", headers=KEY).json == {"is_same": True}
+    engine.dispose()
+
+
+class Card(Aggregate):
+    cents: int = 0
+
+    @aggregate_event
+    def added(self, cents: int) -> None:
+        self.cents += cents
+
+
+async def test_aggregates_default_to_the_applications_database(shop):
+    @shop.blueprint.post("/cards/<card>")
+    @shop.landed.once
+    def add(card: Card) -> Card:
+        card.added(5)
+        return card
+
+    client = shop.create_app().test_client()
+    assert [client.post("/cards/x", headers=KEY).json["cents"] for _ in range(2)] == [5, 5]
+    await shop.landed.close()
+
+
+# --- Mistakes -----------------------------------------------------------------------------------
+
+
+def test_a_decorator_that_a_retry_would_skip_is_rejected(small_shop):
+    with pytest.raises(ConfigurationError, match="directly above `def`"):
+        small_shop.landed.once(login_required(lambda: "secret"))
+
+    class Orders(MethodView):
+        decorators = (small_shop.landed.once,)
+        post = login_required(lambda self: "secret")
+
+    small_shop.blueprint.add_url_rule("/", view_func=Orders.as_view("orders"))
+    app = small_shop.create_app()
+    app.testing = True
+    with pytest.raises(ConfigurationError, match="directly above `def`"):
+        app.test_client().post("/", headers=KEY)
+
+
+@pytest.mark.parametrize(
+    ("view", "before", "message"),
+    [
+        (lambda: iter("ab"), list, "stream"),
+        (lambda: flask.send_file(io.BytesIO(b"a"), "text/plain"), list, "stream"),
+        (list, lambda: request.get_data(cache=False), "body was consumed"),
+    ],
+)
+def test_a_request_that_cannot_be_replayed_saves_nothing(small_shop, view, before, message):
+    shop = small_shop
+    shop.blueprint.before_request(lambda: (before(), None)[1])
+
+    @shop.blueprint.post("/")
+    @shop.landed.once
+    def place():
+        shop.add("tea")
+        shop.db.session.commit()
+        return view()
+
+    app = shop.create_app()
+    app.testing = True
+    with pytest.raises(ConfigurationError, match=message):
+        app.test_client().post("/", data=b"body", headers=KEY)
+    assert shop.rows() == []
+
+
+def test_a_wrong_setup_shows_the_fix(small_shop):
+    app = Flask("shop")
+    app.config.update(SQLALCHEMY_DATABASE_URI="sqlite://", TESTING=True)
+    with pytest.raises(ConfigurationError, match=r"db.init_app\(app\) before"):
+        small_shop.landed.init_app(app)
+    small_shop.db.init_app(app)
+    with pytest.raises(ConfigurationError, match=r'Landed\("shop", db\)'):
+        Landed("shop", create_engine("sqlite://")).init_app(app)
+    app.post("/", endpoint="place")(small_shop.landed.once(lambda: "placed"))
+    with pytest.raises(ConfigurationError, match=r"landed.init_app\(app\)"):
+        app.test_client().post("/", headers=KEY)
+
+
+# --- Background work ----------------------------------------------------------------------------
+
+
+def test_a_webhook_a_job_and_an_effect_run_with_db_session_in_an_application_context(shop):
+    stripe, attempts = shop.landed.webhooks(Stripe()), count()
+
+    @stripe.on("invoice.paid", backoff=timedelta(milliseconds=1))
+    def paid(event):
+        assert not hasattr(g, "attempt")
+        g.attempt = next(attempts)
+        shop.add(f"paid at {current_app.name}")
+        ship.later(shop.db.session, g.attempt)
+        shop.db.session.commit()
+        if g.attempt == 0:
+            raise ZeroDivisionError
+
+    @shop.landed.job
+    def ship(session: Session, order: int):
+        assert session is shop.db.session()
+        shop.add(f"shipped {order}")
+        notify.later(session, order)
+
+    @shop.landed.effect
+    def notify(api, order: int):
+        return [current_app.name, shop.Row.query.count()]
+
+    @notify.done
+    def notified(result):
+        shop.add(f"notified {result.value}")
+
+    app = shop.create_app()
+    app.before_request(lambda: abort(401))  # such as a login or CSRF check
+    client = app.test_client()
+    assert [client.post("/landed/stripe", **sign()).status_code for _ in range(2)] == [200, 200]
+    assert client.post("/landed/stripe", **sign() | {"data": b"{}"}).status_code in (400, 401)
+    for _ in range(20):
+        if len(shop.rows()) < 3:
+            shop.run("worker --once")
+    assert shop.rows() == ["paid at shop", "shipped 1", "notified ['shop', 2]"]
+
+
+def test_the_worker_erases_expired_responses(new_shop):
+    shop = new_shop("sqlite://", response_ttl=timedelta(microseconds=1))
+    shop.add_route_with_job()
+    client = shop.create_app().test_client()
+    assert client.post("/orders/a", headers=KEY).text == "placed"
+    shop.run("worker --once")
+    assert client.post("/orders/a", headers=KEY).text == ""
+    assert shop.rows() == ["a", "thanked a"]
+
+
+def test_the_dashboard_and_the_commands_show_an_incident(small_shop):
+    small_shop.landed.webhooks(Stripe())
+    client, staff = small_shop.create_app().test_client(), {"Staff": "ada"}
+    client.post("/landed/stripe", **sign())
+    assert client.get("/landed/").status_code == 403
+    assert "<html" in client.get("/landed", headers=staff, follow_redirects=True).text
+    (incident,) = client.get("/landed/api/incidents", headers=staff).json["incidents"]
+    listed = json.loads(small_shop.run("incidents list --json", exit_code=1))["incidents"]
+    assert [each["id"] for each in listed] == [incident["id"]]
+    assert "incidents" in small_shop.run("--help")
+
+
+def test_a_rollback_discards_a_job_in_an_ordinary_view(shop):
+    thank = shop.add_route_with_job()
+
+    @shop.blueprint.post("/plain/<order>")
+    def plain(order):
+        shop.add(order)
+        thank.later(shop.db.session, order)
+        (shop.db.session.commit if order == "kept" else shop.db.session.rollback)()
+        return ""
+
+    client = shop.create_app().test_client()
+    assert [client.post(f"/plain/{o}").status_code for o in ("dropped", "kept")] == [200, 200]
+    shop.run("worker --once")
+    assert shop.rows() == ["kept", "thanked kept"]
+
+
+def test_a_job_is_enqueued_after_a_write_outside_of_a_request(shop):
+    thank = shop.add_route_with_job()
+    with shop.create_app().app_context():
+        shop.add("a")
+        thank.later(shop.db.session, "a")
+        shop.db.session.commit()
+    shop.run("worker --once")
+    assert shop.rows() == ["a", "thanked a"]
+
+
+async def test_the_harness_covers_views_and_jobs(shop):
+    shop.add_route_with_job()
+    app = shop.create_app()
+    with app.app_context():
+        engine = shop.db.engine
+    with engine.connect() as conn, conn.begin() as transaction:
+        async with harness(shop.landed, conn) as world:
+            app.test_client().post("/orders/a", headers=KEY)
+            await world.settle()
+            assert shop.rows() == ["a", "thanked a"]
+        transaction.rollback()
+    assert shop.rows() == []
+
+
+# --- Application factories and migrations -------------------------------------------------------
+
+
+def test_each_application_of_a_factory_has_its_own_keys_and_jobs(small_shop):
+    shop = small_shop
+    shop.add_route_with_job()
+    apps = [shop.create_app() for _ in range(2)]
+    for app in apps:
+        assert app.test_client().post("/orders/a", headers=KEY).text == "placed"
+    shop.run("worker --once", apps[0])
+    assert [shop.rows(app) for app in apps] == [["a", "thanked a"], ["a"]]
+
+
+def test_two_databases_cannot_be_served_at_once(small_shop):
+    shop, statuses = small_shop, []
+    shop.add_route_with_job()
+
+    @shop.blueprint.get("/")
+    def call_other():
+        def send():
+            statuses.append(other.test_client().post("/orders/a", headers=KEY).status_code)
+
+        (thread := threading.Thread(target=send)).start()
+        thread.join()
+        return ""
+
+    app, other = shop.create_app(), shop.create_app()
+    app.test_client().get("/")
+    assert (statuses, shop.rows(other)) == ([500], [])
+
+
+def test_drop_all_also_forgets_keys_and_jobs(shop):
+    shop.add_route_with_job()
+    app = shop.create_app()
+    for _ in range(2):
+        app.test_client().post("/orders/a", headers=KEY)
+        shop.run("worker --once")
+        assert shop.rows() == ["a", "thanked a"]
+        with app.app_context():
+            shop.db.drop_all()
+            shop.db.create_all()
+
+
+@pytest.mark.filterwarnings("ignore:'get_engine' is deprecated")  # in Flask-Migrate's env.py
+def test_flask_migrate_leaves_landeds_tables_alone(shop, tmp_path, monkeypatch):
+    monkeypatch.setattr("logging.config.fileConfig", lambda *_, **__: None)
+    shop.add_route_with_job()
+    app = shop.create_app()
+    flask_migrate.Migrate(app, shop.db, str(tmp_path / "migrations"))
+    shop.run("migrate")
+    with app.app_context():
+        with shop.db.engine.begin() as conn:
+            conn.execute(text("CREATE TABLE obsolete (id integer)"))
+        flask_migrate.init()
+        flask_migrate.migrate()
+    (revision,) = (tmp_path / "migrations/versions").glob("*.py")
+    assert re.findall(r"drop_table\('(\w+)", revision.read_text()) == ["obsolete"]
