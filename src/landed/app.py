@@ -9,7 +9,7 @@ import asyncio
 import logging
 import os
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from datetime import timedelta, tzinfo
 from functools import cached_property, lru_cache, partial
@@ -46,11 +46,13 @@ from landed.idempotency.once import (
     Options,
     declare,
 )
+from landed.inbox.broker import FromMessage, Inbox
 from landed.inbox.releases import record_release
 from landed.inbox.source import Intake, OrderBy, Source
 from landed.ops.resolution import IncidentHook
 from landed.ops.worker import Worker, create_worker
 from landed.outbox.topic import Topic
+from landed.providers.brokers import create_reader, create_sink
 from landed.views import check_routes, refuse_routed, view
 from landed.worker.functions import LimitOptions
 from landed.worker.jobs import Job, JobDecorator
@@ -71,6 +73,7 @@ if TYPE_CHECKING:
     from landed.idempotency.key_store import Database
     from landed.idempotency.status import Capabilities
     from landed.inbox.provider import Provider
+    from landed.inbox.reader import Reader
     from landed.log.aggregates.base import Aggregate
     from landed.log.aggregates.store import ApplicationLog, Change
     from landed.log.browser import Gateway
@@ -683,6 +686,62 @@ class Landed:
 
         return declare if function is None else declare(function)
 
+    def inbox(
+        self,
+        name: str,
+        url_or_reader: str | Reader | None = None,
+        *,
+        id: FromMessage | None = None,
+        type: FromMessage | None = None,
+        key: OrderBy | None = None,
+        ignore: Iterable[str] = (),
+        owner: str | None = None,
+        max_body_bytes: int | None = None,
+        options: Mapping[str, Any] | None = None,
+    ) -> Inbox:
+        """Receive messages from Kafka, RabbitMQ or NATS. Register handlers with ``@inbox.on(…)``.
+
+        A worker stores each message before it acknowledges it, and handles it once, in order per key. A message
+        that cannot be read is quarantined with its bytes. docs/guides/brokers.md has the details.
+
+        Args:
+            name: Part of each message's identity and of the consumer group, so it must not change.
+            url_or_reader: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/QUEUE``, ``nats://HOST/SUBJECT``, or your own
+                :class:`landed.inbox.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
+            id: The id of a message that is not a CloudEvent: a template over its JSON, such as ``"{event_id}"``,
+                or a function of the :class:`landed.inbox.Message`. Defaults to the id that the sender assigned.
+            type: The type of such a message: a constant, a template or a function. Defaults to the AMQP type or
+                routing key, or to the NATS subject.
+            key: The ordering key, given like ``order_by`` of ``webhooks``. Defaults to the Kafka key, and then to
+                the CloudEvents ``partitionkey``.
+            ignore: Types that need no handler, or patterns such as ``"invoice.*"``.
+            owner: The team or person named in the incidents about this inbox's messages.
+            max_body_bytes: A larger message is quarantined. Defaults to 1 MiB.
+            options: Keyword arguments for the broker's client, such as ``ssl_context``.
+
+        Raises:
+            ConfigurationError: An argument is invalid. A missing or invalid URL is reported at startup.
+        """
+        if options is not None and not isinstance(url_or_reader, str | None):
+            raise ConfigurationError(
+                f"Inbox {name}: options= does not apply to a reader. Remove it."
+            )
+        inbox = Inbox(
+            self.intake,
+            name,
+            url_or_reader,
+            connect=partial(create_reader, f"Inbox {name}", options),
+            id=id,
+            type=type,
+            key=key,
+            ignore=ignore,
+            owner=owner,
+            max_body_bytes=max_body_bytes,
+        )
+        self.intake.add(inbox)
+        self.runtime.secrets[inbox] = Secrets(inbox.load, inbox.use_fake, is_outbound=True)
+        return inbox
+
     def outbox(
         self,
         name: str,
@@ -690,19 +749,22 @@ class Landed:
         *,
         secret: str | Sequence[str] | None = None,
         on_failure: Literal["block", "skip"] = "block",
+        options: Mapping[str, Any] | None = None,
         **limits: Unpack[LimitOptions],
     ) -> Topic:
         """Create a transactional outbox. ``topic.publish(db, type, data)`` sends a message after the commit.
 
         Args:
             name: Stored with each message, so it must not change after deployment.
-            url_or_sink: An HTTP URL that receives CloudEvents signed as Standard Webhooks, or your own
+            url_or_sink: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/EXCHANGE``, ``nats://HOST/SUBJECT``, an HTTP URL
+                that receives CloudEvents signed as Standard Webhooks, or your own
                 :class:`landed.outbox.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
-            secret: The ``whsec_…`` signing secret for a URL, or several during a rotation. By default,
+            secret: The ``whsec_…`` signing secret for HTTP, or several during a rotation. By default,
                 ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
             on_failure: What a message that cannot be delivered does to later messages with its key.
                 ``"block"`` holds them until an operator resolves the incident. ``"skip"`` discards the
                 message, opens an incident, and continues.
+            options: Keyword arguments for the broker's client, such as ``ssl_context``.
             limits: ``retries`` (39), ``backoff`` (about 1 second), ``timeout`` (20 seconds) and
                 ``concurrency`` (16 per worker process; 1 for a synchronous sink).
 
@@ -710,7 +772,14 @@ class Landed:
             ConfigurationError: An argument is invalid. A missing URL or secret is reported at startup.
         """
         topic = Topic(
-            self.runtime, name, url_or_sink, secret=secret, on_failure=on_failure, limits=limits
+            self.runtime,
+            name,
+            url_or_sink,
+            secret=secret,
+            on_failure=on_failure,
+            limits=limits,
+            options=options,
+            connect=partial(create_sink, f"Outbox {name}", options),
         )
         self.runtime.check_not_started(name)
         if self._topics.setdefault(name, topic) is not topic:

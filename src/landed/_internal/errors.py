@@ -211,6 +211,8 @@ def is_final(status: int) -> bool:
 
 _FASTAPI: Final = "fastapi"
 EXTRA_OF: Final = {
+    "aio_pika": "rabbitmq",
+    "aiokafka": "kafka",
     "cronsim": _FASTAPI,
     "cryptography": _FASTAPI,
     "django": "django",

@@ -51,7 +51,7 @@ def worker(
         typer.Option(
             envvar="LANDED_QUEUES",
             help=(
-                "A comma-separated list of queues: handle, publish, alert, effect, reconcile, "
+                "A comma-separated list of queues: inbox, handle, publish, alert, effect, reconcile, "
                 "rescue, replay, housekeeping. effect:NAME selects one API's effects. Default: "
                 "all."
             ),
@@ -166,16 +166,15 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
 
     from landed._internal.admin_server import PROMETHEUS, Reply, serve_admin
     from landed.cli.options import parse_address
-    from landed.ops.incidents import metrics
 
-    total = await asyncio.to_thread(count_incidents, app)
+    text = await asyncio.to_thread(read_metrics, app)
 
     async def count() -> None:
-        nonlocal total
+        nonlocal text
         while True:
             await asyncio.sleep(COUNTED_EVERY_S)
-            with suppress(LandedError):  # report the last count while the database is down
-                total = await asyncio.to_thread(count_incidents, app)
+            with suppress(LandedError):  # report the last values while the database is down
+                text = await asyncio.to_thread(read_metrics, app)
 
     def healthz() -> Reply:
         is_healthy = bool(worker.health()["is_healthy"])
@@ -183,7 +182,7 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
         return Reply(status, json.dumps(worker.health()) + "\n", "application/json")
 
     pages = {
-        "/metrics": lambda: Reply(HTTPStatus.OK, metrics(total), PROMETHEUS),
+        "/metrics": lambda: Reply(HTTPStatus.OK, text, PROMETHEUS),
         "/healthz": healthz,
     }
     at = parse_address(address, "--admin")
@@ -197,11 +196,11 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
         await server.close()
 
 
-def count_incidents(app: Landed) -> int:
-    """Return the number of open incidents."""
-    from landed.ops.incidents import IncidentList
+def read_metrics(app: Landed) -> str:
+    """Return the application's gauges in Prometheus' text format."""
+    from landed.ops.incidents import IncidentList, metrics
 
-    return app.runtime.query_sync(lambda db: IncidentList(db).total())
+    return app.runtime.query_sync(lambda db: metrics(db, IncidentList(db).total()))
 
 
 class _Shutdown:

@@ -200,8 +200,8 @@ class Dashboard:
         query = request.query_params
         match path.split("/"):
             case ["metrics"]:
-                total = await self._read(lambda t: t.total())
-                return PlainTextResponse(metrics(total), media_type="text/plain; version=0.0.4")
+                text = await self._read(lambda t: metrics(t.db, t.total()))
+                return PlainTextResponse(text, media_type="text/plain; version=0.0.4")
             case ["api", "incidents"]:
                 after = query.get("after", "")
                 return JSONResponse(

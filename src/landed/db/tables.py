@@ -43,6 +43,7 @@ __all__ = [
     "alerts",
     "attempts",
     "audit_log",
+    "brokers",
     "contracts",
     "cursors",
     "effect_causes",
@@ -666,6 +667,18 @@ erasure_reports: Final = Table(
     string("counts"),
     blob("ids_digest"),
 )
+
+brokers: Final = Table(
+    PREFIX + "brokers",
+    metadata,
+    Column("queue", Text, primary_key=True),
+    time("checked_at"),
+    time("failing_since", nullable=True),
+    number("lag", nullable=True),
+    string("lease_owner", nullable=True),
+    time("lease_until", nullable=True),
+)
+"""The status of each inbox's and outbox's broker. Deleting a row loses no message."""
 
 stopped_queues: Final = Table(
     PREFIX + "stopped_queues",

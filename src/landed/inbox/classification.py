@@ -140,7 +140,7 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
     declared = source_config.types.get(event.type)
     if declared is None or event.type in source_config.ignore:
-        if any(event.type == one or fnmatchcase(event.type, one) for one in source_config.ignore):
+        if is_ignored(event.type, source_config.ignore):
             return TYPE_IGNORED
         return QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, event.type[:200])
     try:
@@ -158,6 +158,11 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
     except Invalid as e:
         return QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, str(e)[:500])
     return AcceptedEvent(event.data)
+
+
+def is_ignored(type: str, patterns: frozenset[str]) -> bool:
+    """Return whether ``ignore=`` covers an event type."""
+    return any(type == one or fnmatchcase(type, one) for one in patterns)
 
 
 def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:

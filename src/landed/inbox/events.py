@@ -162,7 +162,7 @@ def _binary(headers: Mapping[str, Sequence[str]], body: bytes) -> DeliveredEvent
             return _bad(f"{name} is not ASCII with percent-encoded UTF-8")
         attributes[name[3:]] = value
     content_type = next(iter(headers.get("content-type", ())), None)
-    return _event(attributes, body, content_type)
+    return from_attributes(attributes, body, content_type)
 
 
 def _structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDelivery:
@@ -219,7 +219,7 @@ def _structured(document: Json) -> DeliveredEvent | RejectedDelivery:
             data = _data_bytes(document["data"], content_type)
         except UnicodeEncodeError:
             return _not_unicode("data")
-    return _event(attributes, data, content_type or "application/json")
+    return from_attributes(attributes, data, content_type or "application/json")
 
 
 def _batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
@@ -242,9 +242,10 @@ def _batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | Rejected
     return tuple(events)
 
 
-def _event(
+def from_attributes(
     attributes: Mapping[str, str], data: bytes, content_type: str | None
 ) -> DeliveredEvent | RejectedDelivery:
+    """Validate CloudEvents attributes that any binding has decoded, and build the event."""
     for name, value in attributes.items():
         if name not in _KNOWN and not _EXTENSION.match(name):
             return _bad(

@@ -28,6 +28,7 @@ from landed.inbox.receipts import (
     close_quarantine,
     enqueue,
     enqueue_released,
+    held_position,
     new_receipt,
     restore_payload,
     route,
@@ -146,7 +147,7 @@ def release(
     if was_unparseable and source_config.parse is not None:
         headers, body = events[0].headers, events[0].data
         parsed = source_config.parse({name: [value] for name, value in headers.items()}, body)
-        events = [replace(event, headers=headers) for event in parsed]
+        events = [replace(event, headers={**headers, **event.headers}) for event in parsed]
     floor_us = replay_floor(db.conn, source_config.namespace)
     if any(is_beyond_floor(event, floor_us) for event in events):
         raise TooOldError(
@@ -165,6 +166,8 @@ def release(
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
         raise _not_open(db.conn, receipt_id, "release")
     if was_unparseable:
+        if (held := held_position(db.conn, receipt_id, source_config.namespace)) is not None:
+            arrivals[0] = replace(arrivals[0], position=held)
         store_receipts(db, arrivals)
         _settle(db, receipt_id, disposition="released", reason=PARSED)
         return Released(receipt_id, ())
@@ -216,7 +219,12 @@ def reclassify(
         result=row["auth_result"],
     )
     arrival = new_receipt(event, source_config, verified, routes)
-    return replace(arrival, origin=row["origin"], transport=row["transport"])
+    return replace(
+        arrival,
+        origin=row["origin"],
+        transport=row["transport"],
+        transport_ref=row["transport_ref"],
+    )
 
 
 def _settle(db: AppConnection, receipt_id: UUID, *, disposition: str, reason: str) -> None:

@@ -77,6 +77,8 @@ class NewReceipt:
     """Events of one source with the same key are handled one at a time, in order of receipt."""
     order_error: str | None = None
     """Why the order key could not be computed. It matters only if the event has a handler."""
+    position: Position | None = None
+    """The place that the event held in the quarantine, before it could be parsed."""
     is_routed: bool = False
     """``handlers`` is complete, so those of other releases are not added."""
 
@@ -391,8 +393,9 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
         and not isinstance(a.disposition, IgnoredEvent)
         and _reason(a.disposition) != QuarantineReason.UNSUPPORTED_TYPE
     }
+    positions = {id: a.position for id, a in stored if id in keys and a.position is not None}
+    keys = {id: key for id, key in keys.items() if id not in positions}
     numbers = tasks.next_seqs(db.conn, Counter(keys.values()))
-    positions = {}
     for receipt_id, key in keys.items():
         positions[receipt_id] = Position(*key, numbers[key])
         numbers[key] += 1
@@ -491,16 +494,19 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
         update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
     )
     restore_payload(db.conn, receipt_id, arrival)
-    held = db.conn.execute(
+    held = held_position(db.conn, receipt_id, arrival.verified.namespace)
+    stored = [(receipt_id, arrival)]
+    return enqueue(db, stored, take_positions(db, stored) if held is None else {receipt_id: held})
+
+
+def held_position(conn: Connection, receipt_id: UUID, namespace: str) -> Position | None:
+    """Return the position of a quarantined event, or ``None`` if it has no order key."""
+    held = conn.execute(
         select(quarantine.c.order_key, quarantine.c.order_seq).where(
             quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
         )
     ).first()
-    stored = [(receipt_id, arrival)]
-    if held is None:
-        return enqueue(db, stored, take_positions(db, stored))
-    position = Position(order_domain(arrival.verified.namespace), held.order_key, held.order_seq)
-    return enqueue(db, stored, {receipt_id: position})
+    return None if held is None else Position(order_domain(namespace), *held)
 
 
 def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:

@@ -152,6 +152,9 @@ class _Handler:
 class Source:
     """The webhooks of one provider. Create it with ``Landed.webhooks``, which describes the options."""
 
+    _order_option = "order_by"
+    """The option's name in error messages."""
+
     def __init__(
         self,
         intake: Intake,
@@ -169,7 +172,7 @@ class Source:
         self._intake = intake
         self._handlers: list[_Handler] = []
         self._ignore = frozenset(check_strings(name, "ignore", ignore))
-        self._order_by = _order_function(name, order_by)
+        self._order_by = _order_function(name, self._order_option, order_by)
         (self._owner,) = check_strings(name, "owner", ["installation" if owner is None else owner])
         for option, value in (("max_body_bytes", max_body_bytes), ("rate_limit", rate_limit)):
             if value is not None and not (type(value) in (int, float) and 0 < value < math.inf):
@@ -216,7 +219,7 @@ class Source:
             if "*" in type:
                 raise ConfigurationError(f"{self.name}: on({type!r}) is a pattern. List each type.")
         if when is not None:
-            _check_sync_function(self.name, "when", when)
+            check_sync_function(self.name, "when", when)
         former = check_strings(self.name, "aliases", aliases)
         accepted = (None,) if versions is None else check_strings(self.name, "versions", versions)
         if not accepted:
@@ -437,7 +440,7 @@ def _max_age_s(provider: Provider, given: object) -> float:
     return given.total_seconds()
 
 
-def _check_sync_function(source: str, option: str, given: object) -> None:
+def check_sync_function(source: str, option: str, given: object) -> None:
     if not callable(given) or inspect.iscoroutinefunction(given):
         raise ConfigurationError(
             f"{source}: {option}={given!r} must be a synchronous function, such as lambda event: event.object[…]."
@@ -459,20 +462,20 @@ def _model_check(spec: FunctionSpec) -> SchemaCheck | None:
 
 
 def _order_function(
-    source: str, order_by: OrderBy | None
+    source: str, option: str, order_by: OrderBy | None
 ) -> Callable[[ReceivedEvent[Any]], object] | None:
     if not isinstance(order_by, str):
         if order_by is not None:
-            _check_sync_function(source, "order_by", order_by)
+            check_sync_function(source, option, order_by)
         return order_by
     paths = _FIELD.findall(order_by)
     if not paths:
         raise ConfigurationError(
-            f'{source}: order_by={order_by!r} names no field of event.object. Write order_by="{{{order_by}}}".'
+            f'{source}: {option}={order_by!r} names no field of event.object. Write {option}="{{{order_by}}}".'
         )
 
     def key(event: ReceivedEvent[Any]) -> str | None:
-        values = {path: _value_at(event.object, path) for path in paths}
+        values = {path: value_at(event.object, path) for path in paths}
         if None in values.values():
             return None
         return _FIELD.sub(lambda field: str(values[field[1]]), order_by)
@@ -480,7 +483,7 @@ def _order_function(
     return key
 
 
-def _value_at(document: Any, path: str) -> object:
+def value_at(document: Any, path: str) -> object:
     """Return a field's value. A missing field is an error, because a misspelled name would disable the ordering."""
     for name in path.split("."):
         if document is None:

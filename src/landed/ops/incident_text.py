@@ -344,6 +344,11 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "{detail}. Its messages stay queued until you resume it.",
         (ActionOption("resume", "Resume", is_main=True),),
     ),
+    "broker_unavailable": IncidentText(
+        "cannot use its broker",
+        "{detail}. The messages wait, and Landed continues as soon as the broker is available.",
+        (_ACKNOWLEDGE,),
+    ),
     "draft": IncidentText(
         "is waiting for approval",
         "{detail}. It has not started.",
@@ -475,6 +480,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     "publisher_skipped": "skipped",
     "receipt_conflict": "conflict",
     "destination_gone": "stopped",
+    "broker_unavailable": "broker_unavailable",
     **dict.fromkeys(QUARANTINE_TEXT, "quarantined"),
 }
 """The key in ``KINDS``, by the stored kind of an incident."""

@@ -55,6 +55,7 @@ from landed.ops.incident_text import (
 )
 from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
 from landed.providers import get_display_name
+from landed.worker import brokers
 from landed.worker.incidents import IS_OPEN
 from landed.worker.tasks import OUTBOX
 
@@ -369,12 +370,12 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
     }
 
 
-def metrics(total: int) -> str:
-    """Format the number of open incidents as a Prometheus metric."""
+def metrics(db: AppConnection, total: int) -> str:
+    """Return the number of open incidents and the brokers' gauges, in Prometheus' text format."""
     return (
         "# HELP landed_open_incidents Open incidents: landed incidents list.\n"
         f"# TYPE landed_open_incidents gauge\nlanded_open_incidents {total}\n"
-    )
+    ) + brokers.format_metrics(db.conn, db.now_us())
 
 
 class IncidentList:

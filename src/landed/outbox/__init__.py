@@ -11,6 +11,7 @@ from landed.outbox.sinks import (
     OutgoingMessage,
     SendResult,
     Sink,
+    Unavailable,
     Undeliverable,
 )
 from landed.outbox.topic import Topic
@@ -24,5 +25,6 @@ __all__ = [
     "SendResult",
     "Sink",
     "Topic",
+    "Unavailable",
     "Undeliverable",
 ]

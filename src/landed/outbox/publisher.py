@@ -27,9 +27,10 @@ from landed.outbox.sinks import (
     NotDelivered,
     OutgoingMessage,
     SendResult,
+    Unavailable,
     Undeliverable,
 )
-from landed.worker import incidents, tasks
+from landed.worker import brokers, incidents, tasks
 from landed.worker import queue as task_queue
 from landed.worker.functions import Limits
 from landed.worker.incidents import wait_for_key
@@ -54,6 +55,8 @@ class PublishingSettings:
 
     With the default backoff, that takes about a day.
     """
+    outage_pause_s: float = 2.0
+    """How long nothing is sent after a sink reports ``Unavailable``."""
     backoff_us: int = 1_000_000
     backoff_max_us: int = 3_600_000_000
 
@@ -102,6 +105,7 @@ class Publisher:
         self._is_skipping = is_skipping
         self._slots = asyncio.Semaphore(self._settings.concurrency)
         self._paused_until_ms = 0.0
+        self._outage: Unavailable | None = None
         self._leases = Leases(database, lease_s=self._settings.takeover_s)
 
     async def run_once(self) -> int:
@@ -158,6 +162,8 @@ class Publisher:
 
     async def _send(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> _Sent:
         async with self._slots:
+            if self._outage is not None and self._database.monotonic_ms() < self._paused_until_ms:
+                return _Sent(claim, row, self._outage)
             self._note("crash_point", {"point": "crash-9"})
             self._check_dedup_window(claim, row)
             try:
@@ -165,6 +171,11 @@ class Publisher:
                     result = await self._sink.send(self._outgoing(row))
             except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result = NotDelivered(f"{type(e).__name__}: {e}")
+            if isinstance(result, Unavailable):
+                until_ms = self._database.monotonic_ms() + self._settings.outage_pause_s * 1000
+                self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
+            elif isinstance(result, Delivered):
+                self._outage = None
             self._note("crash_point", {"point": "crash-10"})
             return _Sent(claim, row, result)
 
@@ -222,6 +233,11 @@ class Publisher:
             row for claim, row, _ in sent if claim in delivered and row.last_error is not None
         ]
         incidents.close_subjects(db, [row.outbox_id for row in failed])
+        outage = next(
+            (one.result.error for one in sent if isinstance(one.result, Unavailable)), None
+        )
+        if failed or outage is not None:
+            brokers.record(db, self.queue, brokers.Status(error=None if delivered else outage))
         for claim, row, result in sent:
             match result:
                 case Delivered():
@@ -232,6 +248,10 @@ class Publisher:
                         continue
                     tasks.record_failure(db.conn, row.outbox_id, error)
                     task_queue.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
+                case Unavailable(error=error):
+                    tasks.record_failure(db.conn, row.outbox_id, error, attempts=0)
+                    pause_us = int(self._settings.outage_pause_s * 1_000_000)
+                    task_queue.requeue(db, claim, delay_us=pause_us)
                 case Undeliverable(error=error):
                     self._park(db, row, error)
                 case Gone(error=error):

@@ -103,6 +103,15 @@ class NotDelivered(NamedTuple):
     retry_after_s: float | None = None
 
 
+class Unavailable(NamedTuple):
+    """The destination is down for all messages. Landed pauses the outbox briefly, and does not count the attempt.
+
+    An outage of more than 30 seconds opens an incident, which closes with the next delivery.
+    """
+
+    error: str
+
+
 class Undeliverable(NamedTuple):
     """The destination will never accept this message. Landed opens an incident instead of retrying."""
 
@@ -115,7 +124,7 @@ class Gone(NamedTuple):
     error: str
 
 
-SendResult = Delivered | NotDelivered | Undeliverable | Gone
+SendResult = Delivered | NotDelivered | Unavailable | Undeliverable | Gone
 
 
 class Sink(Protocol):

@@ -6,7 +6,7 @@ import inspect
 import json
 import os
 import re
-from collections.abc import Awaitable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, Literal, cast, overload
 from uuid import UUID
@@ -49,6 +49,8 @@ class Topic:
         secret: str | Sequence[str] | None,
         on_failure: Literal["block", "skip"],
         limits: LimitOptions,
+        options: Mapping[str, Any] | None,
+        connect: Callable[[str, float], AsyncSink],
     ) -> None:
         if not re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):
             raise ConfigurationError(
@@ -59,7 +61,13 @@ class Topic:
             raise ConfigurationError(
                 f'Outbox {name}: on_failure={on_failure!r} is invalid. Pass "block" or "skip".'
             )
+        if options is not None and not isinstance(url_or_sink, str | None):
+            raise ConfigurationError(
+                f"Outbox {name}: options= does not apply to a sink. Remove it."
+            )
         self.name = name
+        self._has_options = options is not None
+        self._connect = connect
         self._runtime = runtime
         self._on_failure = on_failure
         self._secrets = [secret] if isinstance(secret, str) else secret
@@ -154,6 +162,18 @@ class Topic:
             raise ConfigurationError(
                 f"Outbox {self.name} has no destination. Set {prefix}_URL, or pass a URL or a sink."
             )
+        timeout_s = self._limits.timeout_s or PublishingSettings().timeout_s
+        if not url.startswith(("http:", "https:")):
+            if self._secrets is not None:
+                raise ConfigurationError(
+                    f"Outbox {self.name}: secret= signs HTTP requests and does not apply to a broker. Remove it."
+                )
+            self.sink = self._connect(url, timeout_s)
+            return
+        if self._has_options:
+            raise ConfigurationError(
+                f"Outbox {self.name}: options= configures a broker's client and does not apply to HTTP. Remove it."
+            )
         secrets = self._secrets or [
             environ[name]
             for name in (f"{prefix}_SECRET", f"{prefix}_SECRET_OLD")
@@ -161,13 +181,12 @@ class Topic:
         ]
         # Without the prefix, verifiers disagree on whether the secret is base64.
         is_valid = bool(secrets) and all(secret.startswith("whsec_") for secret in secrets)
-        if not is_valid and url.startswith(("http:", "https:")):
+        if not is_valid:
             raise ConfigurationError(
                 f"Outbox {self.name} needs a signing secret that starts with whsec_. Set {prefix}_SECRET "
                 "or pass secret=. To create one: echo whsec_$(openssl rand -base64 32)"
             )
         keys = tuple(SigningKey(id=self.name, secret=secret.encode()) for secret in secrets)
-        timeout_s = self._limits.timeout_s or PublishingSettings().timeout_s
         self.sink = HttpSink(url, keys=keys, timeout_s=timeout_s)
 
     def use_fake(self) -> None:

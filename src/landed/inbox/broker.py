@@ -1,0 +1,354 @@
+"""``landed.inbox``: a source whose events are messages from a broker.
+
+A broker cannot be sent an error response, so every message becomes a receipt (rule B3). The message's own id, type
+and key are stored as pseudo-headers. A quarantined message can thus be parsed again after the options change.
+"""
+
+from __future__ import annotations
+
+import hmac
+import inspect
+import json
+import os
+import re
+import secrets
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import nullcontext, suppress
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+from uuid import UUID
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import digest_parts
+from landed.db.types import is_storable, storable
+from landed.inbox import events as cloudevents
+from landed.inbox.classification import Invalid, SchemaCheck, SourceConfig, is_ignored
+from landed.inbox.events import DeliveredEvent, IdentityRule, RejectedDelivery, Verified
+from landed.inbox.provider import Headers, Provider
+from landed.inbox.reader import Message, Reader, ReaderLoop
+from landed.inbox.receipts import NewReceipt, new_receipt
+from landed.inbox.source import Intake, OrderBy, Source, check_sync_function, value_at
+from landed.worker.registry import ReceivedEvent, Registry
+
+FromMessage = str | Callable[[Message], str | int | UUID | None]
+"""A template over the message's JSON, such as ``"{event_id}"``, or a function of the message."""
+
+_ID, _TYPE, _KEY, _POSITION = ":id", ":type", ":key", ":position"
+_TOKEN: Final = "landed-stand-in"  # noqa: S105  # a header's name
+_FIELD: Final = re.compile(r"\{([^{}]+)\}")
+_ATTRIBUTE: Final = re.compile(r"^(?:ce_|cloudevents[_:])")
+"""The prefixes of CloudEvents attributes on Kafka and AMQP. Other bindings use ``ce-``."""
+_CREDENTIAL: Final = re.compile(r"authorization|cookie|password|secret|token|api[-_]?key")
+_ATTRIBUTE_BYTES_MAX: Final = 2048
+"""PostgreSQL rejects an index entry of more than about 2,700 bytes."""
+
+
+class Inbox(Source):
+    """The messages of one topic, queue or subject. Create it with ``Landed.inbox``, which describes the options."""
+
+    _order_option = "key"
+
+    def __init__(
+        self,
+        intake: Intake,
+        name: str,
+        url_or_reader: str | Reader | None,
+        *,
+        connect: Callable[[str], Reader],
+        id: FromMessage | None,
+        type: FromMessage | None,
+        key: OrderBy | None,
+        ignore: Iterable[str],
+        owner: str | None,
+        max_body_bytes: int | None,
+    ) -> None:
+        super().__init__(
+            intake,
+            _StandIn(name=name),
+            ignore=ignore,
+            order_by=key,
+            owner=owner,
+            max_body_bytes=max_body_bytes,
+        )
+        if isinstance(id, str) and not _FIELD.search(id):
+            raise ConfigurationError(
+                f'{name}: id={id!r} would give every message the same id. Write id="{{{id}}}".'
+            )
+        for option, value in (("id", id), ("type", type)):
+            if not isinstance(value, str | None):
+                check_sync_function(name, option, value)
+        self._id, self._type = id, type
+        self._connect = connect
+        self._url: str | None = None
+        self._reader: Reader | None = None
+        self._is_fake = False
+        if isinstance(url_or_reader, str | None):
+            self._url = url_or_reader
+        elif inspect.isclass(url_or_reader) or not hasattr(url_or_reader, "read"):
+            raise ConfigurationError(
+                f"Inbox {name}: pass a URL, or an instance with a read(group) method."
+            )
+        else:
+            self._reader = url_or_reader
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Read and validate the URL at startup. This does not connect.
+
+        Raises:
+            ConfigurationError: The URL is missing or invalid, or the broker's client is not installed.
+        """
+        if self._reader is None:
+            variable = re.sub(r"\W", "_", self.name).upper() + "_URL"
+            url = self._url or environ.get(variable)
+            if not url:
+                raise ConfigurationError(
+                    f"Inbox {self.name} has no broker. Set {variable}, or pass a URL or a reader."
+                )
+            self._reader = self._connect(url)
+
+    def use_fake(self) -> None:
+        """Read no broker, for development mode. Events then come from the dashboard and ``landed dev --send``."""
+        self._is_fake = True
+
+    def declare(self, registry: Registry) -> None:
+        """Add the source, its handlers and its worker loop to the registry."""
+        super().declare(registry)
+        config = registry.sources[self.name] = replace(
+            registry.sources[self.name], parse=self._parse_again, order_by=self._key_of
+        )
+        to_receipts = partial(self._to_receipts, registry, config)
+        registry.agent_factories.append(
+            partial(
+                ReaderLoop, self.name, self._get_reader, to_receipts, self._intake.runtime.notify
+            )
+        )
+
+    def _get_reader(self) -> Reader | None:
+        if self._is_fake or self._intake.runtime.borrowed is not None:
+            return None
+        self.load(os.environ)
+        return self._reader
+
+    def _to_receipts(
+        self, registry: Registry, config: SourceConfig, message: Message
+    ) -> list[NewReceipt]:
+        verified = Verified(namespace=self.name, key_id="", method="broker")
+        receipts = []
+        for event in self._parse(message):
+            receipt = new_receipt(event, config, verified, registry.routes(self.name))
+            if event.parse_error is not None:
+                with suppress(Exception):  # an unreadable message holds its key, if it has one
+                    receipt = replace(receipt, order_key=self._key_of(_salvage(message, event)))
+            position = message.position and storable(message.position)
+            receipts.append(replace(receipt, transport="broker", transport_ref=position))
+        return receipts
+
+    def _parse_again(self, lines: Headers, body: bytes) -> Sequence[DeliveredEvent]:
+        headers = {name: values[0] for name, values in lines.items() if name != _TOKEN}
+        id, type, key, position = (headers.pop(one, None) for one in (_ID, _TYPE, _KEY, _POSITION))
+        return self._parse(Message(body, headers, id, type, key, position))
+
+    def _parse(self, message: Message) -> list[DeliveredEvent]:
+        """Return the events of a message, or one event with a ``parse_error``."""
+        headers = {n: v for n, v in message.headers.items() if not _CREDENTIAL.search(n)}
+        own = {_ID: message.id, _TYPE: message.type, _KEY: message.key, _POSITION: message.position}
+        headers |= {name: value for name, value in own.items() if value}
+        try:
+            if len(message.body) > self._max_body_bytes:
+                raise Invalid(f"The body is larger than max_body_bytes={self._max_body_bytes}.")  # noqa: TRY301
+            events = _read_cloudevents(message) or [self._read_plain(message)]
+            return [_with_headers(_checked(event), headers) for event in events]
+        except Exception as e:  # noqa: BLE001  # includes the application's id= and type= functions
+            error = str(e) if isinstance(e, Invalid) else f"{type(e).__name__}: {e}"
+        unreadable = self._identified_by_content(message, type="")
+        return [replace(unreadable, headers=headers, parse_error=error[:500])]
+
+    def _read_plain(self, message: Message) -> DeliveredEvent:
+        is_tombstone = not message.body and isinstance(self._type, str) and message.type
+        type = (
+            message.type if is_tombstone else _evaluate("type", self._type, message, message.type)
+        )
+        needs_id = not type or type in self.types or not is_ignored(type, self._ignore)
+        id = None
+        with nullcontext() if needs_id else suppress(Exception):
+            id = _evaluate("id", self._id, message, message.id)
+        if not id and not needs_id:
+            return self._identified_by_content(message, type=str(type))
+        for option, value, example in (("id", id, "{event_id}"), ("type", type, "order.placed")):
+            if not value:
+                raise Invalid(
+                    f"The message is not a CloudEvent and has no {option}. Specify it, as in "
+                    f'landed.inbox("{self.name}", {option}="{example}").'
+                )
+        return DeliveredEvent(
+            source=self.name,
+            id=str(id),
+            identity_rule=IdentityRule.FIELD,
+            type=str(type),
+            content_type=message.headers.get("content-type"),
+            data=message.body,
+        )
+
+    def _identified_by_content(self, message: Message, *, type: str) -> DeliveredEvent:
+        """Return an event whose id is the same in a redelivery. Brokers add headers to one, so most are left out."""
+        attributes = sorted(_attributes(message).items())
+        origin = ascii((message.id, message.type, message.key, message.position, attributes))
+        return DeliveredEvent(
+            source=f"{self.name}/digest",
+            id=digest_parts(origin.encode(), message.body).hex(),
+            identity_rule=IdentityRule.DERIVED,
+            type=type,
+            data=message.body,
+        )
+
+    def _key_of(self, event: DeliveredEvent) -> str | None:
+        if self._order_by is not None:
+            return self._order_key(event)
+        return event.headers.get(_KEY) or event.headers.get("ce-partitionkey")
+
+    def _validate(self, event: DeliveredEvent) -> None:
+        super()._validate(event)
+        self._decode(
+            None, self._unstored(event)
+        )  # malformed JSON is quarantined without a model too
+
+    def _decode(self, check: SchemaCheck | None, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+        is_json = cloudevents.is_json(event.headers.get("content-type") or "application/json")
+        if is_json or check is not None:
+            return super()._decode(check, event)
+        if event.data.lstrip().startswith((b"{", b"[")):
+            with suppress(Invalid):  # many clients label JSON as text/plain or as an octet stream
+                return super()._decode(None, event)
+        return replace(event, body=event.data, object=event.data)
+
+
+def _evaluate(
+    option: str, given: FromMessage | None, message: Message, default: str | None
+) -> str | None:
+    """Return the value of ``id=`` or ``type=`` for a message, or ``default`` if the option is not set."""
+    if given is None:
+        return default
+    if not isinstance(given, str):
+        value: object = given(message)
+        if value is not None and type(value) not in (str, int, UUID):
+            raise Invalid(f"{option}= returned {type(value).__name__}. Return a str, int or UUID.")
+        return None if value is None else str(value)
+    if not _FIELD.search(given):
+        return given
+    document = json.loads(message.body.decode())
+
+    def substitute(field: re.Match[str]) -> str:
+        with suppress(Invalid):
+            found = value_at(document, field[1])
+            if type(found) in (str, int) and found != "":
+                return str(found)
+        raise Invalid(f"{option}={given!r}: the message has no string or integer at {field[1]!r}.")
+
+    return _FIELD.sub(substitute, given)
+
+
+def _attributes(message: Message) -> dict[str, str]:
+    """Return the CloudEvents attributes in a message's headers."""
+    headers = {_ATTRIBUTE.sub("ce-", name): value for name, value in message.headers.items()}
+    return {name[3:]: value for name, value in headers.items() if name.startswith("ce-")}
+
+
+def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
+    """Parse a message in structured, batch or binary mode. Return nothing if it is not a CloudEvent."""
+    content_type, attributes = message.headers.get("content-type"), _attributes(message)
+    media_type = cloudevents.media_type({"content-type": [content_type or ""]})
+    if media_type not in (cloudevents.STRUCTURED, cloudevents.BATCH):
+        if "specversion" in attributes:
+            event = cloudevents.from_attributes(attributes, message.body, content_type)
+            if isinstance(event, RejectedDelivery):
+                raise Invalid(f"The CloudEvent is invalid: {event.detail}")
+            return [event]
+        if not _is_envelope(message.body):
+            return []
+        media_type = cloudevents.STRUCTURED
+    events = cloudevents.read({"content-type": [media_type]}, message.body)
+    if isinstance(events, RejectedDelivery):
+        raise Invalid(f"The CloudEvent is invalid: {events.detail}")
+    if not events or any(event.data is message.body for event in events):
+        raise Invalid(
+            "The batch is empty, or the data has a duplicate member or an invalid number."
+        )
+    return events
+
+
+def _salvage(message: Message, unreadable: DeliveredEvent) -> DeliveredEvent:
+    """Return as much of an unreadable message as is needed to find its key."""
+    with suppress(Invalid, IndexError):
+        return _with_headers(_read_cloudevents(message)[0], unreadable.headers)
+    return _with_headers(replace(unreadable, extensions=_attributes(message)), unreadable.headers)
+
+
+def _is_envelope(body: bytes) -> bool:
+    """Return whether a body is a structured CloudEvent. The NATS binding sends one without a content type."""
+    if b'"specversion"' in body:
+        with suppress(ValueError):
+            document = json.loads(body)
+            return isinstance(document, dict) and "specversion" in document
+    return False
+
+
+def _checked(event: DeliveredEvent) -> DeliveredEvent:
+    """Reject an attribute that the database cannot store, because it would fail its whole batch."""
+    for name in ("source", "id", "type", "schema_version", "subject", "sequence", "content_type"):
+        value = getattr(event, name) or ""
+        if not is_storable(value):
+            raise Invalid(f"The {name} contains a NUL or an unpaired surrogate.")
+        if len(value.encode()) > _ATTRIBUTE_BYTES_MAX:
+            raise Invalid(f"The {name} is longer than {_ATTRIBUTE_BYTES_MAX} bytes.")
+    return event
+
+
+def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> DeliveredEvent:
+    """Attach the message's headers. CloudEvents extensions appear as ``ce-NAME`` in every mode and binding."""
+    stored = {**headers, **{f"ce-{name}": value for name, value in event.extensions.items()}}
+    if event.content_type is not None:
+        stored["content-type"] = event.content_type
+    return replace(event, headers=stored)
+
+
+class _StandIn(Provider):
+    """Lets the harness and ``landed dev`` deliver messages in the way that they deliver webhooks.
+
+    Only ``sign`` reveals the token that ``verify`` requires, so no request from outside this process is accepted.
+    """
+
+    _token = ""
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Do nothing, because there is no secret."""
+
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        del body, now_us, is_stale_approved
+        given = next(iter(headers.get(_TOKEN, ())), "").encode(errors="replace")
+        if self._token and hmac.compare_digest(given, self._token.encode()):
+            return Verified(namespace=self.name, key_id="", method="stand-in")
+        return RejectedDelivery(
+            status=403, reason="no_endpoint", detail="This source accepts no HTTP requests."
+        )
+
+    def document(self, data: bytes) -> Any:
+        return json.loads(data.decode()) if data else None
+
+    def sign_document(
+        self,
+        type: str,
+        document: Any,
+        id: str,
+        *,
+        now_s: int | None = None,
+        body: bytes | None = None,
+    ) -> tuple[dict[str, str], bytes]:
+        del now_s
+        self._token = self._token or secrets.token_hex(16)
+        attributes = {"specversion": "1.0", "source": self.name, "id": id, "type": type}
+        headers = {f"ce-{name}": value for name, value in attributes.items()}
+        headers |= {"content-type": "application/json", _TOKEN: self._token}
+        return headers, json.dumps(document).encode() if body is None else body

@@ -1,0 +1,226 @@
+"""The interface between an inbox and a message broker, and the worker loop that drives it."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final, NamedTuple, Protocol
+
+from landed._internal.errors import LandedError, StorageError
+from landed.db.connection import AppConnection
+from landed.effects.context import WorkerContext
+from landed.inbox.receipts import NewReceipt, store_receipts
+from landed.worker import brokers
+
+SILENCE_S: Final = 30.0
+"""A reader that yields nothing for this long is closed and started again."""
+RETRY_S: Final = 1.0
+_EMPTY_BATCHES_MAX: Final = 5
+_LOG: Final = logging.getLogger("landed")
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    """One message, as a broker delivered it.
+
+    Attributes:
+        body: The bytes that the sender published.
+        headers: By lower-case name, including ``content-type``.
+        id: The id that the sender assigned. Never an offset, a tag, or an id that the broker generated.
+        type: The event type for a message that is not a CloudEvent, such as its routing key or subject.
+        key: The broker's ordering key.
+        position: Where the broker stores the message, such as ``orders/3@1042``. It must be the same in a
+            redelivery. Handlers receive it as ``event.transport_ref``.
+    """
+
+    body: bytes
+    headers: Mapping[str, str] = field(default_factory=dict)
+    id: str | None = None
+    type: str | None = None
+    key: str | None = None
+    position: str | None = None
+
+
+class Batch(NamedTuple):
+    """Messages that are stored in one transaction and acknowledged together.
+
+    Attributes:
+        messages: In the broker's order. May be empty.
+        lag: The number of messages that wait at the broker, or ``None`` if it is unknown.
+    """
+
+    messages: Sequence[Message]
+    lag: int | None = None
+
+
+class Reader(Protocol):
+    """A source of messages, such as a queue. ``landed.testing.check_broker`` tests an implementation.
+
+    It may set ``exclusive = True`` if two concurrent readers would break the order of a key. Only one worker
+    then reads at a time.
+    """
+
+    def read(self, group: str, /) -> AsyncGenerator[Batch, None]:
+        """Connect, and yield batches until the generator is closed.
+
+        Acknowledge a batch in the statement after its ``yield``, and never in a ``finally`` block. Landed resumes
+        the generator only after the batch is committed. Yield an empty batch at least every 30 seconds while the
+        broker is reachable, and raise when it is not. Landed then calls ``read`` again.
+
+        Args:
+            group: ``APPLICATION.INBOX``, for brokers that track a position for each consumer group.
+        """
+        ...
+
+
+class ReaderLoop:
+    """The worker loop that copies one inbox's messages from its broker into receipts.
+
+    Args:
+        name: The inbox's name.
+        get_reader: Returns the reader, or ``None`` if a test or development mode stands in for the broker.
+        to_receipts: Classifies a message. It never raises, and does no I/O.
+        notify: Wakes the handlers.
+        context: The worker's database and event callback.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        get_reader: Callable[[], Reader | None],
+        to_receipts: Callable[[Message], Sequence[NewReceipt]],
+        notify: Callable[[], None],
+        context: WorkerContext,
+    ) -> None:
+        self.name = brokers.inbox_queue(name)
+        self._group = f"{context.app_context.name}.{name}"
+        self._reader = get_reader()
+        self._to_receipts = to_receipts
+        self._notify = notify
+        self._context = context
+        self._owner = f"{context.worker}/{secrets.token_hex(4)}"
+        self._supervisor: asyncio.Task[None] | None = None
+        self._progress = asyncio.Event()
+        self._is_idle = False
+        self._stored = 0
+        self._status: brokers.Status | None = None
+        """``None`` while this loop does not read, and until its first attempt has a result."""
+
+    async def run_once(self) -> int:
+        """Return the number of messages stored since the last call. Return 0 only if none is waiting.
+
+        The reading itself runs in the background until ``close``, so that it does not depend on polling.
+        """
+        if self._reader is None:
+            return 0
+        if self._supervisor is None or self._supervisor.done():
+            failed, self._supervisor = (
+                self._supervisor,
+                asyncio.create_task(self._supervise(self._reader), name=f"landed {self.name}"),
+            )
+            if failed is not None and not failed.cancelled():
+                failed.result()
+        while not self._stored and not self._is_idle:
+            self._progress.clear()
+            await self._progress.wait()
+        count, self._stored = self._stored, 0
+        return count
+
+    async def close(self) -> None:
+        """Disconnect, and let another worker take over at once."""
+        supervisor, self._supervisor = self._supervisor, None
+        if supervisor is not None:
+            await _cancel(supervisor)
+            with suppress(StorageError):  # the lease then expires
+                await self._context.transact(partial(brokers.release, self.name, self._owner))
+
+    async def _supervise(self, reader: Reader) -> None:
+        """Record the status, renew the lease, and read while this worker is allowed to."""
+        reading: asyncio.Task[None] | None = None
+
+        def heartbeat(db: AppConnection) -> bool:
+            if (status := self._status) is not None:
+                brokers.record(db, self.name, status)
+            is_exclusive = getattr(reader, "exclusive", False)
+            return not is_exclusive or brokers.acquire(self.name, self._owner, db)
+
+        self._is_idle = False
+        try:
+            while True:
+                try:
+                    may_read = await self._context.transact(heartbeat, is_durable=False)
+                except StorageError:
+                    may_read = reading is not None  # a held batch is not given back
+                if may_read and reading is None:
+                    reading = asyncio.create_task(self._read_forever(reader))
+                elif not may_read:
+                    await _cancel(reading)
+                    reading = None
+                    self._report(None, is_idle=True)
+                await asyncio.sleep(brokers.LEASE_S / 4)
+        finally:
+            await _cancel(reading)
+            self._report(None, is_idle=True)
+
+    async def _read_forever(self, reader: Reader) -> None:
+        task = asyncio.current_task()
+        assert task is not None
+        while True:
+            try:
+                await self._read(reader)
+            except (Exception, asyncio.CancelledError) as e:  # noqa: BLE001  # clients cancel their own futures
+                if task.cancelling():
+                    raise asyncio.CancelledError from e
+                self._fail(f"{type(e).__name__}: {e}")
+            await asyncio.sleep(RETRY_S)
+
+    async def _read(self, reader: Reader) -> None:
+        empty_batches = 0
+        async with aclosing(reader.read(self._group)) as batches:
+            while True:
+                async with asyncio.timeout(SILENCE_S):
+                    messages, lag = await anext(batches)  # acknowledges the previous batch
+                if messages:
+                    await self._store(messages)
+                    self._stored += len(messages)
+                # With a lag, the reader may still be starting. Or the messages belong to another worker.
+                empty_batches = 0 if messages else empty_batches + 1
+                is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if lag else 1)
+                self._report(brokers.Status(lag=lag), is_idle=is_idle)
+
+    async def _store(self, messages: Sequence[Message]) -> None:
+        """Commit the receipts of a batch. While the database fails, hold the batch and retry (rule B4)."""
+        # On a thread, because it runs the application's validators.
+        receipts = await asyncio.to_thread(
+            lambda: [receipt for message in messages for receipt in self._to_receipts(message)]
+        )
+        self._context.crash_point("crash-6")
+        while True:
+            try:
+                await self._context.transact(lambda db: store_receipts(db, receipts))
+                break
+            except LandedError as e:
+                self._fail(f"The database did not store a batch: {e}")
+                await asyncio.sleep(RETRY_S)
+        self._context.crash_point("crash-3")
+        self._notify()
+
+    def _fail(self, error: str) -> None:
+        if self._status is None or self._status.error is None:
+            _LOG.warning("%s is not being read, and will be retried: %s", self.name, error)
+        self._report(brokers.Status(error=error), is_idle=True)
+
+    def _report(self, status: brokers.Status | None, *, is_idle: bool) -> None:
+        self._status, self._is_idle = status, is_idle
+        self._progress.set()
+
+
+async def _cancel(task: asyncio.Task[None] | None) -> None:
+    # Repeated, because some clients swallow a cancellation.
+    while task is not None and task.cancel():
+        await asyncio.wait([task], timeout=brokers.LEASE_S)

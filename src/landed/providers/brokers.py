@@ -1,0 +1,204 @@
+"""Broker URLs, and the code that the Kafka, RabbitMQ and NATS adapters share."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import ssl
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from importlib import import_module
+from typing import Any, Final, Generic, TypeVar
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from landed._internal.config import redacted
+from landed._internal.errors import ConfigurationError, install_hint
+from landed.inbox.reader import Reader
+from landed.outbox.sinks import AsyncSink, OutgoingMessage, SendResult, Unavailable
+
+C = TypeVar("C")
+
+BATCH_SIZE: Final = 200
+IDLE_S: Final = 1.0
+"""How long a reader waits for a message before it yields an empty batch."""
+LAG_EVERY_S: Final = 2.0
+REQUEST_S: Final = 10.0
+"""The time limit for connecting, and for each request to a broker."""
+_CLOSE_S: Final = 2.0
+_ADAPTERS: Final = {
+    "kafka": "kafka",
+    "kafka+tls": "kafka",
+    "amqp": "rabbitmq",
+    "amqps": "rabbitmq",
+    "nats": "nats",
+    "nats+tls": "nats",
+}
+
+
+def create_reader(label: str, options: Mapping[str, Any] | None, url: str) -> Reader:
+    """Return the reader for a URL. It connects when it is read.
+
+    Raises:
+        ConfigurationError: The URL or an option is invalid, or the client is not installed.
+    """
+    address = Address.parse(label, url, options)
+    reader: Reader = _import_adapter(address).create_reader(address)
+    return reader
+
+
+def create_sink(
+    label: str, options: Mapping[str, Any] | None, url: str, timeout_s: float
+) -> AsyncSink:
+    """Return the sink for a URL. It connects at the first message. Raises as ``create_reader`` does."""
+    address = Address.parse(label, url, options)
+    sink: AsyncSink = _import_adapter(address).create_sink(address, timeout_s)
+    return sink
+
+
+def _import_adapter(address: Address) -> Any:
+    try:
+        return import_module(f"landed.providers.{_ADAPTERS[address.scheme]}")
+    except ModuleNotFoundError as e:
+        raise address.error(install_hint(e.name or "") or str(e)) from e
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Address:
+    """A parsed URL of the form ``scheme://user:password@host,host/name?query``, with the client's options."""
+
+    label: str
+    """The inbox or outbox, for error messages."""
+    url: str = field(repr=False)
+    scheme: str
+    hosts: list[str]
+    user: str | None
+    password: str | None = field(repr=False)
+    name: str
+    query: dict[str, str] = field(repr=False)
+    options: Mapping[str, Any] = field(repr=False)
+
+    @classmethod
+    def parse(cls, label: str, url: str, options: Mapping[str, Any] | None) -> Address:
+        """Split a URL. Raise ``ConfigurationError`` if it names no supported broker, host or destination."""
+        with suppress(ValueError):
+            parts = urlsplit(url)
+            account, _, hosts = parts.netloc.rpartition("@")
+            user, _, password = map(unquote, account.partition(":"))
+            name = unquote(parts.path.rpartition("/")[2])
+            is_nested = parts.path.count("/") > (2 if parts.scheme.startswith("amqp") else 1)
+            if parts.scheme in _ADAPTERS and hosts and name and not (is_nested or parts.fragment):
+                return cls(
+                    label=label,
+                    url=url,
+                    scheme=parts.scheme,
+                    hosts=hosts.split(","),
+                    user=user or None,
+                    password=password or None,
+                    name=name,
+                    query=dict(parse_qsl(parts.query, keep_blank_values=True)),
+                    options=options or {},
+                )
+        raise ConfigurationError(
+            f"{label}: {redacted(url)} is not a broker URL. Write kafka://HOST:PORT/TOPIC, "
+            "amqp://HOST/[VHOST/]NAME or nats://HOST/SUBJECT. For TLS, use kafka+tls, amqps or nats+tls."
+        )
+
+    def error(self, problem: str) -> ConfigurationError:
+        """Return an error that names the inbox or outbox."""
+        return ConfigurationError(f"{self.label}: {problem}")
+
+    def check_query(self, *allowed: str) -> None:
+        """Raise ``ConfigurationError`` if the URL has any other parameter."""
+        for name in self.query.keys() - set(allowed):
+            raise self.error(
+                f"the URL parameter {name!r} is not supported here. Use {', '.join(allowed)}, or options=."
+            )
+
+    def check_options(self, client: Callable[..., object], reserved: Collection[str]) -> None:
+        """Raise ``ConfigurationError`` for an option that the client lacks, or that Landed must control."""
+        for name in self.options:
+            if name in reserved:
+                raise self.error(f"Landed controls {name!r}. Remove it from options=.")
+            if name not in inspect.signature(client).parameters:
+                raise self.error(f"{name!r} is not an option of {client.__qualname__}.")
+
+    def tls_context(self, option: str) -> ssl.SSLContext | None:
+        """Return the context from the client's option or from ``?cafile=``, or ``None`` without TLS."""
+        given: ssl.SSLContext | None = self.options.get(option)
+        cafile = self.query.get("cafile")
+        if not self.scheme.endswith(("+tls", "amqps")):
+            if given is not None or cafile is not None:
+                secure = "amqps" if self.scheme == "amqp" else f"{self.scheme}+tls"
+                raise self.error(f"TLS is configured, so the URL must start with {secure}://.")
+            return None
+        if given is not None and cafile is not None:
+            raise self.error(f"use either ?cafile= or the option {option!r}.")
+        try:
+            return given or ssl.create_default_context(cafile=cafile)
+        except OSError as e:
+            raise self.error(f"cafile={cafile} cannot be loaded: {e}") from None
+
+
+def to_text(value: object) -> str:
+    """Convert a header value or a key to a string. Bytes that are not UTF-8 are escaped."""
+    if isinstance(value, bytes | bytearray):
+        return value.decode(errors="backslashreplace")
+    return value.isoformat() if isinstance(value, datetime) else str(value)
+
+
+async def close_quietly(closing: Awaitable[object]) -> None:
+    """Wait briefly for a client to close. Its connection may be dead, so errors are ignored."""
+    with suppress(Exception):
+        async with asyncio.timeout(_CLOSE_S):
+            await closing
+
+
+class BrokerSink(ABC, Generic[C]):
+    """A sink that connects at the first message, and again after any failure.
+
+    A failure counts as an outage of the broker, unless ``_publish`` attributes it to the message.
+    """
+
+    def __init__(self, timeout_s: float) -> None:
+        # Shorter than the publisher's limit, whose expiry would count against the message.
+        self._timeout_s = 0.9 * timeout_s
+        self._client: C | None = None
+        self._lock = asyncio.Lock()
+
+    @abstractmethod
+    async def _connect(self) -> C: ...
+
+    @abstractmethod
+    async def _disconnect(self, client: C) -> None: ...
+
+    @abstractmethod
+    async def _publish(self, client: C, message: OutgoingMessage) -> SendResult:
+        """Send a message, and wait for the broker's confirmation."""
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        """Publish a message as a structured CloudEvent."""
+        task, client = asyncio.current_task(), None
+        assert task is not None
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                async with self._lock:
+                    if self._client is None:
+                        self._client = await self._connect()
+                    client = self._client
+                return await self._publish(client, message)
+        except (Exception, asyncio.CancelledError) as e:  # noqa: BLE001  # clients cancel their own futures
+            if task.cancelling():
+                raise
+            if client is not None and client is self._client:
+                self._client = None
+                await close_quietly(self._disconnect(client))
+            return Unavailable(f"{type(e).__name__}: {e}")
+
+    async def close(self) -> None:
+        """Disconnect. The sink can be used again, also on another event loop."""
+        client, self._client, self._lock = self._client, None, asyncio.Lock()
+        if client is not None:
+            await close_quietly(self._disconnect(client))

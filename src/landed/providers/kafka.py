@@ -1,0 +1,166 @@
+"""Kafka as an inbox and an outbox, on aiokafka."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import suppress
+from typing import Any, Final
+
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPartition, errors
+
+from landed.inbox.reader import Batch, Message
+from landed.outbox.sinks import CLOUDEVENT, Delivered, OutgoingMessage, SendResult, Undeliverable
+from landed.providers.brokers import (
+    BATCH_SIZE,
+    IDLE_S,
+    LAG_EVERY_S,
+    REQUEST_S,
+    Address,
+    BrokerSink,
+    close_quietly,
+    to_text,
+)
+
+_RESERVED: Final = (
+    *("bootstrap_servers", "loop", "topics", "group_id", "enable_auto_commit", "isolation_level"),
+    *("key_deserializer", "value_deserializer", "key_serializer", "value_serializer"),
+    *("acks", "transactional_id"),
+)
+_MESSAGE_ERRORS: Final = (
+    errors.MessageSizeTooLargeError,
+    errors.RecordListTooLargeError,
+    errors.CorruptRecordException,
+)
+
+
+class KafkaReader:
+    """Reads a topic as a member of a consumer group."""
+
+    def __init__(self, address: Address) -> None:
+        address.check_query("group", "cafile", "sasl_mechanism")
+        address.check_options(AIOKafkaConsumer, _RESERVED)
+        self._topic, self._group = address.name, address.query.get("group")
+        self._options = {
+            "auto_offset_reset": "earliest",  # the default skips messages from before the first start
+            "fetch_max_bytes": 8 * 1024 * 1024,
+            **_client_options(address),
+            "enable_auto_commit": False,  # the default acknowledges messages that were only fetched
+            "isolation_level": "read_committed",  # the default delivers aborted transactions
+        }
+
+    async def read(self, group: str) -> AsyncGenerator[Batch, None]:
+        """Yield batches, and commit the offsets of each when resumed."""
+        consumer = AIOKafkaConsumer(self._topic, group_id=self._group or group, **self._options)
+        loop = asyncio.get_running_loop()
+        try:
+            await consumer.start()
+            lag, measured_at = await self._measure_lag(consumer), loop.time()
+            while True:
+                found = await consumer.getmany(timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE)
+                yield Batch([_to_message(one) for each in found.values() for one in each], lag)
+                if found:
+                    # After a rebalance, the partition's new owner receives these messages again.
+                    with suppress(errors.CommitFailedError, errors.IllegalStateError):
+                        await consumer.commit(
+                            {at: each[-1].offset + 1 for at, each in found.items()}
+                        )
+                if loop.time() - measured_at >= LAG_EVERY_S:
+                    lag, measured_at = await self._measure_lag(consumer), loop.time()
+        finally:
+            await close_quietly(consumer.stop())
+            await close_quietly(_abort(consumer._client, consumer._coordinator, consumer._fetcher))
+
+    async def _measure_lag(self, consumer: AIOKafkaConsumer) -> int:
+        """Return the whole group's lag. This also detects an outage, which ``getmany`` never reports."""
+        async with asyncio.timeout(REQUEST_S):
+            numbers = consumer.partitions_for_topic(self._topic)
+            if not numbers:
+                raise LookupError(f"The topic {self._topic} does not exist.")
+            partitions = [TopicPartition(self._topic, number) for number in numbers]
+            starts = await consumer.beginning_offsets(partitions)
+            ends = await consumer.end_offsets(partitions)
+            committed = await asyncio.gather(*map(consumer.committed, partitions))
+        return sum(
+            max(0, ends[partition] - max(starts[partition], offset or 0))
+            for partition, offset in zip(partitions, committed, strict=True)
+        )
+
+
+class KafkaSink(BrokerSink[AIOKafkaProducer]):
+    """Publishes to a topic, and waits until all in-sync replicas have the message."""
+
+    def __init__(self, address: Address, timeout_s: float) -> None:
+        super().__init__(timeout_s)
+        address.check_query("cafile", "sasl_mechanism")
+        address.check_options(AIOKafkaProducer, _RESERVED)
+        self._topic = address.name
+        self._options = {**_client_options(address), "acks": "all"}
+
+    async def _connect(self) -> AIOKafkaProducer:
+        producer = AIOKafkaProducer(**self._options)
+        try:
+            await producer.start()
+        except BaseException:
+            await self._disconnect(producer)
+            raise
+        return producer
+
+    async def _disconnect(self, client: AIOKafkaProducer) -> None:
+        try:
+            await client.stop()
+        finally:
+            await _abort(client.client, client._sender)
+
+    async def _publish(self, client: AIOKafkaProducer, message: OutgoingMessage) -> SendResult:
+        key = message.message_id if message.order_key is None else message.order_key
+        headers = [("content-type", CLOUDEVENT.encode())]
+        try:
+            stored = await client.send_and_wait(
+                self._topic, message.cloudevent(), key=key.encode(), headers=headers
+            )
+        except _MESSAGE_ERRORS as e:
+            return Undeliverable(f"{type(e).__name__}: {e}")
+        return Delivered({"position": f"{stored.topic}/{stored.partition}@{stored.offset}"})
+
+
+create_reader, create_sink = KafkaReader, KafkaSink
+
+
+def _client_options(address: Address) -> dict[str, Any]:
+    context = address.tls_context("ssl_context")
+    options = {"request_timeout_ms": int(REQUEST_S * 1000), "ssl_context": context}
+    if address.user is not None:
+        options |= {"sasl_plain_username": address.user, "sasl_plain_password": address.password}
+    if "sasl_mechanism" in address.query:
+        options["sasl_mechanism"] = address.query["sasl_mechanism"]
+    options |= {**address.options, "bootstrap_servers": address.hosts}
+    protocol = "PLAINTEXT" if context is None else "SSL"
+    if any(name.startswith("sasl_") for name in options):
+        protocol = f"SASL_{protocol}"
+    if options.setdefault("security_protocol", protocol) != protocol:
+        raise address.error(
+            f"the URL and the options imply security_protocol={protocol}. Remove that option. "
+            "Use kafka+tls:// for TLS, and a user in the URL or sasl_* options for SASL."
+        )
+    return options
+
+
+async def _abort(client: Any, *parts: Any) -> None:
+    """End the background tasks and connections that an interrupted ``stop`` leaves behind."""
+    for part in filter(None, parts):
+        for value in vars(part).values():
+            for task in value if isinstance(value, set) else [value]:
+                if isinstance(task, asyncio.Task):
+                    task.cancel()
+    await client.close()
+
+
+def _to_message(record: ConsumerRecord) -> Message:
+    return Message(
+        record.value or b"",
+        {name.lower(): to_text(value) for name, value in record.headers if value is not None},
+        type="tombstone" if record.value is None else None,
+        key=None if record.key is None else to_text(record.key),
+        position=f"{record.topic}/{record.partition}@{record.offset}",
+    )

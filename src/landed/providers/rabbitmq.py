@@ -1,0 +1,181 @@
+"""RabbitMQ as an inbox and an outbox, on aio-pika."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final, NamedTuple
+from urllib.parse import urlencode, urlsplit
+
+import aio_pika
+from aio_pika.abc import AbstractConnection, AbstractExchange
+from aio_pika.exceptions import ChannelPreconditionFailed, PublishError
+from aiormq.abc import AbstractChannel, DeliveredMessage
+
+from landed.inbox.reader import Batch, Message
+from landed.outbox.sinks import (
+    CLOUDEVENT,
+    Delivered,
+    NotDelivered,
+    OutgoingMessage,
+    SendResult,
+    Undeliverable,
+)
+from landed.providers.brokers import (
+    BATCH_SIZE,
+    IDLE_S,
+    LAG_EVERY_S,
+    REQUEST_S,
+    Address,
+    BrokerSink,
+    close_quietly,
+    to_text,
+)
+
+_CLIENT_PARAMETERS: Final = ("heartbeat", "name", "auth")
+_RESERVED: Final = (
+    *("url", "host", "port", "login", "password", "virtualhost", "ssl", "ssl_options"),
+    *("loop", "connection_class", "kwargs"),
+)
+_ROUTING_KEY_BYTES_MAX: Final = 255
+_SIZE_LIMIT: Final = re.compile(r"larger than (?:configured )?max size (\d+)")
+
+
+class RabbitMqReader:
+    """Reads an existing queue as its only consumer."""
+
+    exclusive = True
+
+    def __init__(self, address: Address) -> None:
+        address.check_query("cafile", *_CLIENT_PARAMETERS)
+        self._queue, self._connect = address.name, _connector(address)
+
+    async def read(self, group: str) -> AsyncGenerator[Batch, None]:
+        """Yield batches, and acknowledge each when resumed."""
+        del group  # the queue is the group
+        arrived: asyncio.Queue[DeliveredMessage] = asyncio.Queue()  # bounded by the prefetch count
+        loop = asyncio.get_running_loop()
+        connection = await self._connect()
+        try:
+            # aio-pika's own consumer drops a message whose properties it cannot convert. The next
+            # cumulative acknowledgement would then lose it.
+            channel = await (await connection.channel()).get_underlay_channel()
+            await channel.basic_qos(prefetch_count=2 * BATCH_SIZE)
+            await self._measure_lag(channel, consumers=0)
+            tag = (await channel.basic_consume(self._queue, arrived.put)).consumer_tag
+            lag, measured_at = await self._measure_lag(channel, consumers=1), loop.time()
+            while True:
+                batch = []
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(IDLE_S):
+                        batch.append(await arrived.get())
+                batch += [arrived.get_nowait() for _ in range(min(arrived.qsize(), BATCH_SIZE - 1))]
+                if channel.is_closed or tag not in channel.consumers:
+                    raise ConnectionError(f"The broker closed the consumer of {self._queue}.")
+                yield Batch([_to_message(one) for one in batch], lag)
+                if batch:
+                    await channel.basic_ack(batch[-1].delivery_tag or 0, multiple=True)
+                if loop.time() - measured_at >= LAG_EVERY_S:
+                    lag, measured_at = await self._measure_lag(channel, consumers=1), loop.time()
+        finally:
+            await close_quietly(connection.close())
+
+    async def _measure_lag(self, channel: AbstractChannel, *, consumers: int) -> int | None:
+        """Return the number of ready messages. Raise if the queue has more consumers than expected.
+
+        A reader that lost its lease may still hold older messages, so the lease alone does not ensure order.
+        """
+        state = await channel.queue_declare(self._queue, passive=True, timeout=REQUEST_S)
+        if (state.consumer_count or 0) > consumers:
+            raise ConnectionError(
+                f"The queue {self._queue} has another consumer. Give this inbox a queue of its own."
+            )
+        return state.message_count
+
+
+class _Connected(NamedTuple):
+    connection: AbstractConnection
+    exchange: AbstractExchange
+
+
+class RabbitMqSink(BrokerSink[_Connected]):
+    """Publishes persistent messages to an existing exchange, with the event type as the routing key."""
+
+    def __init__(self, address: Address, timeout_s: float) -> None:
+        super().__init__(timeout_s)
+        address.check_query("unroutable", "cafile", *_CLIENT_PARAMETERS)
+        unroutable = address.query.get("unroutable", "retry")
+        if unroutable not in ("retry", "drop"):
+            raise address.error(f"unroutable={unroutable} is invalid. Use retry or drop.")
+        self._is_mandatory = unroutable == "retry"
+        self._exchange, self._open = address.name, _connector(address)
+
+    async def _connect(self) -> _Connected:
+        connection = await self._open()
+        try:
+            # Without on_return_raises, a message that reaches no queue counts as confirmed.
+            channel = await connection.channel(publisher_confirms=True, on_return_raises=True)
+            return _Connected(connection, await channel.get_exchange(self._exchange))
+        except BaseException:
+            await close_quietly(connection.close())
+            raise
+
+    async def _disconnect(self, client: _Connected) -> None:
+        await client.connection.close()
+
+    async def _publish(self, client: _Connected, message: OutgoingMessage) -> SendResult:
+        if len(message.type.encode()) > _ROUTING_KEY_BYTES_MAX:
+            return Undeliverable(f"The type is longer than {_ROUTING_KEY_BYTES_MAX} bytes.")
+        outgoing = aio_pika.Message(
+            message.cloudevent(),
+            content_type=CLOUDEVENT,
+            message_id=message.message_id,
+            type=message.type,
+            delivery_mode=aio_pika.DeliveryMode.PERSISTENT,
+        )
+        try:
+            await client.exchange.publish(outgoing, message.type, mandatory=self._is_mandatory)
+        except PublishError:
+            return NotDelivered(
+                f"No queue is bound to {self._exchange} for {message.type}. Bind one, or add "
+                "?unroutable=drop to the URL."
+            )
+        except ChannelPreconditionFailed as e:
+            # Every message in flight receives this error, and the next one finds the channel closed.
+            limit = _SIZE_LIMIT.search(str(e))
+            if limit is None or len(outgoing.body) <= int(limit[1]):
+                raise
+            return Undeliverable(str(e))
+        return Delivered({"exchange": self._exchange})
+
+
+create_reader, create_sink = RabbitMqReader, RabbitMqSink
+
+
+def _connector(address: Address) -> Callable[[], Awaitable[AbstractConnection]]:
+    """Return a function that connects. It is not ``connect_robust``, because delivery tags end with a channel."""
+    address.check_options(aio_pika.connect, _RESERVED)
+    if len(address.hosts) > 1:
+        raise address.error("an AMQP URL has one host. Use the address of a load balancer.")
+    parts = urlsplit(address.url)
+    query = urlencode({n: v for n, v in address.query.items() if n in _CLIENT_PARAMETERS})
+    url = parts._replace(path=parts.path.rpartition("/")[0] or "/", query=query).geturl()
+    options: dict[str, Any] = {"timeout": REQUEST_S, **address.options}
+    options["ssl_context"] = address.tls_context("ssl_context")
+    return partial(aio_pika.connect, url, **options)
+
+
+def _to_message(delivered: DeliveredMessage) -> Message:
+    properties = delivered.header.properties
+    given = {**(properties.headers or {})}
+    if properties.content_type:
+        given["content-type"] = properties.content_type
+    return Message(
+        delivered.body,
+        {name.lower(): to_text(value) for name, value in given.items() if value is not None},
+        id=properties.message_id,
+        type=properties.message_type or delivered.routing_key,
+    )

@@ -1,0 +1,97 @@
+"""The status of each broker connection: its outage, its lag, and the lease of an exclusive reader."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from sqlalchemy import Connection, func, or_, select, update
+
+from landed.db.connection import AppConnection, insert_into
+from landed.db.tables import brokers
+from landed.worker import incidents
+
+LEASE_S: Final = 10.0
+"""How long the inbox of a killed exclusive reader waits for another worker."""
+INCIDENT_AFTER_S: Final = 30.0
+"""Shorter outages, such as a broker's restart, open no incident."""
+UNAVAILABLE: Final = "broker_unavailable"
+_INBOX: Final = "inbox:"
+_UNREAD_US: Final = 60_000_000
+_FORGOTTEN_US: Final = 86_400_000_000
+
+
+class Status(NamedTuple):
+    """The result of the latest use of a broker."""
+
+    error: str | None = None
+    lag: int | None = None
+
+
+def inbox_queue(name: str) -> str:
+    """Return an inbox's name in ``landed worker --queues``, incidents and metrics."""
+    return _INBOX + name
+
+
+def record(db: AppConnection, queue: str, status: Status) -> None:
+    """Store a status. Open an incident if no worker has succeeded for a while, and close it on success."""
+    is_failing = status.error is not None
+    since = func.coalesce(brokers.c.failing_since, db.now) if is_failing else None
+    values = {"lag": status.lag, "checked_at": db.now}
+    failing_us = db.conn.scalar(
+        insert_into(db.conn, brokers)
+        .values(queue=queue, failing_since=db.now if is_failing else None, **values)
+        .on_conflict_do_update(index_elements=["queue"], set_={"failing_since": since, **values})
+        .returning(brokers.c.checked_at - brokers.c.failing_since)
+    )
+    if status.error is None:
+        incidents.close_subjects(db, [queue], note="The broker is available.", only=UNAVAILABLE)
+    elif (failing_us or 0) >= INCIDENT_AFTER_S * 1_000_000:
+        incident = incidents.NewIncident(
+            kind=UNAVAILABLE,
+            subject_kind="broker",
+            subject_id=queue,
+            severity="critical",
+            description=status.error.rstrip(". :"),
+            cause=incidents.cause_digest(UNAVAILABLE, queue),
+        )
+        incidents.open_incident(db, incident)
+
+
+def acquire(queue: str, owner: str, db: AppConnection) -> bool:
+    """Take or renew the lease to read an inbox. Return ``False`` if another worker holds it."""
+    lease = {"lease_owner": owner, "lease_until": db.now + int(LEASE_S * 1_000_000)}
+    is_free = or_(brokers.c.lease_owner == owner, func.coalesce(brokers.c.lease_until, 0) < db.now)
+    acquired = db.conn.execute(
+        insert_into(db.conn, brokers)
+        .values(queue=queue, checked_at=db.now, **lease)
+        .on_conflict_do_update(index_elements=["queue"], set_=lease, where=is_free)
+        .returning(brokers.c.queue)
+    )
+    return acquired.first() is not None
+
+
+def release(queue: str, owner: str, db: AppConnection) -> None:
+    """End a lease, if ``owner`` holds it."""
+    is_held = (brokers.c.queue == queue, brokers.c.lease_owner == owner)
+    db.conn.execute(update(brokers).where(*is_held).values(lease_owner=None, lease_until=None))
+
+
+def format_metrics(conn: Connection, now_us: int) -> str:
+    """Return the gauges of all brokers that were used in the last day, in Prometheus' text format."""
+    recent = select(brokers).where(brokers.c.checked_at > now_us - _FORGOTTEN_US)
+    down, lags = [], []
+    for row in conn.execute(recent.order_by(brokers.c.queue)):
+        is_unread = row.queue.startswith(_INBOX) and row.checked_at < now_us - _UNREAD_US
+        is_down = is_unread or row.failing_since is not None
+        down.append(f'{{queue="{row.queue}"}} {int(is_down)}')
+        if row.lag is not None and not is_down:
+            lags.append(f'{{queue="{row.queue}"}} {row.lag}')
+    gauges = (
+        ("landed_broker_down", "1 if the broker fails, or no worker reads the inbox.", down),
+        ("landed_inbox_lag", "Messages that wait at the broker.", lags),
+    )
+    return "".join(
+        f"# HELP {name} {text}\n# TYPE {name} gauge\n" + "".join(f"{name}{s}\n" for s in samples)
+        for name, text, samples in gauges
+        if samples
+    )
