@@ -14,7 +14,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-debian-postgres test-oldest test-django6 long explore conform check bench clean pins
+.PHONY: help setup demo test test-brokers test-debian-postgres test-oldest test-django6 long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
@@ -45,6 +45,10 @@ test: setup ## Everything that must hold, in under ten minutes
 	@$(BIN)/python -m pytest --collect-only -qq > /dev/null 2>&1 & $(MAKE) --no-print-directory check; \
 	checked=$$?; wait; exit $$checked
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'not long'
+
+test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
+	$(BIN)/python -m tests.support.brokers
+	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q -m 'not long' tests/brokers
 
 test-debian-postgres: setup ## The tests that use PostgreSQL, on the server that the distribution installed
 	LANDED_TEST_POSTGRES=debian $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'postgres and not long'

@@ -42,7 +42,7 @@ if not os.environ.get("LANDED_TEST_AFRESH") and (_folder := postgres.in_memory()
     os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", _folder)
 
 _REAL_ROOMS = tuple(
-    Path(__file__).parent / name for name in ("integration", "browser", "both_databases")
+    Path(__file__).parent / name for name in ("integration", "browser", "both_databases", "brokers")
 )
 
 

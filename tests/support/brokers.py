@@ -87,6 +87,16 @@ class Broker:
         """Return the URL of a topic, queue, exchange or subject."""
         return f"{self.scheme}://127.0.0.1:{self.port}/{name}"
 
+    def tls_url(self, name: str) -> str:
+        """Return the URL on the TLS port, without the certificate authority. Use it within ``secured``."""
+        scheme = "amqps" if self.scheme == "amqp" else f"{self.scheme}+tls"
+        return f"{scheme}://{ACCOUNT}@127.0.0.1:{self.tls_port}/{name}"
+
+    @contextmanager
+    def secured(self) -> Iterator[None]:
+        """Keep the TLS port open within the block."""
+        yield
+
     def start(self) -> None:
         """Start the server, and wait until its port is open."""
         log = self.home / "server.log"
@@ -169,6 +179,7 @@ ssl_options.keyfile = {self._certificate}
 distribution.listener.interface = 127.0.0.1
 default_user = {USER}
 default_pass = {PASSWORD}
+max_message_size = 1048576
 """)
         (self.home / "plugins").write_text("[].")
         self._environment |= {
@@ -197,17 +208,28 @@ class Nats(Broker):
     kind = scheme = "nats"
 
     def _configure(self) -> list[str]:
-        # NATS has one client port, which accepts both kinds of connection.
-        self.tls_port = self.port
         (self.home / "nats.conf").write_text(f"""
 listen: "127.0.0.1:{self.port}"
 jetstream {{ store_dir: "{self.home / "data"}", sync_interval: always }}
-tls {{ cert_file: "{self._certificate}", key_file: "{self._certificate}" }}
-allow_non_tls: true
-authorization {{ users: [{{ user: {USER}, password: "{PASSWORD}" }}, {{ user: open, password: open }}] }}
-no_auth_user: open
 """)
         return [str(PROGRAM), "-c", str(self.home / "nats.conf")]
+
+    @contextmanager
+    def secured(self) -> Iterator[None]:
+        """Restart the server on the TLS port within the block, because NATS has only one client port."""
+        self.kill()
+        plain = self.port, self._command
+        self.port = self.tls_port
+        certificate = str(self._certificate)
+        self._command = [*self._command, "-p", str(self.port), "--user", USER, "--pass", PASSWORD]
+        self._command += ["--tls", "--tlscert", certificate, "--tlskey", certificate]
+        try:
+            self.start()
+            yield
+        finally:
+            self.kill()
+            self.port, self._command = plain
+            self.start()
 
 
 ACCOUNT = f"{USER}:s3cret%2F%40"

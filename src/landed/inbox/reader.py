@@ -173,7 +173,7 @@ class ReaderLoop:
         while True:
             try:
                 await self._read(reader)
-            except (Exception, asyncio.CancelledError) as e:  # noqa: BLE001  # clients cancel their own futures
+            except (Exception, asyncio.CancelledError) as e:  # clients cancel their own futures
                 if task.cancelling():
                     raise asyncio.CancelledError from e
                 self._fail(f"{type(e).__name__}: {e}")

@@ -189,7 +189,7 @@ class BrokerSink(ABC, Generic[C]):
                         self._client = await self._connect()
                     client = self._client
                 return await self._publish(client, message)
-        except (Exception, asyncio.CancelledError) as e:  # noqa: BLE001  # clients cancel their own futures
+        except (Exception, asyncio.CancelledError) as e:  # clients cancel their own futures
             if task.cancelling():
                 raise
             if client is not None and client is self._client:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from landed.testing.app_harness import Harness, ManualClock, Published, deliver, harness, settle
     from landed.testing.boundaries import Boundary, BoundaryError, Crash, crash_at, crash_test
+    from landed.testing.brokers import check_broker, check_broker_outage
     from landed.testing.checks import invariants, no_sockets
     from landed.testing.django_harness import SyncHarness, harness_sync
     from landed.testing.exploration import explore
@@ -21,6 +22,8 @@ _WHERE = {
     "Crash": "boundaries",
     "RecipientFault": "faulty_recipient",
     "FaultyRecipient": "faulty_recipient",
+    "check_broker": "brokers",
+    "check_broker_outage": "brokers",
     "crash_at": "boundaries",
     "crash_test": "boundaries",
     "explore": "exploration",
@@ -45,6 +48,8 @@ __all__ = [
     "Published",
     "RecipientFault",
     "SyncHarness",
+    "check_broker",
+    "check_broker_outage",
     "crash_at",
     "crash_test",
     "deliver",

@@ -1,0 +1,133 @@
+"""``check_broker``: the conformance test for a reader and a sink."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
+from itertools import count
+from uuid import uuid4
+
+from landed.inbox.reader import SILENCE_S, Batch, Message, Reader
+from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, Unavailable
+
+
+async def check_broker(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> None:
+    """Test that a reader and a sink provide the guarantees on which an inbox and an outbox rely.
+
+    Messages must arrive unchanged and in order per key. A batch must be redelivered, ahead of newer messages, unless
+    the reader was resumed after it. An idle reader must yield empty batches.
+
+    Args:
+        reader: Reads an empty queue or topic of a real broker.
+        sink: Publishes to the same one.
+        timeout: The time limit of each step, in seconds. It must exceed the broker's redelivery delay.
+
+    Raises:
+        AssertionError: A guarantee is broken. The message names it.
+    """
+    sender, numbers = CustomSink(sink, threads=1), count(1)
+
+    async def send(amount: int) -> list[OutgoingMessage]:
+        sent = [_example(next(numbers)) for _ in range(amount)]
+        for message in sent:
+            result = await asyncio.wait_for(sender.send(message), timeout)
+            assert isinstance(result, Delivered), f"The sink returned {result}."
+        return sent
+
+    try:
+        first = await send(6)
+        async with aclosing(reader.read("conformance")) as batches:
+            held = await _read(batches, first, timeout, "No message arrived.", batches_max=1)
+        second = await send(6)
+        async with aclosing(reader.read("conformance")) as batches:
+            problem = "Messages were lost. Acknowledge a batch only after its yield returns."
+            received = await _read(batches, first + second, timeout, problem)
+            _check_order(received, first + second)
+            again = {message.body: (message.id, message.position) for message in received}
+            assert all(again[one.body] == (one.id, one.position) for one in held), (
+                "A redelivered message has another id or position."
+            )
+            await _read_until_idle(batches, timeout)
+        third = await send(1)
+        async with aclosing(reader.read("conformance")) as batches:
+            received = await _read(batches, third, timeout, "A message did not arrive.")
+            received += await _read_until_idle(batches, timeout)
+        repeated = {message.body for message in received} & {one.cloudevent() for one in second}
+        assert not repeated, "Messages were redelivered although the reader was resumed after them."
+    finally:
+        await sender.close()
+
+
+async def check_broker_outage(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> None:
+    """Test that a reader raises, and a sink returns ``Unavailable``, when their broker cannot be reached.
+
+    Raises:
+        AssertionError: One of them hides the outage.
+    """
+    sender = CustomSink(sink, threads=1)
+    try:
+        result = await asyncio.wait_for(sender.send(_example(1)), timeout)
+    finally:
+        await sender.close()
+    assert isinstance(result, Unavailable), f"The sink returned {result} instead of Unavailable."
+    try:
+        async with asyncio.timeout(timeout) as limit, aclosing(reader.read("conformance")) as found:
+            await anext(found)
+    except Exception:  # noqa: BLE001  # any error reports the outage
+        if not limit.expired():
+            return
+    raise AssertionError("The reader did not raise, so the outage would open no incident.")
+
+
+def _example(number: int) -> OutgoingMessage:
+    return OutgoingMessage(
+        message_id=str(uuid4()),
+        type="conformance.checked",
+        source="conformance/events",
+        data=json.dumps({"text": "Grüße \0", "integer": 2**63 + number}).encode(),
+        created_us=number,
+        order_key=f"key-{number % 2}",
+        order_seq=(number + 1) // 2,
+    )
+
+
+async def _read(
+    batches: AsyncGenerator[Batch, None],
+    expected: Sequence[OutgoingMessage],
+    timeout: float,
+    problem: str,
+    batches_max: int | None = None,
+) -> list[Message]:
+    """Read until all expected messages, or ``batches_max`` non-empty batches, have arrived."""
+    received: list[Message] = []
+    missing, non_empty = {message.cloudevent() for message in expected}, 0
+    try:
+        async with asyncio.timeout(timeout):
+            while missing and non_empty != batches_max:
+                messages = (await anext(batches)).messages
+                received += messages
+                missing -= {message.body for message in messages}
+                non_empty += bool(messages)
+    except TimeoutError:
+        raise AssertionError(problem) from None
+    return received
+
+
+async def _read_until_idle(batches: AsyncGenerator[Batch, None], timeout: float) -> list[Message]:
+    received: list[Message] = []
+    try:
+        async with asyncio.timeout(min(timeout, SILENCE_S)):
+            while messages := (await anext(batches)).messages:
+                received += messages
+    except TimeoutError:
+        raise AssertionError("An idle reader must yield empty batches.") from None
+    return received
+
+
+def _check_order(received: Sequence[Message], sent: Sequence[OutgoingMessage]) -> None:
+    bodies = list(dict.fromkeys(message.body for message in received))
+    for key in {message.order_key for message in sent}:
+        places = [bodies.index(one.cloudevent()) for one in sent if one.order_key == key]
+        assert places == sorted(places), f"The messages of {key} arrived out of order."

@@ -1,0 +1,335 @@
+"""The adapters on real brokers: conformance, interoperability, TLS, outages and each broker's traps."""
+
+import asyncio
+import json
+import ssl
+from contextlib import aclosing, asynccontextmanager
+from datetime import UTC, datetime
+
+import pytest
+from cloudevents.core.bindings import (
+    http as nats_binding,  # the same headers; the SDK has none for NATS
+)
+from cloudevents.core.bindings import kafka as kafka_binding
+from cloudevents.core.bindings import rabbitmq as rabbitmq_binding
+from cloudevents.core.v1.event import CloudEvent
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Landed, ReceivedEvent
+from landed.outbox import Delivered, NotDelivered, OutgoingMessage, Unavailable, Undeliverable
+from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
+from landed.testing import check_broker, check_broker_outage
+from tests.support.broker_peers import Raw, cloudevent, peer_of
+from tests.support.jetstream import free_ports
+
+
+def reader(url, **options):
+    return create_reader("Inbox test", options, url)
+
+
+def sink(url, **options):
+    return create_sink("Outbox test", options, url, 5.0)
+
+
+def outgoing(data: bytes = b"{}") -> OutgoingMessage:
+    return OutgoingMessage(message_id="1", type="t", source="s", data=data, created_us=1)
+
+
+async def send_one(url, data: bytes = b"{}", **options):
+    async with aclosing_sink(sink(url, **options)) as opened:
+        return await opened.send(outgoing(data))
+
+
+@asynccontextmanager
+async def aclosing_sink(opened):
+    try:
+        yield opened
+    finally:
+        await opened.close()
+
+
+async def until(condition) -> None:
+    while not condition():
+        await asyncio.sleep(0.05)
+
+
+class Service:
+    """Records each event of the inbox, and publishes its data to the outbox."""
+
+    def __init__(self, folder, source: str, target: str | None = None, **options) -> None:
+        self.engine = create_engine(f"sqlite:///{folder}/app.sqlite")
+        self.landed = Landed("shop", sessionmaker(self.engine))
+        self.events: list[ReceivedEvent] = []
+        outbox = target and self.landed.outbox("out", target)
+
+        @self.landed.inbox("in", source, **options).on("placed")
+        def handle(event: ReceivedEvent, db: Session) -> None:
+            if outbox:
+                outbox.publish(db, "seen", event.data, key="ü")
+            self.events.append(event)
+
+    @asynccontextmanager
+    async def running(self):
+        try:
+            async with self.landed.lifespan():
+                yield self
+        finally:
+            self.engine.dispose()
+
+    def scalar(self, statement: str):
+        with self.engine.connect() as conn:
+            return conn.scalar(text(statement))
+
+
+async def test_the_adapter_conforms(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    await check_broker(reader(broker.url(name)), sink(broker.url(name)))
+
+
+async def test_the_adapter_reports_an_unreachable_broker(broker, name):
+    url = broker.url(name).replace(str(broker.port), str(free_ports(1)[0]))
+    await check_broker_outage(reader(url), sink(url))
+
+
+async def test_a_missing_destination_is_an_outage(broker, name):
+    options = {"request_timeout_ms": 2000} if broker.kind == "kafka" else {}
+    url = broker.url(name)
+    await check_broker_outage(reader(url, **options), sink(url, **options))
+
+
+async def test_a_broker_that_dies_under_an_idle_connection_is_noticed(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    url = broker.url(name)
+    async with aclosing(reader(url).read("g")) as batches, aclosing_sink(sink(url)) as opened:
+        await anext(batches)
+        assert isinstance(await opened.send(outgoing()), Delivered)
+        broker.kill()
+        try:
+            sending = asyncio.create_task(opened.send(outgoing()))
+            with pytest.raises(Exception):  # noqa: B017  # each client has its own
+                async for _ in batches:
+                    pass
+            assert isinstance(await sending, Unavailable)
+        finally:
+            await asyncio.to_thread(broker.start)
+        while not isinstance(await opened.send(outgoing()), Delivered):
+            await asyncio.sleep(0.2)
+
+
+async def test_a_message_above_the_brokers_limit_is_undeliverable_and_delays_no_other(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    async with aclosing_sink(sink(broker.url(name))) as opened:
+        too_large = outgoing(json.dumps("x" * (2 << 20)).encode())
+        assert isinstance(await opened.send(too_large), Undeliverable)
+        assert isinstance(await opened.send(outgoing()), Delivered)
+
+
+async def test_tls_with_a_password_in_both_directions(broker, name, tmp_path):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    url, context = broker.tls_url(name), ssl.create_default_context(cafile=broker.ca)
+    option = {"tls" if broker.kind == "nats" else "ssl_context": context}
+    with broker.secured():
+        assert isinstance(await send_one(url), Unavailable), "the certificate is not trusted"
+        assert isinstance(await send_one(url.replace("s3cret", "wrong"), **option), Unavailable)
+        assert isinstance(await send_one(url, **option), Delivered)
+        async with aclosing(reader(f"{url}?cafile={broker.ca}").read("g")) as batches:
+            while not (messages := (await anext(batches)).messages):
+                pass
+    assert [message.body for message in messages] == [outgoing().cloudevent()]
+
+
+@pytest.mark.only_on("nats")
+async def test_tls_is_not_downgraded_by_a_server_that_does_not_require_it(broker, name):
+    result = await send_one(broker.url(name).replace("nats:", "nats+tls:"))
+    assert "requires TLS" in result.error
+
+
+def to_raw(kind: str, event: CloudEvent, mode: str) -> Raw:
+    binding = {"kafka": kafka_binding, "rabbitmq": rabbitmq_binding, "nats": nats_binding}[kind]
+    made = getattr(binding, f"to_{mode}_event")(event)
+    if kind == "kafka":
+        return Raw(made.value, {n: v.decode() for n, v in made.headers.items()}, made.key)
+    content_type = {"content-type": made.content_type} if kind == "rabbitmq" else {}
+    return Raw(made.body, made.headers | content_type)
+
+
+def from_raw(kind: str, raw: Raw) -> CloudEvent:
+    if kind == "kafka":
+        headers = {name: value.encode() for name, value in raw.headers.items()}
+        return kafka_binding.from_kafka_event(
+            kafka_binding.KafkaMessage(headers, raw.key, raw.body)
+        )
+    if kind == "rabbitmq":
+        message = rabbitmq_binding.RabbitMQMessage({}, raw.headers["content-type"], raw.body)
+        return rabbitmq_binding.from_rabbitmq_event(message)
+    return nats_binding.from_http_event(nats_binding.HTTPMessage(dict(raw.headers), raw.body))
+
+
+async def test_messages_are_exchanged_with_the_cloudevents_sdk(broker, name, tmp_path):
+    data = {"text": "Grüße", "nanoseconds": 1_790_000_000_123_456_789}
+    time = datetime(2026, 1, 2, tzinfo=UTC)
+
+    def event(id: str) -> CloudEvent:
+        attributes = {"id": id, "source": "/sdk", "type": "placed", "subject": "order/ü 1%"}
+        extra = {"dataschema": "urn:order:1", "datacontenttype": "application/json"}
+        return CloudEvent({**attributes, **extra, "time": time, "partitionkey": "k"}, data)
+
+    sent = [("ä", "binary"), ("ä", "structured"), ("b", "structured"), ("c", "binary")]
+    service = Service(tmp_path, broker.url(name), broker.url(name + "out"))
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+        await peer.create(name + "out")
+        await peer.send(name, *(to_raw(broker.kind, event(id), mode) for id, mode in sent))
+        async with service.running():
+            done = "SELECT count(*) FROM landed_outbox WHERE kind = 'event' AND state = 'done'"
+            await until(lambda: service.scalar(done) == 3)
+        published = [from_raw(broker.kind, raw) for raw in await peer.read_all(name + "out")]
+    assert [(one.id, one.subject, one.data, one.occurred_us) for one in service.events] == [
+        (id, "order/ü 1%", data, time.timestamp() * 1_000_000) for id in ("ä", "b", "c")
+    ]
+    assert [
+        (one.get_type(), one.get_data(), one.get_extension("partitionkey")) for one in published
+    ] == [("seen", data, "ü")] * 3
+
+
+async def test_a_backlog_is_read_in_bounded_batches_and_reported_as_lag(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+        await peer.send(name, *(cloudevent(str(n), "placed", {}, "k") for n in range(1000)))
+    async with aclosing(reader(broker.url(name)).read("g")) as batches:
+        while not (batch := await anext(batches)).messages:
+            pass
+        assert len(batch.messages) <= BATCH_SIZE
+        assert 1000 - 2 * BATCH_SIZE <= batch.lag <= 1000
+        while (await anext(batches)).lag:
+            pass
+
+
+@pytest.mark.only_on("kafka")
+async def test_a_rebalance_and_an_offset_reset_handle_nothing_twice(broker, name, tmp_path):
+    from aiokafka import AIOKafkaConsumer, TopicPartition
+
+    first, second, third = (
+        Service(tmp_path, broker.url(name), options={"heartbeat_interval_ms": 200})
+        for _ in range(3)
+    )
+    sent: list[str] = []
+    async with peer_of(broker) as peer:
+
+        async def send() -> None:
+            ids = [str(len(sent) + n) for n in range(8)]
+            await peer.send(name, *(cloudevent(id, "placed", {}, f"k{int(id) % 8}") for id in ids))
+            sent.extend(ids)
+
+        def is_handled() -> bool:
+            return {e.id for one in (first, second, third) for e in one.events} == set(sent)
+
+        await peer.create(name)
+        async with first.running():
+            await send()
+            await until(is_handled)
+            stored = []
+            second.landed.runtime.note = lambda _, fields: stored.append(fields.get("point"))
+            async with second.running():
+                while "crash-3" not in stored:  # until it has stored a batch of its own partitions
+                    await send()
+                    await asyncio.sleep(0.2)
+            await send()
+            await until(is_handled)
+        async with AIOKafkaConsumer(
+            **peer.servers, group_id="shop.in", enable_auto_commit=False
+        ) as c:
+            partitions = [TopicPartition(name, number) for number in range(4)]
+            c.assign(partitions)
+            await c.commit(dict.fromkeys(partitions, 0))
+        await third.landed.start()
+        assert await third.landed.worker(queues=["inbox"]).run_until_idle() == len(sent)
+        async with third.running():
+            await send()
+            await until(is_handled)
+    assert sorted(e.id for one in (first, second, third) for e in one.events) == sorted(sent)
+
+
+@pytest.mark.only_on("nats")
+async def test_a_deleted_consumer_reads_the_stream_again_and_handles_nothing_twice(
+    broker, name, tmp_path
+):
+    service = Service(tmp_path, broker.url(name))
+    async with peer_of(broker) as peer, service.running():
+        await peer.create(name)
+        await peer.send(name, cloudevent("1", "placed", {}, "k"))
+        await until(lambda: service.events)
+        await peer.client.jetstream().delete_consumer(name, "shop-in")
+        await peer.send(name, cloudevent("2", "placed", {}, "k"))
+        await until(lambda: len(service.events) > 1)
+    assert [event.id for event in service.events] == ["1", "2"]
+
+
+@pytest.mark.only_on("nats")
+async def test_messages_that_went_to_another_reader_are_not_overtaken(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+        async with aclosing(reader(broker.url(name)).read("g")) as batches:
+            await peer.send(name, Raw(b"1"))
+            await anext(batches)
+            await peer.send(name, Raw(b"2"), Raw(b"3"))
+            stale = await peer.client.jetstream().pull_subscribe_bind("g", name)
+            assert [one.data for one in await stale.fetch(1)] == [b"2"]
+            assert [one.body for one in (await anext(batches)).messages] == [b"2", b"3"]
+
+
+@pytest.mark.only_on("nats")
+async def test_a_work_queue_stream_is_emptied(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name + "other")
+        js = peer.client.jetstream()
+        await js.add_stream(name=name, subjects=[name], retention="workqueue")
+        await peer.send(name, Raw(b"1"), Raw(b"2"))
+        async with aclosing(reader(broker.url(name)).read("g")) as batches:
+            while (await anext(batches)).messages:
+                pass
+        assert (await js.stream_info(name)).state.messages == 0
+
+
+@pytest.mark.only_on("kafka")
+async def test_aborted_transactions_are_skipped_and_compressed_batches_are_read(broker, name):
+    from aiokafka import AIOKafkaProducer
+
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+        async with AIOKafkaProducer(
+            **peer.servers, transactional_id=name, compression_type="zstd"
+        ) as p:
+            await p.begin_transaction()
+            await p.send_and_wait(name, b"aborted", b"k")
+            await p.abort_transaction()
+            async with p.transaction():
+                await p.send_and_wait(name, b"committed" * 50, b"k")
+    async with aclosing(reader(broker.url(name)).read("g")) as batches:
+        while not (messages := (await anext(batches)).messages):
+            pass
+    assert [message.body for message in messages] == [b"committed" * 50]
+
+
+@pytest.mark.only_on("rabbitmq")
+async def test_a_message_that_reaches_no_queue_is_not_delivered_unless_the_url_allows_it(
+    broker, name
+):
+    url = broker.url("amq.topic")
+    assert isinstance(await send_one(url), NotDelivered)
+    assert isinstance(await send_one(f"{url}?unroutable=drop"), Delivered)
+
+
+@pytest.mark.only_on("rabbitmq")
+async def test_a_queue_with_another_consumer_is_not_read(broker, name):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    async with aclosing(reader(broker.url(name)).read("g")) as first:
+        await anext(first)
+        with pytest.raises(ConnectionError, match="another consumer"):
+            await anext(reader(broker.url(name)).read("g"))
