@@ -1,0 +1,444 @@
+"""``landed.inbox``, and an outbox during an outage, on a broker in memory. tests/brokers has the real ones."""
+
+import asyncio
+import json
+import secrets
+import ssl
+from dataclasses import dataclass
+from typing import Any
+
+import httpx
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from sqlalchemy import create_engine, select, text
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import ConfigurationError, Landed, ReceivedEvent, StorageError
+from landed.db.tables import outbox, quarantine
+from landed.inbox import Batch, Message
+from landed.inbox import reader as reader_module
+from landed.outbox import Delivered, Unavailable
+from landed.testing import Published, check_broker, check_broker_outage, harness, settle
+from landed.worker import brokers
+from tests.both_databases.programs import Program, note
+from tests.support.broker_peers import STRUCTURED, cloudevent
+
+pytestmark = pytest.mark.usefixtures("digest_key")
+on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _short_delays(monkeypatch):
+    monkeypatch.setattr(brokers, "LEASE_S", 0.2)
+    monkeypatch.setattr(reader_module, "RETRY_S", 0.01)
+
+
+class Memory:
+    """A queue that is both a reader and a sink."""
+
+    def __init__(self, *messages: Message) -> None:
+        self.messages = list(messages)
+        self.acknowledged = self.connections = self.open = 0
+        self.error: str | None = None
+        self.lag: int | None = None
+
+    async def read(self, group):
+        self.connections += 1
+        self.open += 1
+        try:
+            while self.error is None:
+                batch = self.messages[self.acknowledged :][:100]
+                async for one in self.deliver(batch):
+                    yield one
+                await asyncio.sleep(0.005)
+            raise ConnectionError(self.error)
+        finally:
+            self.open -= 1
+
+    async def deliver(self, batch):
+        yield Batch(batch, self.lag)
+        self.acknowledged += len(batch)
+
+    async def send(self, message):
+        if self.error is not None:
+            return Unavailable(self.error)
+        self.messages.append(Message(message.cloudevent()))
+        return Delivered()
+
+
+@dataclass
+class Line:
+    count: int
+
+
+class Warehouse(Program):
+    """Writes one note for each event of the types ``placed`` and ``cancelled``."""
+
+    def __init__(self, db, broker, driver=None, model: Any = Any, **options) -> None:
+        super().__init__(db, driver)
+        self.inbox = self.landed.inbox("orders", broker, **options)
+        self.seen: list[ReceivedEvent] = []
+
+        def handle(event: ReceivedEvent[model], db: Session) -> None:
+            self.seen.append(event)
+            db.execute(note(event.id))
+
+        async def handle_async(event: ReceivedEvent[model], db: AsyncSession) -> None:
+            await db.run_sync(lambda sync: handle(event, sync))
+
+        for type in ("placed", "cancelled"):
+            self.inbox.on(type, name=type)(handle_async if driver else handle)
+
+    async def http(self, method: str, path: str, **request: Any) -> httpx.Response:
+        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: "ann"))
+        async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
+            return await client.request(
+                method, path, headers={"sec-fetch-site": "same-origin"}, **request
+            )
+
+    async def incidents(self) -> list[dict[str, Any]]:
+        return (await self.http("GET", "/api/incidents")).json()["incidents"]
+
+    async def resolve(self, action: str) -> int:
+        (incident,) = await self.incidents()
+        decision = {"action": action, "reason": "checked", "version": incident["version"]}
+        response = await self.http("POST", f"/api/incidents/{incident['id']}", json=decision)
+        await self.work()
+        return response.status_code
+
+    async def until_metric(self, line: str) -> None:
+        while line not in (await self.http("GET", "/metrics")).text.splitlines():
+            await asyncio.sleep(0.02)
+
+    def quarantined(self) -> list[bytes]:
+        with self.db.engine.connect() as conn:
+            return list(conn.scalars(select(quarantine.c.payload)))
+
+
+def structured(id: str, data: Any = None, key: str | None = None, type="placed", **own) -> Message:
+    return Message(cloudevent(id, type, data, key).body, {"content-type": STRUCTURED}, **own)
+
+
+def binary(prefix: str, id: str, body: bytes, content_type="application/json") -> Message:
+    attributes = {"specversion": "1.0", "source": "/peer", "id": id, "type": "placed"}
+    headers = {prefix + name: value for name, value in attributes.items()}
+    return Message(body, {**headers, "content-type": content_type})
+
+
+async def until(condition) -> None:
+    while not condition():
+        await asyncio.sleep(0.01)
+
+
+@pytest.mark.parametrize(
+    ("ledger_db", "driver"),
+    [("sqlite", "sqlite+aiosqlite"), ("postgres", None), ("postgres", "postgresql+asyncpg")],
+    indirect=["ledger_db"],
+)
+async def test_a_message_is_identified_by_its_id_in_every_mode_and_never_by_its_position(ledger_db, driver):
+    big = {"count": 2**64 + 1}
+    body = json.dumps(big).encode()
+    broker = Memory(
+        structured("1", big, "k", position="t/0@1"),
+        structured("1", big, "k", position="t/0@2"),
+        Message(structured("1", big).body),
+        *(binary(prefix, "1", body) for prefix in ("ce_", "ce-", "cloudevents_", "cloudevents:")),
+        Message(body, {"tenant": "a", "authorization": "b"}, id="2", type="cancelled", key="k"),
+        Message(body, id="2", type="cancelled", position="t/0@1"),
+    )
+    async with Warehouse(ledger_db, broker, driver, Line) as shop:
+        await shop.work()
+        assert (shop.notes(), await shop.incidents()) == (["1", "2"], [])
+    first, second = shop.seen
+    assert (first.data, first.transport_ref) == (Line(2**64 + 1), "t/0@1")
+    assert second.headers == {"tenant": "a", ":id": "2", ":type": "cancelled", ":key": "k"}
+    assert (broker.acknowledged, broker.open) == (len(broker.messages), 0)
+
+
+@on_sqlite
+async def test_the_options_take_precedence_over_the_senders_id_and_type(ledger_db):
+    broker = Memory(
+        *(Message(b'{"meta": {"id": 7}, "sku": "a"}', id=id, type="other") for id in "xy"),
+        Message(b"", type="tombstone", key="a"),
+    )
+    options = {"id": "{meta.id}", "type": "placed", "key": "{sku}", "ignore": ["tombstone"]}
+    async with Warehouse(ledger_db, broker, **options) as shop:
+        await shop.work()
+        assert (shop.notes(), await shop.incidents()) == (["7"], [])
+
+
+@on_sqlite
+async def test_a_body_that_is_not_json_reaches_the_handler_as_bytes(ledger_db):
+    broker = Memory(
+        binary("ce_", "1", b"\x08\x00", "application/protobuf"),
+        binary("ce_", "2", b'{"a": 1}', "text/plain"),
+    )
+    async with Warehouse(ledger_db, broker) as shop:
+        await shop.work()
+    assert {event.id: event.data for event in shop.seen} == {"1": b"\x08\x00", "2": {"a": 1}}
+
+
+async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_no_other(ledger_db):
+    incompressible = "".join(chr(0x4E00 + secrets.randbelow(20_000)) for _ in range(2000))
+    poison = [
+        Message(b"\xff\0", {"content-type": STRUCTURED, "\0": "\ud800"}, key="\0", position="\0"),
+        Message(b'{"no": "id"}', type="placed"),
+        Message(b'{"no": "type"}', id="1"),
+        Message(b'{"broken', id="2", type="placed"),
+        Message(b'{"nul": 1}', id="3\0", type="placed"),
+        Message(b'{"long": 1}', id=incompressible, type="placed"),
+        Message(b'{"unknown": 1}', id="4", type="unheard-of"),
+        Message(b"[" * 5000, id="5", type="placed"),
+        Message(b" " * 20_000 + b"{}", id="6", type="placed"),
+        Message(b"[]", {"content-type": "application/cloudevents-batch+json"}),
+        structured("7", float("nan")),
+        structured("\0"),
+    ]
+    broker = Memory(*poison, *poison, structured("last"))
+    async with Warehouse(ledger_db, broker, max_body_bytes=10_000) as shop:
+        await shop.work()
+        assert shop.notes() == ["last"]
+        assert sorted(shop.quarantined()) == sorted(message.body for message in poison)
+        assert await shop.incidents()
+
+
+@pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+async def test_generated_messages_all_become_receipts(ledger_db):
+    texts = st.text(st.characters() | st.sampled_from("\0\ud800"), max_size=4)
+    names = st.sampled_from(["id", "source", "type", "subject", "time", "sequence", "partitionkey", "x"])
+    valid = {"specversion": "1.0", "source": "s", "id": "1", "type": "placed"}
+    attributes = st.dictionaries(names, texts, max_size=2).map(valid.__or__)
+    headers = attributes.map(lambda found: {f"ce_{name}": text for name, text in found.items()})
+    bodies = st.binary(max_size=8) | attributes.map(lambda found: json.dumps(found).encode())
+    optional = st.none() | texts
+    broker = Memory()
+
+    @settings(max_examples=150, database=None)
+    @given(st.builds(Message, bodies, st.just({}) | headers, optional, optional, optional, optional))
+    def collect(message):
+        broker.messages.append(message)
+
+    collect()
+    async with Warehouse(ledger_db, broker) as shop:
+        await shop.landed.worker(queues=["inbox"]).run_until_idle()
+    assert broker.acknowledged == len(broker.messages) > 100
+
+
+@pytest.mark.parametrize(("action", "handled"), [("release", ["1", "2"]), ("reject", ["2"])])
+@pytest.mark.parametrize("cause", ["no id", "too large", "model"])
+@on_sqlite
+async def test_a_quarantined_message_holds_its_key_and_keeps_its_place(ledger_db, cause, action, handled):
+    first, strict, fixed = {
+        "no id": (Message(b'{"n": 1}', type="placed", key="k"), {}, {"id": "{n}"}),
+        "too large": (structured("1", "x" * 500, "k"), {"max_body_bytes": 400}, {}),
+        "model": (structured("1", {"count": "many"}, key="k"), {"model": Line}, {}),
+    }[cause]
+    later = structured("2", {"count": 1}, "k", type="cancelled")
+    broker = Memory(first, later, structured("other", {"count": 1}, "another key"))
+    async with Warehouse(ledger_db, broker, **strict) as shop:
+        await shop.work()
+        assert await shop.resolve("release") == 409
+        assert shop.notes() == ["other"]
+    async with Warehouse(ledger_db, broker, **fixed) as shop:
+        assert await shop.resolve(action) == 200
+        assert shop.notes() == ["other", *handled]
+
+
+@on_sqlite
+async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(ledger_db, monkeypatch):
+    broker, store, seen = Memory(structured("1")), reader_module.store_receipts, []
+
+    def fail_three_times(db, receipts):
+        store(db, receipts)
+        seen.append(broker.acknowledged)
+        if len(seen) <= 3:
+            raise StorageError("The disk is full.")
+
+    monkeypatch.setattr(reader_module, "store_receipts", fail_three_times)
+    shop = Warehouse(ledger_db, broker)
+    async with shop, shop.landed.lifespan():
+        await until(shop.notes)
+    assert (seen, broker.connections, broker.acknowledged) == ([0] * 4, 1, 1)
+
+
+async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(ledger_db, monkeypatch):
+    monkeypatch.setattr(brokers, "LEASE_S", 4.0)
+    broker = Memory()
+    broker.exclusive = True
+    first, second = Warehouse(ledger_db, broker), Warehouse(ledger_db, broker)
+    async with first, second:
+        async with first.landed.lifespan():
+            await until(lambda: broker.open)
+            await second.work()
+            assert broker.connections == 1
+        broker.messages.append(structured("1"))
+        await second.work()
+        assert second.notes() == ["1"]
+
+
+async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_back(ledger_db, monkeypatch):
+    broker = Memory()
+    broker.error = "refused"
+    shop = Warehouse(ledger_db, broker)
+    async with shop, shop.landed.lifespan():
+        await shop.until_metric('landed_broker_down{queue="inbox:orders"} 1')
+        assert await shop.incidents() == []
+        monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.01)
+        await shop.until_metric("landed_open_incidents 1")
+        (incident,) = await shop.incidents()
+        assert incident["subject"] == "inbox:orders"
+        assert "ConnectionError: refused" in incident["description"]
+        broker.error, broker.lag = None, 12
+        await shop.until_metric('landed_inbox_lag{queue="inbox:orders"} 12')
+        assert await shop.incidents() == []
+
+
+async def test_an_outage_pauses_the_outbox_and_uses_up_no_retries(ledger_db, monkeypatch):
+    monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.0)
+    broker, shop = Memory(), Warehouse(ledger_db, Memory())
+    broker.error = "refused"
+    topic = shop.landed.outbox("stock", broker, retries=0, on_failure="skip")
+    async with shop:
+        with shop.sessions.begin() as db:
+            for n in range(6):
+                topic.publish(db, "changed", n, key=n % 2)
+        await settle(shop.landed)
+        (incident,) = await shop.incidents()
+        assert (incident["subject"], broker.messages) == ("publish:stock", [])
+        await shop.until_metric('landed_broker_down{queue="publish:stock"} 1')
+        broker.error = None
+        await settle(shop.landed)
+        assert await shop.incidents() == []
+    sent = [json.loads(message.body)["data"] for message in broker.messages]
+    assert sorted(sent, key=lambda n: n % 2) == [0, 2, 4, 1, 3, 5]
+    with ledger_db.engine.connect() as conn:
+        assert set(conn.scalars(select(outbox.c.attempts))) == {0}
+
+
+def stock_app(url: str) -> tuple[Landed, Any, Any]:
+    landed = Landed("tests", sessionmaker(create_engine(url)))
+    orders, stock = landed.inbox("orders"), landed.outbox("stock")
+
+    @orders.on("placed")
+    def reserve(event: ReceivedEvent[Line], db: Session) -> None:
+        stock.publish(db, "changed", event.data)
+
+    return landed, orders, stock
+
+
+async def test_the_harness_stands_in_for_both_brokers(ledger_db, monkeypatch):
+    monkeypatch.setenv("ORDERS_URL", "nats://127.0.0.1:1/never-read")
+    landed, orders, stock = stock_app(ledger_db.url)
+    with ledger_db.engine.connect() as conn, conn.begin() as transaction:
+        async with harness(landed, conn) as app:
+            for _ in range(2):
+                await app.receive(orders, "placed", {"count": 2}, id="1")
+            await app.settle()
+            assert app.published(stock) == [Published("changed", {"count": 2}, None)]
+            assert conn.scalar(select(text("count(*)")).select_from(brokers.brokers)) == 0
+        transaction.rollback()
+
+
+@on_sqlite
+async def test_development_mode_needs_no_broker(ledger_db, monkeypatch):
+    monkeypatch.setenv("LANDED_DEV", "1")
+    shop = Warehouse(ledger_db, None)
+    shop.landed.outbox("stock")
+    async with shop, shop.landed.lifespan():
+        event = {"provider": "orders", "type": "placed", "data": {"count": 1}}
+        assert (await shop.http("POST", "/api/events", json=event)).status_code == 200
+        await until(shop.seen.__len__)
+        assert (await shop.http("GET", "/api/events")).json()["events"][0]["payload"] == {"count": 1}
+
+
+@on_sqlite
+async def test_an_inbox_accepts_nothing_over_http(ledger_db):
+    async with Warehouse(ledger_db, Memory()) as shop:
+        transport = httpx.ASGITransport(shop.landed.asgi())
+        async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
+            message = binary("ce-", "1", b"{}")
+            headers = {**message.headers, "landed-stand-in": ""}
+            assert (await client.post("/orders", content=b"{}", headers=headers)).status_code == 403
+        await shop.work()
+        assert (shop.notes(), await shop.incidents()) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("kind", "url", "options", "problem"),
+    [
+        ("inbox", None, {}, "Set ORDERS_URL"),
+        ("inbox", "redis://u:hunter2@h/orders", {}, "not a broker URL"),
+        ("inbox", "kafka://h:1", {}, "not a broker URL"),
+        ("inbox", "kafka://h/t?grup=a", {}, "'grup' is not supported"),
+        ("inbox", "kafka://h/t", {"id": "event_id"}, "the same id"),
+        ("inbox", "kafka://h/t", {"key": "sku"}, 'Write key="{sku}"'),
+        ("inbox", "kafka://h/t", {"options": {"enable_auto_commit": True}}, "Landed controls"),
+        ("inbox", "nats://h/t", {"options": {"pasword": "x"}}, "not an option"),
+        ("inbox", "amqp://h/q", {"options": {"ssl_context": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}}, "amqps://"),
+        ("inbox", Memory(), {"options": {}}, "does not apply"),
+        ("outbox", "kafka://h/t", {"options": {"acks": 1}}, "Landed controls"),
+        ("outbox", "kafka://h/t", {"secret": "whsec_a"}, "does not apply"),
+        ("outbox", "nats://h/a.*", {}, "pattern"),
+        ("outbox", "amqp://h/x?unroutable=ignore", {}, "retry or drop"),
+        ("outbox", "https://h/x", {"options": {}}, "does not apply"),
+    ],
+)
+async def test_an_option_that_cannot_be_applied_fails_at_startup(tmp_path, kind, url, options, problem):
+    landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.sqlite")))
+    with pytest.raises(ConfigurationError) as raised:  # noqa: PT012  # at registration or at startup
+        getattr(landed, kind)("orders", url, **options)
+        await landed.start()
+    assert problem in str(raised.value)
+    assert "hunter2" not in str(raised.value)
+
+
+class AcknowledgesFirst(Memory):
+    async def deliver(self, batch):
+        self.acknowledged += len(batch)
+        yield Batch(batch)
+
+
+class NeverAcknowledges(Memory):
+    async def read(self, group):
+        yield Batch(self.messages)
+        while True:
+            yield Batch([])
+            await asyncio.sleep(0)
+
+
+class Reverses(Memory):
+    def deliver(self, batch):
+        return super().deliver(batch[::-1])
+
+
+class SilentWhenIdle(Memory):
+    async def deliver(self, batch):
+        if batch:
+            yield Batch(batch)
+            self.acknowledged += len(batch)
+
+
+@pytest.mark.parametrize(
+    ("broken", "problem"),
+    [
+        (AcknowledgesFirst, "were lost"),
+        (NeverAcknowledges, "were redelivered"),
+        (Reverses, "out of order"),
+        (SilentWhenIdle, "empty batches"),
+    ],
+)
+async def test_the_conformance_test_rejects_a_broken_reader(broken, problem):
+    broker = broken()
+    with pytest.raises(AssertionError, match=problem):
+        await check_broker(broker, broker, timeout=0.5)
+
+
+async def test_the_conformance_test_rejects_a_reader_that_hides_an_outage():
+    working, down = Memory(), Memory()
+    down.error = "refused"
+    await check_broker(working, working)
+    await check_broker_outage(down, down)
+    with pytest.raises(AssertionError, match="did not raise"):
+        await check_broker_outage(working, down)
