@@ -16,6 +16,7 @@ from tests.brokers.service import BOUNDARIES
 from tests.support import forked, postgres
 from tests.support.broker_peers import Raw, cloudevent, peer_of
 
+EXPIRE_LEASES = "UPDATE landed.landed_queue SET lease_until = 0 WHERE lease_owner"
 KEYS = [f"k{number}" for number in range(12)]
 JSON = {"content-type": "application/json"}
 POISON = [
@@ -78,6 +79,8 @@ class Chaos:
             while True:
                 for at, instance in enumerate(instances):
                     if instance is None or instance.poll() is not None:
+                        if instance is not None:  # saves ten seconds for each kill
+                            await self.query(f"{EXPIRE_LEASES} LIKE '%/{instance.pid}'")
                         instances[at] = forked.Popen([*command, *urls, str(self.folder), mutation])
                 await asyncio.sleep(0.1)
         finally:

@@ -140,6 +140,7 @@ process.roles=broker,controller
 node.id=1
 controller.quorum.voters=1@{controller}
 controller.listener.names=CONTROLLER
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT
 listeners={listeners},CONTROLLER://{controller}
 ssl.keystore.type=PEM
 ssl.keystore.location={self._certificate}
@@ -163,7 +164,7 @@ log.index.size.max.bytes=65536
         java = [*_JAVA, "-Xmx384m", "-cp", f"{_KAFKA}/libs/*"]
         cluster = ["-t", "bGFuZGVkLWxhbmRlZC1sYQ", "-c", str(settings)]
         format_ = [*java, "kafka.tools.StorageTool", "format", *cluster]
-        subprocess.run(format_, check=True, capture_output=True)
+        subprocess.run(format_, check=True)
         return [*java, "kafka.Kafka", str(settings)]
 
 

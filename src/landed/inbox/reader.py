@@ -194,7 +194,7 @@ class ReaderLoop:
                 self._report(brokers.Status(lag=lag), is_idle=is_idle)
 
     async def _store(self, messages: Sequence[Message]) -> None:
-        """Commit the receipts of a batch. While the database fails, hold the batch and retry (rule B4)."""
+        """Commit the receipts of a batch. While the database fails, hold the batch and retry (rule BR4)."""
         # On a thread, because it runs the application's validators.
         receipts = await asyncio.to_thread(
             lambda: [receipt for message in messages for receipt in self._to_receipts(message)]

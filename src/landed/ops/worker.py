@@ -18,6 +18,7 @@ from landed.effects.executor import Executor
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.reconciler import AttemptRecovery, Reconciler
 from landed.inbox.handlers import HandlerAgent, Scheduler
+from landed.inbox.reader import ReaderLoop
 from landed.inbox.retention import check_retention
 from landed.inbox.tasks import HandlingSettings
 from landed.ops.housekeeping import Housekeeper
@@ -210,6 +211,9 @@ class Worker:
             total += done
             if done == 0 or self._worker_run.is_stopping:
                 break
+        for agent in self.agents:
+            if isinstance(agent, ReaderLoop):  # it reads in the background
+                await agent.close()
         return total
 
     def health(self) -> dict[str, object]:

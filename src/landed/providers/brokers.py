@@ -178,6 +178,11 @@ class BrokerSink(ABC, Generic[C]):
     async def _publish(self, client: C, message: OutgoingMessage) -> SendResult:
         """Send a message, and wait for the broker's confirmation."""
 
+    def _is_closed(self, client: C) -> bool:
+        """Return whether the broker has closed the connection. Clients that reconnect by themselves need no check."""
+        del client
+        return False
+
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Publish a message as a structured CloudEvent."""
         task, client = asyncio.current_task(), None
@@ -185,6 +190,8 @@ class BrokerSink(ABC, Generic[C]):
         try:
             async with asyncio.timeout(self._timeout_s):
                 async with self._lock:
+                    if self._client is not None and self._is_closed(self._client):
+                        await self._drop(self._client)
                     if self._client is None:
                         self._client = await self._connect()
                     client = self._client
@@ -192,13 +199,15 @@ class BrokerSink(ABC, Generic[C]):
         except (Exception, asyncio.CancelledError) as e:  # clients cancel their own futures
             if task.cancelling():
                 raise
-            if client is not None and client is self._client:
-                self._client = None
-                await close_quietly(self._disconnect(client))
+            await self._drop(client)
             return Unavailable(f"{type(e).__name__}: {e}")
 
     async def close(self) -> None:
         """Disconnect. The sink can be used again, also on another event loop."""
-        client, self._client, self._lock = self._client, None, asyncio.Lock()
-        if client is not None:
+        self._lock = asyncio.Lock()
+        await self._drop(self._client)
+
+    async def _drop(self, client: C | None) -> None:
+        if client is not None and client is self._client:
+            self._client = None
             await close_quietly(self._disconnect(client))

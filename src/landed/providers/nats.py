@@ -158,6 +158,9 @@ class NatsSink(BrokerSink[Client]):
     async def _disconnect(self, client: Client) -> None:
         await client.close()
 
+    def _is_closed(self, client: Client) -> bool:
+        return client.is_closed
+
     async def _publish(self, client: Client, message: OutgoingMessage) -> SendResult:
         body = message.cloudevent()
         # The server counts the headers too, and disconnects a client that exceeds its limit.

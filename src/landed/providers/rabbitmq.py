@@ -126,6 +126,9 @@ class RabbitMqSink(BrokerSink[_Connected]):
     async def _disconnect(self, client: _Connected) -> None:
         await client.connection.close()
 
+    def _is_closed(self, client: _Connected) -> bool:
+        return client.exchange.channel.is_closed
+
     async def _publish(self, client: _Connected, message: OutgoingMessage) -> SendResult:
         if len(message.type.encode()) > _ROUTING_KEY_BYTES_MAX:
             return Undeliverable(f"The type is longer than {_ROUTING_KEY_BYTES_MAX} bytes.")
@@ -144,7 +147,7 @@ class RabbitMqSink(BrokerSink[_Connected]):
                 "?unroutable=drop to the URL."
             )
         except ChannelPreconditionFailed as e:
-            # Every message in flight receives this error, and the next one finds the channel closed.
+            # Every message in flight receives this error.
             limit = _SIZE_LIMIT.search(str(e))
             if limit is None or len(outgoing.body) <= int(limit[1]):
                 raise

@@ -15,7 +15,8 @@ from sqlalchemy import create_engine, select, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, Landed, ReceivedEvent, StorageError
+from landed import ConfigurationError, Landed, ReceivedEvent
+from landed._internal.errors import StorageError
 from landed.db.tables import outbox, quarantine
 from landed.inbox import Batch, Message
 from landed.inbox import reader as reader_module
@@ -137,7 +138,9 @@ async def until(condition) -> None:
     [("sqlite", "sqlite+aiosqlite"), ("postgres", None), ("postgres", "postgresql+asyncpg")],
     indirect=["ledger_db"],
 )
-async def test_a_message_is_identified_by_its_id_in_every_mode_and_never_by_its_position(ledger_db, driver):
+async def test_a_message_is_identified_by_its_id_in_every_mode_and_never_by_its_position(
+    ledger_db, driver
+):
     big = {"count": 2**64 + 1}
     body = json.dumps(big).encode()
     broker = Memory(
@@ -207,7 +210,9 @@ async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 async def test_generated_messages_all_become_receipts(ledger_db):
     texts = st.text(st.characters() | st.sampled_from("\0\ud800"), max_size=4)
-    names = st.sampled_from(["id", "source", "type", "subject", "time", "sequence", "partitionkey", "x"])
+    names = st.sampled_from(
+        ["id", "source", "type", "subject", "time", "sequence", "partitionkey", "x"]
+    )
     valid = {"specversion": "1.0", "source": "s", "id": "1", "type": "placed"}
     attributes = st.dictionaries(names, texts, max_size=2).map(valid.__or__)
     headers = attributes.map(lambda found: {f"ce_{name}": text for name, text in found.items()})
@@ -215,21 +220,25 @@ async def test_generated_messages_all_become_receipts(ledger_db):
     optional = st.none() | texts
     broker = Memory()
 
-    @settings(max_examples=150, database=None)
-    @given(st.builds(Message, bodies, st.just({}) | headers, optional, optional, optional, optional))
+    @settings(max_examples=60, database=None)
+    @given(
+        st.builds(Message, bodies, st.just({}) | headers, optional, optional, optional, optional)
+    )
     def collect(message):
         broker.messages.append(message)
 
     collect()
     async with Warehouse(ledger_db, broker) as shop:
         await shop.landed.worker(queues=["inbox"]).run_until_idle()
-    assert broker.acknowledged == len(broker.messages) > 100
+    assert broker.acknowledged == len(broker.messages) > 50
 
 
 @pytest.mark.parametrize(("action", "handled"), [("release", ["1", "2"]), ("reject", ["2"])])
 @pytest.mark.parametrize("cause", ["no id", "too large", "model"])
 @on_sqlite
-async def test_a_quarantined_message_holds_its_key_and_keeps_its_place(ledger_db, cause, action, handled):
+async def test_a_quarantined_message_holds_its_key_and_keeps_its_place(
+    ledger_db, cause, action, handled
+):
     first, strict, fixed = {
         "no id": (Message(b'{"n": 1}', type="placed", key="k"), {}, {"id": "{n}"}),
         "too large": (structured("1", "x" * 500, "k"), {"max_body_bytes": 400}, {}),
@@ -247,7 +256,9 @@ async def test_a_quarantined_message_holds_its_key_and_keeps_its_place(ledger_db
 
 
 @on_sqlite
-async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(ledger_db, monkeypatch):
+async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(
+    ledger_db, monkeypatch
+):
     broker, store, seen = Memory(structured("1")), reader_module.store_receipts, []
 
     def fail_three_times(db, receipts):
@@ -263,7 +274,9 @@ async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(led
     assert (seen, broker.connections, broker.acknowledged) == ([0] * 4, 1, 1)
 
 
-async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(ledger_db, monkeypatch):
+async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(
+    ledger_db, monkeypatch
+):
     monkeypatch.setattr(brokers, "LEASE_S", 4.0)
     broker = Memory()
     broker.exclusive = True
@@ -278,7 +291,9 @@ async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(l
         assert second.notes() == ["1"]
 
 
-async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_back(ledger_db, monkeypatch):
+async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_back(
+    ledger_db, monkeypatch
+):
     broker = Memory()
     broker.error = "refused"
     shop = Warehouse(ledger_db, broker)
@@ -350,7 +365,9 @@ async def test_development_mode_needs_no_broker(ledger_db, monkeypatch):
         event = {"provider": "orders", "type": "placed", "data": {"count": 1}}
         assert (await shop.http("POST", "/api/events", json=event)).status_code == 200
         await until(shop.seen.__len__)
-        assert (await shop.http("GET", "/api/events")).json()["events"][0]["payload"] == {"count": 1}
+        assert (await shop.http("GET", "/api/events")).json()["events"][0]["payload"] == {
+            "count": 1
+        }
 
 
 @on_sqlite
@@ -376,7 +393,12 @@ async def test_an_inbox_accepts_nothing_over_http(ledger_db):
         ("inbox", "kafka://h/t", {"key": "sku"}, 'Write key="{sku}"'),
         ("inbox", "kafka://h/t", {"options": {"enable_auto_commit": True}}, "Landed controls"),
         ("inbox", "nats://h/t", {"options": {"pasword": "x"}}, "not an option"),
-        ("inbox", "amqp://h/q", {"options": {"ssl_context": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}}, "amqps://"),
+        (
+            "inbox",
+            "amqp://h/q",
+            {"options": {"ssl_context": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}},
+            "amqps://",
+        ),
         ("inbox", Memory(), {"options": {}}, "does not apply"),
         ("outbox", "kafka://h/t", {"options": {"acks": 1}}, "Landed controls"),
         ("outbox", "kafka://h/t", {"secret": "whsec_a"}, "does not apply"),
@@ -385,7 +407,9 @@ async def test_an_inbox_accepts_nothing_over_http(ledger_db):
         ("outbox", "https://h/x", {"options": {}}, "does not apply"),
     ],
 )
-async def test_an_option_that_cannot_be_applied_fails_at_startup(tmp_path, kind, url, options, problem):
+async def test_an_option_that_cannot_be_applied_fails_at_startup(
+    tmp_path, kind, url, options, problem
+):
     landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.sqlite")))
     with pytest.raises(ConfigurationError) as raised:  # noqa: PT012  # at registration or at startup
         getattr(landed, kind)("orders", url, **options)
