@@ -14,10 +14,8 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
-
-import psutil
 
 from tests.support.certificates import Authority
 from tests.support.jetstream import PROGRAM, free_ports
@@ -31,6 +29,8 @@ _KAFKA = CACHE / f"kafka-{KAFKA_VERSION}"
 _RABBITMQ = CACHE / "rabbitmq"
 _DEBIAN_RABBITMQ = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 _JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.net.preferIPv4Stack=true"]
+_WATCH = '("$@"; kill -KILL 0) & read -r _; kill -KILL 0'
+"""Kills the server's process group when its input is closed, which also happens if the tests are killed."""
 _READY_S = 180.0
 _POM = f"""<project>
   <modelVersion>4.0.0</modelVersion>
@@ -76,7 +76,7 @@ class Broker:
         authority = Authority(home)
         self.ca, self._certificate = authority.ca, authority.issue("localhost")
         self._environment = dict(os.environ)
-        self._process: psutil.Popen | None = None
+        self._process: subprocess.Popen[bytes] | None = None
         self._command = self._configure()
 
     def _configure(self) -> list[str]:
@@ -101,9 +101,10 @@ class Broker:
         """Start the server, and wait until its port is open."""
         log = self.home / "server.log"
         with log.open("ab") as output:
-            self._process = process = psutil.Popen(
-                self._command,
-                stdin=subprocess.DEVNULL,
+            self._process = process = subprocess.Popen(
+                ["sh", "-c", _WATCH, "watch", *self._command],
+                start_new_session=True,
+                stdin=subprocess.PIPE,
                 stdout=output,
                 stderr=output,
                 env=self._environment,
@@ -119,11 +120,7 @@ class Broker:
         """End the server and its children with SIGKILL."""
         process, self._process = self._process, None
         if process is not None:
-            family = [process, *process.children(recursive=True)]
-            for member in family:
-                with suppress(psutil.NoSuchProcess):
-                    member.kill()
-            process.wait(30)
+            process.communicate(timeout=30)
             deadline = time.monotonic() + 30
             while _is_open(self.port) and time.monotonic() < deadline:
                 time.sleep(0.05)

@@ -85,7 +85,7 @@ class Inbox(Source):
         self._is_fake = False
         if isinstance(url_or_reader, str | None):
             self._url = url_or_reader
-        elif inspect.isclass(url_or_reader) or not hasattr(url_or_reader, "read"):
+        elif not _is_reader(url_or_reader):
             raise ConfigurationError(
                 f"Inbox {name}: pass a URL, or an instance with a read(group) method."
             )
@@ -221,6 +221,10 @@ class Inbox(Source):
             with suppress(Invalid):  # many clients label JSON as text/plain or as an octet stream
                 return super()._decode(None, event)
         return replace(event, body=event.data, object=event.data)
+
+
+def _is_reader(given: object) -> bool:
+    return not inspect.isclass(given) and callable(getattr(given, "read", None))
 
 
 def _evaluate(

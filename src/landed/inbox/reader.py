@@ -176,7 +176,7 @@ class ReaderLoop:
             except (Exception, asyncio.CancelledError) as e:  # clients cancel their own futures
                 if task.cancelling():
                     raise asyncio.CancelledError from e
-                self._fail(f"{type(e).__name__}: {e}")
+                self._fail(brokers.format_error(e))
             await asyncio.sleep(RETRY_S)
 
     async def _read(self, reader: Reader) -> None:

@@ -18,6 +18,7 @@ from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError, install_hint
 from landed.inbox.reader import Reader
 from landed.outbox.sinks import AsyncSink, OutgoingMessage, SendResult, Unavailable
+from landed.worker.brokers import format_error
 
 C = TypeVar("C")
 
@@ -151,9 +152,13 @@ def to_text(value: object) -> str:
 
 async def close_quietly(closing: Awaitable[object]) -> None:
     """Wait briefly for a client to close. Its connection may be dead, so errors are ignored."""
-    with suppress(Exception):
-        async with asyncio.timeout(_CLOSE_S):
-            await closing
+    # In a task of its own, because a client may ignore the cancellation or raise one of its own.
+    task = asyncio.ensure_future(closing)
+    task.add_done_callback(lambda done: done.cancelled() or done.exception())
+    try:
+        await asyncio.wait([task], timeout=_CLOSE_S)
+    finally:
+        task.cancel()
 
 
 class BrokerSink(ABC, Generic[C]):
@@ -172,7 +177,8 @@ class BrokerSink(ABC, Generic[C]):
     async def _connect(self) -> C: ...
 
     @abstractmethod
-    async def _disconnect(self, client: C) -> None: ...
+    async def _disconnect(self, client: C) -> None:
+        """Close a client within a few seconds, without raising."""
 
     @abstractmethod
     async def _publish(self, client: C, message: OutgoingMessage) -> SendResult:
@@ -200,7 +206,7 @@ class BrokerSink(ABC, Generic[C]):
             if task.cancelling():
                 raise
             await self._drop(client)
-            return Unavailable(f"{type(e).__name__}: {e}")
+            return Unavailable(format_error(e))
 
     async def close(self) -> None:
         """Disconnect. The sink can be used again, also on another event loop."""
@@ -210,4 +216,4 @@ class BrokerSink(ABC, Generic[C]):
     async def _drop(self, client: C | None) -> None:
         if client is not None and client is self._client:
             self._client = None
-            await close_quietly(self._disconnect(client))
+            await self._disconnect(client)

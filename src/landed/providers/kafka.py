@@ -107,10 +107,10 @@ class KafkaSink(BrokerSink[AIOKafkaProducer]):
         return producer
 
     async def _disconnect(self, client: AIOKafkaProducer) -> None:
-        try:
-            await client.stop()
-        finally:
-            await _abort(client.client, client._sender)
+        await close_quietly(client.stop())
+        # After an outage, stop() would wait for the unsent batches indefinitely.
+        client._message_accumulator.fail_all(errors.ProducerClosed())
+        await close_quietly(_abort(client.client, client._sender))
 
     async def _publish(self, client: AIOKafkaProducer, message: OutgoingMessage) -> SendResult:
         key = message.message_id if message.order_key is None else message.order_key
@@ -129,7 +129,7 @@ create_reader, create_sink = KafkaReader, KafkaSink
 
 def _client_options(address: Address) -> dict[str, Any]:
     context = address.tls_context("ssl_context")
-    options = {"request_timeout_ms": int(REQUEST_S * 1000), "ssl_context": context}
+    options: dict[str, Any] = {"request_timeout_ms": int(REQUEST_S * 1000), "ssl_context": context}
     if address.user is not None:
         options |= {"sasl_plain_username": address.user, "sasl_plain_password": address.password}
     if "sasl_mechanism" in address.query:

@@ -100,7 +100,7 @@ class NatsReader:
             retention = (await js.stream_info(stream)).config.retention
             is_work_queue = retention == api.RetentionPolicy.WORK_QUEUE  # requires explicit acks
             policy = api.AckPolicy.EXPLICIT if is_work_queue else api.AckPolicy.ALL
-            return await js.add_consumer(
+            state = await js.add_consumer(
                 stream, durable_name=durable, filter_subject=self._subject, ack_policy=policy
             )
         config = state.config
@@ -156,7 +156,7 @@ class NatsSink(BrokerSink[Client]):
         return await self._open()
 
     async def _disconnect(self, client: Client) -> None:
-        await client.close()
+        await close_quietly(client.close())
 
     def _is_closed(self, client: Client) -> bool:
         return client.is_closed

@@ -7,13 +7,14 @@ import re
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 from urllib.parse import urlencode, urlsplit
 
 import aio_pika
-from aio_pika.abc import AbstractConnection, AbstractExchange
+from aio_pika.abc import AbstractChannel, AbstractConnection, AbstractExchange
 from aio_pika.exceptions import ChannelPreconditionFailed, PublishError
-from aiormq.abc import AbstractChannel, DeliveredMessage
+from aiormq import Channel
+from aiormq.abc import DeliveredMessage
 
 from landed.inbox.reader import Batch, Message
 from landed.outbox.sinks import (
@@ -62,7 +63,7 @@ class RabbitMqReader:
         try:
             # aio-pika's own consumer drops a message whose properties it cannot convert. The next
             # cumulative acknowledgement would then lose it.
-            channel = await (await connection.channel()).get_underlay_channel()
+            channel = cast("Channel", await (await connection.channel()).get_underlay_channel())
             await channel.basic_qos(prefetch_count=2 * BATCH_SIZE)
             await self._measure_lag(channel, consumers=0)
             tag = (await channel.basic_consume(self._queue, arrived.put)).consumer_tag
@@ -83,7 +84,7 @@ class RabbitMqReader:
         finally:
             await close_quietly(connection.close())
 
-    async def _measure_lag(self, channel: AbstractChannel, *, consumers: int) -> int | None:
+    async def _measure_lag(self, channel: Channel, *, consumers: int) -> int | None:
         """Return the number of ready messages. Raise if the queue has more consumers than expected.
 
         A reader that lost its lease may still hold older messages, so the lease alone does not ensure order.
@@ -98,6 +99,7 @@ class RabbitMqReader:
 
 class _Connected(NamedTuple):
     connection: AbstractConnection
+    channel: AbstractChannel
     exchange: AbstractExchange
 
 
@@ -118,16 +120,16 @@ class RabbitMqSink(BrokerSink[_Connected]):
         try:
             # Without on_return_raises, a message that reaches no queue counts as confirmed.
             channel = await connection.channel(publisher_confirms=True, on_return_raises=True)
-            return _Connected(connection, await channel.get_exchange(self._exchange))
+            return _Connected(connection, channel, await channel.get_exchange(self._exchange))
         except BaseException:
             await close_quietly(connection.close())
             raise
 
     async def _disconnect(self, client: _Connected) -> None:
-        await client.connection.close()
+        await close_quietly(client.connection.close())
 
     def _is_closed(self, client: _Connected) -> bool:
-        return client.exchange.channel.is_closed
+        return client.channel.is_closed
 
     async def _publish(self, client: _Connected, message: OutgoingMessage) -> SendResult:
         if len(message.type.encode()) > _ROUTING_KEY_BYTES_MAX:

@@ -72,8 +72,9 @@ async def check_broker_outage(reader: Reader, sink: Sink, *, timeout: float = 60
     finally:
         await sender.close()
     assert isinstance(result, Unavailable), f"The sink returned {result} instead of Unavailable."
+    limit = asyncio.timeout(timeout)
     try:
-        async with asyncio.timeout(timeout) as limit, aclosing(reader.read("conformance")) as found:
+        async with limit, aclosing(reader.read("conformance")) as found:
             await anext(found)
     except Exception:  # noqa: BLE001  # any error reports the outage
         if not limit.expired():

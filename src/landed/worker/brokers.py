@@ -27,6 +27,12 @@ class Status(NamedTuple):
     lag: int | None = None
 
 
+def format_error(error: BaseException) -> str:
+    """Describe a client's exception for an operator."""
+    default = "the broker did not respond" if isinstance(error, TimeoutError) else "no details"
+    return f"{type(error).__name__}: {str(error) or default}"
+
+
 def inbox_queue(name: str) -> str:
     """Return an inbox's name in ``landed worker --queues``, incidents and metrics."""
     return _INBOX + name
