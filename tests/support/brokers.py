@@ -48,12 +48,14 @@ def install() -> None:
         _KAFKA.mkdir(parents=True, exist_ok=True)
         (_KAFKA / "pom.xml").write_text(_POM)
         goal = ["dependency:copy-dependencies", "-DoutputDirectory=libs"]
-        subprocess.run([_tool("mvn", "maven"), "-B", "-q", *goal], cwd=_KAFKA, check=True)
+        subprocess.run(
+            [_tool("mvn", "maven"), "-B", "-q", *goal], cwd=_KAFKA, check=True, timeout=900
+        )
         (_KAFKA / "ready").touch()
     if not (_RABBITMQ / "ready").exists() and not _DEBIAN_RABBITMQ.exists():
         shutil.rmtree(_RABBITMQ, ignore_errors=True)
         create = [_tool("micromamba", "rabbitmq-server"), "create", "-qy", "-p", str(_RABBITMQ)]
-        subprocess.run([*create, "-c", "conda-forge", "rabbitmq-server"], check=True)
+        subprocess.run([*create, "-c", "conda-forge", "rabbitmq-server"], check=True, timeout=900)
         (_RABBITMQ / "ready").touch()
 
 
@@ -161,7 +163,7 @@ log.index.size.max.bytes=65536
         java = [*_JAVA, "-Xmx384m", "-cp", f"{_KAFKA}/libs/*"]
         cluster = ["-t", "bGFuZGVkLWxhbmRlZC1sYQ", "-c", str(settings)]
         format_ = [*java, "kafka.tools.StorageTool", "format", *cluster]
-        subprocess.run(format_, check=True)
+        subprocess.run(format_, check=True, timeout=900)
         return [*java, "kafka.Kafka", str(settings)]
 
 

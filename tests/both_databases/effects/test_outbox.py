@@ -165,7 +165,7 @@ async def test_a_synchronous_sink_has_one_thread_and_must_confirm_delivery(ledge
         (["stock"], {}, "Set STOCK_URL"),
         (["stock", "https://stock.example"], {}, "Set STOCK_SECRET"),
         (["stock", "https://stock.example"], {"secret": "x" * 32}, "starts with whsec_"),
-        (["stock", "kafka://host/topic"], {}, "For a broker, pass a sink"),
+        (["stock", "redis://host/topic"], {}, "not a broker URL"),
         (["https://stock.example"], {}, "The URL is the second argument"),
         (["stock", Bus], {}, "an instance with a send"),
         (["stock", Bus()], {"secret": SECRET}, "does not apply to a sink"),
