@@ -236,7 +236,7 @@ class HttpSink:
         if urlsplit(url).scheme not in ("http", "https"):
             raise ConfigurationError(
                 f"An outbox URL must start with http:// or https://, not {redacted(url)!r}. "
-                "For a broker, pass a sink."
+                "For a broker, pass its URL to landed.outbox()."
             )
         for key in keys:
             check_secret(key.standard_secret, f"HttpSink, key {key.id}: secret=")
