@@ -363,9 +363,9 @@ async def test_effect_exception_is_logged_if_no_request_was_sent(
             await program.work()
         with program.sessions() as db:
             assert (charge.later(db, 7).state, pay_out.later(db, 8).state) == ("unknown", "retry")
-    assert "charge 7 fails" in caplog.text
+    assert "charge 7 raised an exception" in caplog.text
     assert "no such tariff" in caplog.text
-    assert "pay_out 8 fails" in caplog.text
+    assert "pay_out 8 raised an exception" in caplog.text
 
 
 @pytest.mark.parametrize("by", ["the program", "landed worker"])

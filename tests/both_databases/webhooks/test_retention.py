@@ -18,6 +18,7 @@ from landed.db.tables import outbox as outbox_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.db.tables import rejections as rejected
 from landed.effects import attempts as ending
+from landed.effects import completion
 from landed.effects import evidence as reconcile
 from landed.effects import records as effects
 from landed.effects.models import Ambiguous, EffectState, Method, Present, Success
@@ -223,7 +224,7 @@ def test_data_that_is_still_needed_is_never_erased(ledger_db):
                 ),
             )
         effect = worker_lives.seen(conn, contradicted[1])
-        ending.settle.contradict(app_context.on(conn), effect, "it acted")
+        completion.contradict(app_context.on(conn), effect, "it acted")
 
     ledger_db.transact(more)
     settle(ledger_db)

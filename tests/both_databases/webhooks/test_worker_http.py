@@ -40,7 +40,7 @@ async def send(url, *, api=None, timeout_s=5.0, body=b'{"id": "i1", "key": "k1"}
         if api is None:
             await provider.pools.aclose()
     (sent,) = recorder.close()
-    return sent.answer
+    return sent.outcome
 
 
 async def send_failing(error):
