@@ -578,7 +578,7 @@ def database_url() -> URL:
     told = connection.settings_dict
     port = told.get("PORT")
     return URL.create(
-        {"postgresql": "postgresql+psycopg"}.get(connection.provider, connection.provider),
+        {"postgresql": "postgresql+psycopg"}.get(connection.vendor, connection.vendor),
         told.get("USER") or None,
         told.get("PASSWORD") or None,
         told.get("HOST") or None,
