@@ -1043,7 +1043,7 @@ class Landed:
             if url is None:
                 url = default_log_url(self._worker_engine or _engine_of(self._database))
             if url is None and self._database is None and "django" in sys.modules:
-                url = default_django_log_url
+                url = partial(default_django_log_url, self._using)
             if url is None:
                 raise ConfigurationError(NO_LOG)
             self._log = ApplicationLog(self.name, url, auto_migrate=self._auto_migrate)

@@ -56,6 +56,21 @@ def check_database(alias: str) -> Wrapper:
     return wrapper
 
 
+def database_url(alias: str | None) -> URL:
+    """Return a database's URL. Call it late, because the test runner changes the database's name."""
+    wrapper = connections[alias or "default"]
+    settings = wrapper.settings_dict
+    return URL.create(
+        {"postgresql": "postgresql+psycopg"}.get(wrapper.vendor, wrapper.vendor),
+        settings.get("USER") or None,
+        settings.get("PASSWORD") or None,
+        settings.get("HOST") or None,
+        int(settings["PORT"]) if settings.get("PORT") else None,
+        str(settings["NAME"]),
+        {name: value for name, value in settings["OPTIONS"].items() if isinstance(value, str)},
+    )
+
+
 def is_in_memory(wrapper: Wrapper) -> bool:
     """Return whether the database is SQLite in memory, which is Django's default in tests."""
     return wrapper.vendor == "sqlite" and bool(wrapper.is_in_memory_db())

@@ -352,7 +352,7 @@ class HeldAtomic:
     @contextmanager
     def watch(self) -> Iterator[None]:
         """Observe the function's use of the connection."""
-        db = self._db
+        db, state = self._db, self._db.__dict__
         cursor, set_rollback = db.cursor, db.set_rollback
 
         def open_cursor() -> Any:
@@ -371,18 +371,18 @@ class HeldAtomic:
             if not db.savepoint_ids:
                 self._is_rollback_requested = rollback
 
-        replaced = {"cursor": open_cursor}
+        replaced: dict[str, object] = {"cursor": open_cursor}
         if self._was_autocommit:
-            replaced |= {"set_rollback": request_rollback, "savepoint_ids": _SavepointIds(self)}  # type: ignore[dict-item]
-        before = {name: vars(db)[name] for name in replaced if name in vars(db)}
-        vars(db).update(replaced)
+            replaced |= {"set_rollback": request_rollback, "savepoint_ids": _SavepointIds(self)}
+        before = {name: state[name] for name in replaced if name in state}
+        state.update(replaced)
         try:
             with db.execute_wrapper(self):
                 yield
         finally:
             for name in replaced:
-                del vars(db)[name]
-            vars(db).update(before)
+                del state[name]
+            state.update(before)
 
     @contextmanager
     def handling_error(self) -> Iterator[None]:

@@ -12,7 +12,7 @@ import json
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
@@ -24,20 +24,19 @@ from django.core.exceptions import (
     SuspiciousOperation,
 )
 from django.core.handlers.exception import response_for_exception
-from django.db import connection
 from django.http import Http404, HttpRequest, HttpResponse, HttpResponseBase, JsonResponse
 from django.http.multipartparser import MultiPartParserError
 from django.template import TemplateDoesNotExist, loader
 from django.utils.html import format_html
 from django.utils.module_loading import import_string
 from django.views import View
-from sqlalchemy import URL
 
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected
 from landed.django.once import DjangoFunction
 from landed.django.requests import fingerprint_request, read_form_keys
 from landed.idempotency.checks import dependency_of, no_stream
 from landed.idempotency.guard import StoredResponse
+from landed.idempotency.key_store import is_anonymous
 from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, IdempotencyError, RejectionReason
 from landed.idempotency.once import OnceFunction, Options
 from landed.idempotency.transaction import IdempotentRequest, is_transient
@@ -94,7 +93,7 @@ def is_view(once: OnceFunction) -> bool:
     return not packages.isdisjoint({"django", "rest_framework"})
 
 
-def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) -> Any:
+def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) -> Callable[..., Any]:
     """Build the decorated view. Calls without a request go to ``direct``.
 
     Raises:
@@ -122,7 +121,7 @@ def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) ->
     )
     others = getattr(function, "_ninja_contribute_to_operation", [])
     wrapper._ninja_contribute_to_operation = [_record_operation, *others]
-    return wrapper
+    return cast("Callable[..., Any]", wrapper)
 
 
 def decorate_method(
@@ -373,6 +372,11 @@ class _Exchange:
         ):  # the function still needs its session or aggregates
             return IdempotentRequest("", None, b"")
         caller = self._caller(self._request) if callable(self._caller) else self._caller
+        if _OPERATION in vars(self._raw) and vars(self._raw).get("auth") and is_anonymous(caller):
+            raise ConfigurationError(
+                f"django-ninja authenticated the request to {self._raw.path}, but caller= returned no "
+                "user. Write caller=lambda request: request.auth."
+            )
         headers = list(self._raw.headers.items())
         if "Idempotency-Key" not in self._raw.headers and not callable(self._once.key):
             keys = read_form_keys(self._request)
@@ -571,18 +575,3 @@ def _load_hooks(paths: tuple[str, ...], name: str) -> list[Any]:
                 hook = getattr(factory(lambda _request: None), name)
                 hooks.append(async_to_sync(hook) if iscoroutinefunction(hook) else hook)
     return hooks
-
-
-def database_url() -> URL:
-    """Where the project's rows are. Ask late: while tests run, they have a database of their own."""
-    told = connection.settings_dict
-    port = told.get("PORT")
-    return URL.create(
-        {"postgresql": "postgresql+psycopg"}.get(connection.vendor, connection.vendor),
-        told.get("USER") or None,
-        told.get("PASSWORD") or None,
-        told.get("HOST") or None,
-        int(port) if port else None,
-        str(told["NAME"]),
-        {n: v for n, v in told.get("OPTIONS", {}).items() if isinstance(v, str)},
-    )

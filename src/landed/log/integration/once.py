@@ -296,15 +296,15 @@ def default_log_url(engine: Engine | AsyncEngine | None) -> str | None:
     return _libpq_url(_from_asyncpg(arguments[1]) if is_asyncpg else arguments[1])
 
 
-def default_django_log_url() -> str:
+def default_django_log_url(alias: str | None) -> str:
     """Return the URL of the log for a Django project, derived from its database settings.
 
     Raises:
         ConfigurationError: The database is neither SQLite nor PostgreSQL.
     """
-    from landed.django.views import database_url  # noqa: PLC0415  # optional
+    from landed.django.connection import database_url  # noqa: PLC0415  # optional
 
-    found = log_url_for(database_url())
+    found = log_url_for(database_url(alias))
     if found is None:
         raise ConfigurationError(NO_LOG)
     return found

@@ -44,9 +44,12 @@ def is_valid(shape):
     if shape.kind in NINJA and shape.mode == "non_atomic_view":
         return False
     if shape.kind == "perform_create" and shape.mode == "atomic_above":
-        return False  # rejected, as cases_views.py shows
+        return False  # the decorator must be the outermost one on a hook
     if shape.mode in ("autocommit", "non_atomic_view"):
         return shape.ending != "set_rollback"
+    is_aborted = "catch_read" in shape.steps and connection.vendor == "postgresql"
+    if is_aborted and (shape.mode == "atomic_below" or "on_commit" in shape.steps):
+        return False  # Django misses the failure, reports success and calls on_commit functions
     return "durable" not in shape.steps
 
 

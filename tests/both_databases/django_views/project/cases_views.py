@@ -136,7 +136,7 @@ def test_a_view_takes_an_aggregate(route):
         def added(self, cents: int) -> None:
             self.cents += cents
 
-    @Landed("cards", log="memory:", caller="anonymous").once
+    @Landed("cards", caller="anonymous").once
     def view(request, card: Card):
         card.added(5)
         return JsonResponse({"cents": card.cents})
@@ -340,6 +340,26 @@ def test_a_hook_does_not_run_outside_of_its_handler(route):
 
     with pytest.raises(ConfigurationError, match="outside of Rows"):
         route(Bypass.as_view({"post": "create"}))()
+
+
+def test_a_hook_that_another_decorator_hides_does_not_run(route):
+    class Hidden(viewsets.ModelViewSet):
+        serializer_class = RowSerializer
+
+        @transaction.atomic
+        @landed.once
+        def perform_create(self, serializer):
+            serializer.save()
+
+    with pytest.raises(ConfigurationError, match="Another decorator hides"):
+        route(Hidden.as_view({"post": "create"}))({"name": "tea"})
+
+
+def test_a_caller_that_ignores_ninjas_authentication_is_reported(route):
+    api = ninja.NinjaAPI(auth=lambda request: "token", docs_url=None)
+    api.post("rows")(landed.once(caller=lambda request: request.user)(add))
+    with pytest.raises(ConfigurationError, match="request: request"):
+        route(api.urls, "")(headers={})
 
 
 def test_ninjas_test_client_works():
