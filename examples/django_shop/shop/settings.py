@@ -3,6 +3,7 @@ import os
 SECRET_KEY = os.environ.get("SECRET_KEY", "only for development")
 DEBUG = "SECRET_KEY" not in os.environ
 ROOT_URLCONF = "shop.urls"
+LOGIN_URL = "admin:login"
 STATIC_URL = "static/"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 

@@ -1,5 +1,6 @@
 from datetime import timedelta
 
+from django.contrib.auth.models import User
 from django.test import TestCase
 
 from landed.testing import harness_sync
@@ -20,6 +21,12 @@ class PaymentTests(TestCase):
     def test_a_paid_order_does_not_expire(self):
         self.pay()
         assert self.order.state == "paid"
+
+    def test_a_retried_cancellation_gets_the_same_response(self):
+        self.client.force_login(User.objects.create_user("ann"))
+        url = f"/orders/{self.order.pk}/cancel"
+        responses = [self.client.post(url, headers={"Idempotency-Key": key}) for key in "aab"]
+        assert [response.status_code for response in responses] == [200, 200, 409]
 
     def test_a_late_payment_is_refunded_once(self):
         self.harness.settle(after=timedelta(minutes=31))

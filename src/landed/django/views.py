@@ -116,9 +116,7 @@ def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) ->
 
     wrapper: Any = functools.wraps(function)(async_view if iscoroutinefunction(function) else view)
     # django-ninja would resolve string annotations in this module.
-    wrapper.__signature__ = inspect.Signature(
-        [p for p in once.parameters if p.name != once.session]
-    )
+    wrapper.__signature__ = once.signature
     others = getattr(function, "_ninja_contribute_to_operation", [])
     wrapper._ninja_contribute_to_operation = [_record_operation, *others]
     return cast("Callable[..., Any]", wrapper)

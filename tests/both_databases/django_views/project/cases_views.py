@@ -136,13 +136,16 @@ def test_a_view_takes_an_aggregate(route):
         def added(self, cents: int) -> None:
             self.cents += cents
 
-    @Landed("cards", caller="anonymous").once
+    cards = Landed("cards", caller="anonymous")
+
+    @cards.once
     def view(request, card: Card):
         card.added(5)
         return JsonResponse({"cents": card.cents})
 
     send = partial(route(view, "<card>"), url="/c1")
     assert [each.json()["cents"] for each in (send(), send(), send(key="2"))] == [5, 5, 10]
+    asyncio.run(cards.close())
 
 
 # --- Forms and uploads --------------------------------------------------------------------------
