@@ -6,6 +6,7 @@ deploy each side, warm it up, pass a measuring function to ``bench.interleave``,
 docstring appears in ``--help``.
 """
 
+import asyncio
 import random
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -14,11 +15,14 @@ from functools import partial
 from statistics import median
 from uuid import uuid4
 
+import psutil
 from benchmarks.bulk import TEMPLATE_KEYS, copy_task
 from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Request, Server, wait_until
 from benchmarks.report import Row, Sample
 
 from landed.providers import Stripe
+from tests.support.broker_peers import cloudevent, peer_of
+from tests.support.brokers import running
 
 Scenario = Callable[[Bench], Iterator[Row]]
 SCENARIOS: dict[str, Scenario] = {}
@@ -85,6 +89,71 @@ def run_checkouts(server: Server, count: int) -> Sample:
         deployment.wait_for("email.end", orders)
         deployment.wait_until_finished()
     return meter.rate()
+
+
+# --- Brokers --------------------------------------------------------------------------------------
+
+
+@scenario
+def brokers(bench: Bench) -> Iterator[Row]:
+    """Messages per second through an inbox and an outbox on NATS, and memory with a backlog."""
+    broker = bench.cleanup.enter_context(running("nats"))
+    subjects = {"Landed": "LandedService", "hand-written": "HandWrittenService"}
+
+    def send(app: App, count: int, keys: int) -> range:
+        subject, numbers = subjects[app.deployment.library], app.deployment.new_keys(count)
+
+        async def send_all() -> None:
+            async with peer_of(broker) as peer:
+                for first in range(0, count, 5000):
+                    lines = [{"n": n, "sku": f"sku{n % keys}"} for n in numbers[first:][:5000]]
+                    events = [
+                        cloudevent(str(one["n"]), "order.placed", one, one["sku"]) for one in lines
+                    ]
+                    await peer.send(subject, *events)
+
+        asyncio.run(send_all())
+        return numbers
+
+    def relay(app: App, count: int, keys: int) -> Sample:
+        numbers = send(app, count, keys)
+        with app.working(), app.deployment.meter(count) as meter:
+            app.deployment.wait_for("message.end", numbers)
+            app.deployment.wait_until_finished()
+        return meter.rate()
+
+    async def create_streams() -> None:
+        async with peer_of(broker) as peer:
+            for subject in subjects.values():
+                await peer.create(subject)
+                await peer.create(f"{subject}out")
+
+    asyncio.run(create_streams())
+    apps = {
+        library: bench.deploy(library).start_app(
+            f"brokers:{name}", BENCH_BROKER_URL=broker.url(name)
+        )
+        for library, name in subjects.items()
+    }
+    for app in apps.values():
+        relay(app, 50, 50)
+    samples = bench.interleave(apps, partial(relay, count=bench.size(2000, 600), keys=500))
+    yield Row(
+        "Broker messages in and out, 500 keys", "per s", samples, "hand-written", at_least=0.6
+    )
+    samples = bench.interleave(apps, partial(relay, count=bench.size(300, 100), keys=1))
+    yield Row("Broker messages in and out, 1 key", "per s", samples, "hand-written")
+
+    backlog, samples = bench.size(1_000_000, 50_000), {}
+    for library, app in apps.items():
+        bench.progress(f"{backlog:,} messages for {library}")
+        numbers = send(app, backlog, 500)
+        with app.working():
+            app.deployment.wait_for("message.end", numbers[: bench.size(5000, 1000)])
+            samples[library] = [Sample(psutil.Process(app.process.pid).memory_info().rss / 2**20)]
+    yield Row(
+        f"Memory with {backlog:,} messages at the broker", "MiB", samples, "hand-written", limit=200
+    )
 
 
 # --- Throughput -----------------------------------------------------------------------------------
