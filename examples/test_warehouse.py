@@ -5,7 +5,8 @@ import asyncio
 from landed.testing import harness
 
 
-def test_a_redelivered_order_is_reserved_once():
+def test_a_redelivered_order_is_reserved_once(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # for the example's SQLite file
     asyncio.run(deliver_an_order_twice())
 
 

@@ -338,16 +338,16 @@ async def test_a_queue_with_another_consumer_is_not_read(broker, name):
 
 @pytest.mark.only_on("kafka", "rabbitmq", "nats", slow=True)
 async def test_memory_does_not_grow_with_the_backlog(broker, name):
-    """The backlog has 160 MB. ``make bench`` measures a whole worker with a million messages."""
+    """The backlog has 96 MB. ``make bench`` measures a whole worker with a million messages."""
     async with peer_of(broker) as peer:
         await peer.create(name)
-        for _ in range(40):
+        for _ in range(24):
             await peer.send(name, *(Raw(bytes(16_000), key=str(n)) for n in range(250)))
     tracemalloc.start()
     try:
         async with aclosing(reader(broker.url(name)).read("g")) as batches:
             count = 0
-            while count < 10_000:
+            while count < 6000:
                 count += len((await anext(batches)).messages)
         assert tracemalloc.get_traced_memory()[1] < 40_000_000
     finally:

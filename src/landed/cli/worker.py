@@ -138,6 +138,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
         shutdown.stops(worker)
         if options.is_once:
             done = await worker.run_until_idle()
+            await worker._close()
             if app._response_ttl is not None:
                 await app.purge_responses(app._response_ttl)
             typer.echo(

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hmac
 import inspect
 import json
+import logging
 import os
 import re
 import secrets
@@ -36,6 +37,7 @@ FromMessage = str | Callable[[Message], str | int | UUID | None]
 
 _ID, _TYPE, _KEY, _POSITION = ":id", ":type", ":key", ":position"
 _TOKEN: Final = "landed-stand-in"  # noqa: S105  # a header's name
+_LOG: Final = logging.getLogger("landed")
 _FIELD: Final = re.compile(r"\{([^{}]+)\}")
 _ATTRIBUTE: Final = re.compile(r"^(?:ce_|cloudevents[_:])")
 """The prefixes of CloudEvents attributes on Kafka and AMQP. Other bindings use ``ce-``."""
@@ -110,6 +112,7 @@ class Inbox(Source):
     def use_fake(self) -> None:
         """Read no broker, for development mode. Events then come from the dashboard and ``landed dev --send``."""
         self._is_fake = True
+        _LOG.warning("Inbox %s has no usable URL, so development mode reads no broker.", self.name)
 
     def declare(self, registry: Registry) -> None:
         """Add the source, its handlers and its worker loop to the registry."""

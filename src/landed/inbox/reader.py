@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, NamedTuple, Protocol
 
-from landed._internal.errors import LandedError, StorageError
+from landed._internal.errors import StorageError
 from landed.db.connection import AppConnection
 from landed.effects.context import WorkerContext
 from landed.inbox.receipts import NewReceipt, store_receipts
@@ -21,6 +21,8 @@ SILENCE_S: Final = 30.0
 """A reader that yields nothing for this long is closed and started again."""
 RETRY_S: Final = 1.0
 _EMPTY_BATCHES_MAX: Final = 5
+_CHUNK_RECEIPTS: Final = 500
+_CHUNK_BYTES: Final = 8 * 1024 * 1024
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -47,7 +49,7 @@ class Message:
 
 
 class Batch(NamedTuple):
-    """Messages that are stored in one transaction and acknowledged together.
+    """Messages that are acknowledged together.
 
     Attributes:
         messages: In the broker's order. May be empty.
@@ -200,13 +202,15 @@ class ReaderLoop:
             lambda: [receipt for message in messages for receipt in self._to_receipts(message)]
         )
         self._context.crash_point("crash-6")
-        while True:
-            try:
-                await self._context.transact(lambda db: store_receipts(db, receipts))
-                break
-            except LandedError as e:
-                self._fail(f"The database did not store a batch: {e}")
-                await asyncio.sleep(RETRY_S)
+        for chunk in _split(receipts):
+            while True:
+                try:
+                    await self._context.transact(partial(store_receipts, arrivals=chunk))
+                    break
+                except Exception as e:  # noqa: BLE001  # a broker may drop a message that is returned often
+                    detail = str(e) if isinstance(e, StorageError) else type(e).__name__
+                    self._fail(f"The database did not store a batch: {detail}")
+                    await asyncio.sleep(RETRY_S)
         self._context.crash_point("crash-3")
         self._notify()
 
@@ -218,6 +222,20 @@ class ReaderLoop:
     def _report(self, status: brokers.Status | None, *, is_idle: bool) -> None:
         self._status, self._is_idle = status, is_idle
         self._progress.set()
+
+
+def _split(receipts: Sequence[NewReceipt]) -> Iterator[list[NewReceipt]]:
+    """Split receipts into transactions that stay within the database's limits on a statement."""
+    chunk: list[NewReceipt] = []
+    size = 0
+    for receipt in receipts:
+        chunk.append(receipt)
+        size += len(receipt.event.data)
+        if len(chunk) == _CHUNK_RECEIPTS or size >= _CHUNK_BYTES:
+            yield chunk
+            chunk, size = [], 0
+    if chunk:
+        yield chunk
 
 
 async def _cancel(task: asyncio.Task[None] | None) -> None:

@@ -236,7 +236,11 @@ class Publisher:
         outage = next(
             (one.result.error for one in sent if isinstance(one.result, Unavailable)), None
         )
-        if failed or outage is not None:
+        has_recovered = any(
+            row.last_error is not None and isinstance(result, Delivered | Undeliverable)
+            for _, row, result in sent
+        )
+        if has_recovered or outage is not None:
             brokers.record(db, self.queue, brokers.Status(error=None if delivered else outage))
         for claim, row, result in sent:
             match result:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import AsyncGenerator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any, Final
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPartition, errors
@@ -55,9 +56,15 @@ class KafkaReader:
         loop = asyncio.get_running_loop()
         try:
             await consumer.start()
-            lag, measured_at = await self._measure_lag(consumer), loop.time()
+            lag, measured_at = None, -math.inf
             while True:
                 found = await consumer.getmany(timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE)
+                if loop.time() - measured_at >= LAG_EVERY_S:
+                    lag = None
+                    # One partition without a leader must not stop the others.
+                    with suppress(errors.KafkaError, TimeoutError) if found else nullcontext():
+                        lag = await self._measure_lag(consumer)
+                    measured_at = loop.time()
                 yield Batch([_to_message(one) for each in found.values() for one in each], lag)
                 if found:
                     # After a rebalance, the partition's new owner receives these messages again.
@@ -65,8 +72,6 @@ class KafkaReader:
                         await consumer.commit(
                             {at: each[-1].offset + 1 for at, each in found.items()}
                         )
-                if loop.time() - measured_at >= LAG_EVERY_S:
-                    lag, measured_at = await self._measure_lag(consumer), loop.time()
         finally:
             await close_quietly(consumer.stop())
             await close_quietly(_abort(consumer._client, consumer._coordinator, consumer._fetcher))

@@ -41,6 +41,8 @@ def inbox_queue(name: str) -> str:
 def record(db: AppConnection, queue: str, status: Status) -> None:
     """Store a status. Open an incident if no worker has succeeded for a while, and close it on success."""
     is_failing = status.error is not None
+    if not is_failing and not queue.startswith(_INBOX) and not _exists(db.conn, queue):
+        return  # an outbox has a row only after an outage
     since = func.coalesce(brokers.c.failing_since, db.now) if is_failing else None
     values = {"lag": status.lag, "checked_at": db.now}
     failing_us = db.conn.scalar(
@@ -61,6 +63,10 @@ def record(db: AppConnection, queue: str, status: Status) -> None:
             cause=incidents.cause_digest(UNAVAILABLE, queue),
         )
         incidents.open_incident(db, incident)
+
+
+def _exists(conn: Connection, queue: str) -> bool:
+    return conn.scalar(select(brokers.c.queue).where(brokers.c.queue == queue)) is not None
 
 
 def acquire(queue: str, owner: str, db: AppConnection) -> bool:

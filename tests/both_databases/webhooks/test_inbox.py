@@ -173,6 +173,16 @@ async def test_the_options_take_precedence_over_the_senders_id_and_type(ledger_d
 
 
 @on_sqlite
+async def test_a_cloudevents_batch_is_stored_in_order_across_transactions(ledger_db, monkeypatch):
+    monkeypatch.setattr(reader_module, "_CHUNK_RECEIPTS", 2)
+    body = b"[%b]" % b",".join(structured(id, key="k").body for id in "abcba")
+    broker = Memory(Message(body, {"content-type": "application/cloudevents-batch+json"}))
+    async with Warehouse(ledger_db, broker) as shop:
+        await shop.work()
+        assert shop.notes() == ["a", "b", "c"]
+
+
+@on_sqlite
 async def test_a_body_that_is_not_json_reaches_the_handler_as_bytes(ledger_db):
     broker = Memory(
         binary("ce_", "1", b"\x08\x00", "application/protobuf"),
@@ -261,11 +271,11 @@ async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(
 ):
     broker, store, seen = Memory(structured("1")), reader_module.store_receipts, []
 
-    def fail_three_times(db, receipts):
-        store(db, receipts)
+    def fail_three_times(db, arrivals):
+        store(db, arrivals)
         seen.append(broker.acknowledged)
         if len(seen) <= 3:
-            raise StorageError("The disk is full.")
+            raise StorageError("The disk is full.") if len(seen) > 1 else RuntimeError
 
     monkeypatch.setattr(reader_module, "store_receipts", fail_three_times)
     shop = Warehouse(ledger_db, broker)
