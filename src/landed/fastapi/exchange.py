@@ -258,6 +258,7 @@ class Exchange:
                 await self._close()
             if self._body is not None:
                 self._body.close()
+            self.scope[SCOPE_KEY] = None  # a cycle would leave the request to the garbage collector
 
     async def _receive_message(self) -> Message:
         return await (self._receive() if self.route is None else self.body.receive())
@@ -522,8 +523,16 @@ class Exchange:
         self._is_finished = True
         is_open = self._transaction is not None and not self._transaction.held.is_released
         try:
-            if not was_closed and (is_open or self.owns_session or self.thread_lock.locked()):
+            if was_closed:
+                return
+            if is_open or self.thread_lock.locked():
                 await self.call(self.db, close)
+            elif self.owns_session:
+                session = self.db.sync_session if isinstance(self.db, AsyncSession) else self.db
+                if session.in_transaction():
+                    await self.call(self.db, close)
+                else:  # no connection is left, so this needs no task or thread
+                    session.close()
         finally:
             await self._cleanup.aclose()
 

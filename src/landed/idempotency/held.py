@@ -398,6 +398,8 @@ class HeldTransaction:
             del vars(conn)[name]
         for name, listener in self._events.items():
             _EventKey(conn, name, listener, conn).remove()
+        # Without these reference cycles, a call's objects are freed without the garbage collector.
+        del self._methods, self._events, self._on_restart
         self._listeners.uninstall()
         del session.info[_HELD], vars(session)["get_bind"]
         if self._get_bind is not None:
