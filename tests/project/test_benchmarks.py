@@ -1,0 +1,22 @@
+"""The benchmarks' README shows the stored results, and reports a loss as a loss."""
+
+from __future__ import annotations
+
+from benchmarks.report import GENERATED, HERE, PUBLISHED, Results, Row, Sample
+
+
+def test_the_table_and_the_chart_are_generated_from_the_published_results() -> None:
+    """To fix: python -m benchmarks --load benchmarks/published.json --publish."""
+    results = Results.load(PUBLISHED)
+    assert [results.markdown()] == GENERATED.findall((HERE / "README.md").read_text("utf-8"))
+    assert results.chart() == (HERE / "chart.svg").read_text("utf-8")
+
+
+def test_half_the_rate_is_a_loss_and_half_the_delay_is_a_win() -> None:
+    samples = {"Landed": [Sample(50)], "other": [Sample(100)]}
+    rate = Row("rate", "per s", samples, "other", at_least=0.8)
+    delay = Row("delay", "ms", samples, "other", at_most=0.8)
+    count = Row("count", "statements", samples, "other", limit=40)
+    assert (0.5, "≥ 0.8: **missed**") == (rate.advantage, rate.target())
+    assert (2, "≤ 0.8: met") == (delay.advantage, delay.target())
+    assert "≤ 40 statements: **missed**" == count.target()
