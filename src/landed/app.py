@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 import os
 import sys
@@ -273,7 +274,10 @@ class Landed:
                 )
             once = self._declare(found, options)
             wrapped = view(once, _checked_caller(who))
-            self._once[wrapped] = once
+            if not inspect.ismethod(
+                found
+            ):  # Flask-RESTful decorates a bound method for each request
+                self._once[wrapped] = once
             return wrapped
 
         return declared if function is None else declared(function)

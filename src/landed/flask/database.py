@@ -246,7 +246,11 @@ class FlaskRuntime(Runtime):
             return
         self._is_opened_early = True
         with self._preparing, suppress(LandedError):  # later() reports a failure that matters
-            self.open(auto_migrate=self.auto_migrate)
+            try:
+                self.open(auto_migrate=self.auto_migrate)
+            finally:  # a server may fork after the factory, and SQLite's connections do not survive that
+                self.close()
+                vars(self).pop("engine", None)
 
     def _prepare_for(self, session: Session) -> None:
         is_locked = self._is_opened_early and not self.is_prepared and session.in_transaction()

@@ -27,6 +27,7 @@ from landed._internal.errors import (
     PROBLEM_TYPE,
     ConfigurationError,
     Rejected,
+    StorageError,
     is_final,
 )
 from landed._internal.fingerprint import digest_parts
@@ -83,7 +84,9 @@ def find_exchange(once: OnceFunction) -> Exchange | None:
         return None
     app, request = flask.current_app, flask.request
     view = app.view_functions.get(request.endpoint)
-    if callable(once.key) and not _leads_to(view, once.function):
+    if callable(once.key) and not _leads_to(
+        view, getattr(once.function, "__func__", once.function)
+    ):
         return None  # for example, a task that the view runs eagerly
     if _EXTENSION not in app.extensions:
         raise ConfigurationError(
@@ -202,7 +205,10 @@ class Exchange:
         try:
             request = self._identify(once, caller, arguments)
             if (runtime := once.store.unprepared()) is not None:
-                runtime.prepare()
+                with suppress(
+                    StorageError
+                ):  # if this database matters, later() reports the failure
+                    runtime.prepare()
             session, wait = self._open_session(once), once.wait
             # A request that is already in a transaction may hold a lock that its duplicate needs.
             if self._has_key and not session.in_transaction():
@@ -467,8 +473,8 @@ def _fingerprint(request: Any) -> bytes:
 
 
 def _close_both(close: Callable[[], None], spool: IO[bytes]) -> None:
-    with spool:
-        close()
+    spool.close()
+    close()
 
 
 def _snapshot_cookie_session() -> Callable[[], None]:
@@ -539,7 +545,7 @@ def _leads_to(view: object, function: Callable[..., Any]) -> bool:
 
 def _is_wrapper(function: object) -> bool:
     code = getattr(function, "__code__", None)
-    return code is not None and bool(code.co_flags & inspect.CO_VARARGS)
+    return code is not None and bool(code.co_flags & (inspect.CO_VARARGS | inspect.CO_VARKEYWORDS))
 
 
 def _closure(function: Any) -> list[object]:

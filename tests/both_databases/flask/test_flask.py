@@ -143,7 +143,8 @@ def test_a_form_is_corrected_with_its_key_and_a_double_click_gets_the_first_redi
     assert client.post("/", data={**field, "item": ""}).status_code == 200
     clicks = [client.post("/", data={**field, "item": "tea"}) for _ in range(2)]
     assert [(click.status_code, click.location) for click in clicks] == [(302, "/orders/1")] * 2
-    assert client.post("/", data={"item": "tea"}).status_code == 400
+    with client:  # Flask then closes the request twice
+        assert client.post("/", data={"item": "tea"}).status_code == 400
     assert shop.rows() == ["tea"]
 
 
@@ -495,6 +496,24 @@ def test_a_job_is_enqueued_after_a_write_outside_of_a_request(shop):
         shop.db.session.commit()
     shop.run("worker --once")
     assert shop.rows() == ["a", "thanked a"]
+
+
+def test_a_query_in_the_factory_allows_later_registrations_and_a_fork(new_shop, tmp_path):
+    shop = new_shop(f"sqlite:///{tmp_path / 'shop.db'}")
+    shop.add_route_with_job()
+    shop.create_app()
+    assert shop.rows() == []
+    assert "engine" not in vars(shop.landed.runtime), "a forked server process could not use it"
+
+    @shop.landed.job
+    def late(order: int):
+        shop.add("late")
+
+    with shop.app.app_context():
+        late.later(shop.db.session, 1)
+        shop.db.session.commit()
+    shop.run("worker --once")
+    assert shop.rows() == ["late"]
 
 
 async def test_the_harness_covers_views_and_jobs(shop):
