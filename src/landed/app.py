@@ -1,4 +1,4 @@
-"""``Landed``, the application object: registration, startup and shutdown."""
+"""``Landed``, the application object: idempotent functions, aggregates, startup and shutdown."""
 
 # The event log and the web frameworks are imported only by applications that use them.
 # ruff: noqa: PLC0415
@@ -10,25 +10,22 @@ import inspect
 import logging
 import os
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from datetime import timedelta, tzinfo
+from datetime import timedelta
 from functools import cached_property, lru_cache, partial
 from typing import (
     TYPE_CHECKING,
     Any,
-    Concatenate,
     Final,
     Literal,
-    ParamSpec,
     TypeVar,
     Unpack,
     overload,
 )
 
 from sqlalchemy import Engine
-from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncEngine
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
@@ -36,7 +33,6 @@ from landed._internal.keys import set_encryption_keys
 from landed._internal.retention_periods import InstallationDelays
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.effects import records
-from landed.effects.effect import Effect
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import (
     WAIT_S,
@@ -47,19 +43,15 @@ from landed.idempotency.once import (
     Options,
     declare,
 )
-from landed.inbox.broker import FromMessage, Inbox
 from landed.inbox.releases import record_release
-from landed.inbox.source import Intake, OrderBy, Source
-from landed.ops.resolution import IncidentHook
+from landed.inbox.source import Intake
 from landed.ops.worker import Worker, create_worker
-from landed.outbox.topic import Topic
-from landed.providers.brokers import create_reader, create_sink
+from landed.registrations import Registrations
 from landed.views import check_routes, refuse_routed, view
 from landed.worker.functions import LimitOptions
-from landed.worker.jobs import Job, JobDecorator
 from landed.worker.loops import GRACE_S
-from landed.worker.registry import CronSchedule, Registry
-from landed.worker.runtime import Runtime, Secrets
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -70,22 +62,16 @@ if TYPE_CHECKING:
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
-    from landed.effects.api import Api
     from landed.idempotency.key_store import Database
     from landed.idempotency.status import Capabilities
-    from landed.inbox.provider import Provider
-    from landed.inbox.reader import Reader
     from landed.log.aggregates.base import Aggregate
     from landed.log.aggregates.store import ApplicationLog, Change
     from landed.log.browser import Gateway
     from landed.log.integration.handlers import AggregateHandlers
-    from landed.outbox.sinks import Sink
 
 F = TypeVar("F", bound=Callable[..., Any])
 R = TypeVar("R")
 A = TypeVar("A", bound="Aggregate")
-P = ParamSpec("P")
-D = TypeVar("D", AsyncSession, Session)
 
 _DECLARED_MAX: Final = 1_000
 _HOUR_S: Final = 3_600.0
@@ -102,7 +88,7 @@ def _engine_of(database: object) -> Engine | AsyncEngine | None:
     return bind if isinstance(bind, Engine | AsyncEngine) else None
 
 
-class Landed:
+class Landed(Registrations):
     """The application object, on which you register routes, webhooks, jobs and effects.
 
     Create it at import time; it opens no connection yet. Add it to FastAPI with
@@ -157,6 +143,7 @@ class Landed:
         worker_engine: Engine | AsyncEngine | None = None,
         using: str | None = None,
     ) -> None:
+        super().__init__()
         set_encryption_keys(encryption_keys)
         self._flask_database = None
         if isinstance(database, getattr(sys.modules.get("flask_sqlalchemy"), "SQLAlchemy", ())):
@@ -202,9 +189,6 @@ class Landed:
         self._gateway: Gateway | None = None
         self._is_mounted = self._is_running = False
         self._has_worker = True
-        self._effects: dict[str, Effect[Any]] = {}
-        self._jobs: dict[str, Job[Any]] = {}
-        self._topics: dict[str, Topic] = {}
         self._feed: AggregateHandlers | None = None
         self._using = using
         if _is_django_project():
@@ -521,286 +505,6 @@ class Landed:
                 await api.pools.aclose()
             await asyncio.to_thread(self.runtime.close)
 
-    # --- Events in, effects out -------------------------------------------------------------------
-
-    def webhooks(
-        self,
-        provider: Provider,
-        *,
-        name: str | None = None,
-        ignore: Iterable[str] = (),
-        order_by: OrderBy | None = None,
-        owner: str | None = None,
-        max_body_bytes: int | None = None,
-        rate_limit: float | None = None,
-        max_event_age: timedelta | None = None,
-    ) -> Source:
-        """Receive a provider's webhooks at ``/landed/NAME``. Register handlers with ``@source.on(…)``.
-
-        Every authentic event is stored. A type that has no handler and is not ignored opens one incident.
-
-        Args:
-            provider: The sender, such as ``Stripe()``.
-            name: The source's name. Defaults to the provider's, such as ``stripe``. It is part of the URL, of the
-                secret's variable ``NAME_WEBHOOK_SECRET`` and of each event's identity, so it must not change.
-            ignore: Types that need no handler, or patterns such as ``"invoice.*"``. A handler overrides a pattern.
-            order_by: A template over ``event.object``, such as ``"{customer}"``, or a function that takes the event
-                and returns a ``str``, an ``int``, a ``UUID`` or ``None``. Events with the same key are handled one
-                at a time, in order of receipt, across all handlers. ``None`` and a JSON null mean no ordering.
-                The key is computed before the event is stored, so ``receipt_id`` and ``received_us`` are not set.
-            owner: The team or person named in this source's incidents and alerts.
-            max_body_bytes: The largest body. Defaults to 1 MiB, or 25 MiB for GitHub. A larger one gets status 413.
-            rate_limit: Authentic deliveries per second and process. Further ones get status 429.
-            max_event_age: The retention boundary. An event whose signed time is older gets status 400 and is not
-                stored. It must exceed the provider's retry period. By default, events of any age are accepted.
-
-        Raises:
-            ConfigurationError: An option is invalid, or the name is already in use.
-        """
-        if isinstance(provider, type):
-            raise ConfigurationError(
-                f"Pass an instance, not the class: landed.webhooks({provider.__name__}())."
-            )
-        source = Source(
-            self.intake,
-            provider if name is None else provider.renamed(name),
-            ignore=ignore,
-            order_by=order_by,
-            owner=owner,
-            max_body_bytes=max_body_bytes,
-            rate_limit=rate_limit,
-            max_event_age=max_event_age,
-        )
-        self.intake.add(source)
-        return source
-
-    @overload
-    def effect(self, function: Callable[Concatenate[Any, P], Any], /) -> Effect[P]: ...
-    @overload
-    def effect(
-        self,
-        api: Api | None = None,
-        /,
-        *,
-        name: str | None = None,
-        key: str | None = None,
-        on_unknown: Literal["incident", "retry"] = "incident",
-        single_write: bool = False,
-        order_by: str | None = None,
-        version: str | None = None,
-        latest_wins: bool = False,
-        **limits: Unpack[LimitOptions],
-    ) -> Callable[[Callable[Concatenate[Any, P], Any]], Effect[P]]: ...
-    def effect(self, api: Any = None, /, **options: Any) -> Any:
-        """Register a function that makes one write to an external system, once per key.
-
-        The function's first argument is an httpx client: ``ApiClient`` for an ``async def``, and
-        ``SyncApiClient`` for a ``def``. docs/guides/effects.md explains how the outcome is determined.
-
-        Args:
-            api: The provider, such as ``Stripe.api()``, ``Smtp()`` or ``Api(name, url)``.
-            name: Defaults to the function's name. It must not change after deployment.
-            key: A template over the function's arguments, such as ``"{order}/{part}"``. Defaults to
-                the first argument after ``api``.
-            on_unknown: What to do with an unknown outcome that the provider cannot resolve.
-                ``"incident"`` (at most once) leaves it to an operator. ``"retry"`` (at least once)
-                runs the function again, for up to 20 attempts.
-            single_write: State that the function makes one write, as its last call. Landed then
-                classifies the errors of requests, httpx, boto3, smtplib and the Stripe SDK.
-            order_by: A template such as ``"{user}"``. Effects of one ``Api`` with the same value are
-                sent one after another, in the order of their commits. See docs/guides/ordering.md.
-            version: A template such as ``"{revision}"`` that yields an integer. It orders effects
-                instead of their commits, and requires a fence or a tombstone.
-            latest_wins: Let a newer effect overtake older ones, which are cancelled or rejected.
-                Requires a fence.
-            limits: ``retries`` (19), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
-                ``concurrency`` (that of the ``Api``). See :class:`LimitOptions`. ``retries`` also limits
-                the resends of an unknown outcome, which otherwise continue within ``idempotency_ttl``.
-
-        Raises:
-            ConfigurationError: The provider deduplicates, but the function never uses ``api``; or an
-                option is invalid or cannot be applied.
-        """
-        is_bare = callable(api)  # @landed.effect, without parentheses
-
-        def declare(function: Callable[..., Any]) -> Effect[Any]:
-            used = None if is_bare else api
-            effect: Effect[Any] = Effect(self.runtime, function, used, **options)
-            self._register(effect)
-            self._effects[effect.name] = effect
-            if used is not None:
-                self.runtime.secrets[used] = Secrets(used.load, used.use_fake, is_outbound=True)
-            return effect
-
-        return declare(api) if is_bare else declare
-
-    @overload
-    def job(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...
-    @overload
-    def job(self, function: Callable[P, Any], /) -> Job[P]: ...
-    @overload
-    def job(
-        self,
-        /,
-        *,
-        name: str | None = None,
-        key: str | None = None,
-        cron: str | None = None,
-        timezone: str | tzinfo | None = None,
-        catch_up: bool = False,
-        **limits: Unpack[LimitOptions],
-    ) -> JobDecorator: ...
-    def job(
-        self,
-        function: Any = None,
-        /,
-        *,
-        name: str | None = None,
-        key: str | None = None,
-        cron: str | None = None,
-        timezone: str | tzinfo | None = None,
-        catch_up: bool = False,
-        **limits: Unpack[LimitOptions],
-    ) -> Any:
-        """Register a function that a worker runs in one database transaction, once for each key.
-
-        Args:
-            function: Its first parameter is the session.
-            name: Defaults to the function's name. It must not change after deployment.
-            key: A template over the arguments, such as ``"{order}/{part}"``. Defaults to the first argument.
-            cron: A five-field cron expression. The job then runs once per tick across all workers. It may
-                take the tick as a ``datetime`` parameter.
-            timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to UTC.
-            catch_up: Run every tick that was missed while no worker ran. By default, only the latest runs.
-            limits: ``retries`` (9), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
-                ``concurrency`` (per worker process). See :class:`LimitOptions`.
-
-        Raises:
-            ConfigurationError: An option or the function's signature is invalid.
-        """
-
-        def declare(found: Callable[..., Any]) -> Job[Any]:
-            schedule = CronSchedule.parse(name or found.__name__, cron, timezone, catch_up=catch_up)
-            job: Job[Any] = Job(
-                self.runtime, found, name=name, key=key, schedule=schedule, limits=limits
-            )
-            self._register(job)
-            self._jobs[job.name] = job
-            return job
-
-        return declare if function is None else declare(function)
-
-    def inbox(
-        self,
-        name: str,
-        url_or_reader: str | Reader | None = None,
-        *,
-        id: FromMessage | None = None,
-        type: FromMessage | None = None,
-        key: OrderBy | None = None,
-        ignore: Iterable[str] = (),
-        owner: str | None = None,
-        max_body_bytes: int | None = None,
-        options: Mapping[str, Any] | None = None,
-    ) -> Inbox:
-        """Receive messages from Kafka, RabbitMQ or NATS. Register handlers with ``@inbox.on(…)``.
-
-        A worker stores each message before it acknowledges it, and handles it once, in order per key. A message
-        that cannot be read is quarantined with its bytes. docs/guides/brokers.md has the details.
-
-        Args:
-            name: Part of each message's identity and of the consumer group, so it must not change.
-            url_or_reader: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/QUEUE``, ``nats://HOST/SUBJECT``, or your own
-                :class:`landed.inbox.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
-            id: The id of a message that is not a CloudEvent: a template over its JSON, such as ``"{event_id}"``,
-                or a function of the :class:`landed.inbox.Message`. Defaults to the id that the sender assigned.
-            type: The type of such a message: a constant, a template or a function. Defaults to the AMQP type or
-                routing key, or to the NATS subject.
-            key: The ordering key, given like ``order_by`` of ``webhooks``. Defaults to the Kafka key, and then to
-                the CloudEvents ``partitionkey``.
-            ignore: Types that need no handler, or patterns such as ``"invoice.*"``.
-            owner: The team or person named in the incidents about this inbox's messages.
-            max_body_bytes: A larger message is quarantined. Defaults to 1 MiB.
-            options: Keyword arguments for the broker's client, such as ``ssl_context``.
-
-        Raises:
-            ConfigurationError: An argument is invalid. A missing or invalid URL is reported at startup.
-        """
-        if options is not None and not isinstance(url_or_reader, str | None):
-            raise ConfigurationError(
-                f"Inbox {name}: options= does not apply to a reader. Remove it."
-            )
-        inbox = Inbox(
-            self.intake,
-            name,
-            url_or_reader,
-            connect=partial(create_reader, f"Inbox {name}", options),
-            id=id,
-            type=type,
-            key=key,
-            ignore=ignore,
-            owner=owner,
-            max_body_bytes=max_body_bytes,
-        )
-        self.intake.add(inbox)
-        self.runtime.secrets[inbox] = Secrets(inbox.load, inbox.use_fake, is_outbound=True)
-        return inbox
-
-    def outbox(
-        self,
-        name: str,
-        url_or_sink: str | Sink | None = None,
-        *,
-        secret: str | Sequence[str] | None = None,
-        on_failure: Literal["block", "skip"] = "block",
-        options: Mapping[str, Any] | None = None,
-        **limits: Unpack[LimitOptions],
-    ) -> Topic:
-        """Create a transactional outbox. ``topic.publish(db, type, data)`` sends a message after the commit.
-
-        Args:
-            name: Stored with each message, so it must not change after deployment.
-            url_or_sink: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/EXCHANGE``, ``nats://HOST/SUBJECT``, an HTTP URL
-                that receives CloudEvents signed as Standard Webhooks, or your own
-                :class:`landed.outbox.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
-            secret: The ``whsec_…`` signing secret for HTTP, or several during a rotation. By default,
-                ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
-            on_failure: What a message that cannot be delivered does to later messages with its key.
-                ``"block"`` holds them until an operator resolves the incident. ``"skip"`` discards the
-                message, opens an incident, and continues.
-            options: Keyword arguments for the broker's client, such as ``ssl_context``.
-            limits: ``retries`` (39), ``backoff`` (about 1 second), ``timeout`` (20 seconds) and
-                ``concurrency`` (16 per worker process; 1 for a synchronous sink).
-
-        Raises:
-            ConfigurationError: An argument is invalid. A missing URL or secret is reported at startup.
-        """
-        topic = Topic(
-            self.runtime,
-            name,
-            url_or_sink,
-            secret=secret,
-            on_failure=on_failure,
-            limits=limits,
-            options=options,
-            connect=partial(create_sink, f"Outbox {name}", options),
-        )
-        self.runtime.check_not_started(name)
-        if self._topics.setdefault(name, topic) is not topic:
-            raise ConfigurationError(f"Outbox {name} is declared twice. Rename one of them.")
-        self.runtime.declarations.append(topic.declare)
-        self.runtime.secrets[topic] = Secrets(topic.load, topic.use_fake, is_outbound=True)
-        return topic
-
-    def _register(self, function: Effect[Any] | Job[Any]) -> None:
-        name = function.name
-        self.runtime.check_not_started(name)
-        if name in self._effects or name in self._jobs:
-            raise ConfigurationError(f"Two functions are called {name}. Give one another name=.")
-        self.runtime.declarations.append(function.declare)
-
-    # --- Pages that work without a network --------------------------------------------------------
-
     def browser_sync(
         self,
         *,
@@ -865,21 +569,6 @@ class Landed:
         return self._feed.on(
             events, name=name, aliases=aliases, from_start=from_start, limits=limits
         )
-
-    def on_incident(self, function: F) -> F:
-        """Register a function that a worker calls for a new incident, for example to page an operator.
-
-        It is called at the first, tenth, hundredth (and so on) occurrence of one cause, and is
-        retried if it raises.
-
-        Args:
-            function: A ``def`` or ``async def`` that takes the incident as a dict, in the format of
-                ``landed incidents list --json``.
-        """
-        self.runtime.check_not_started(getattr(function, "__name__", repr(function)))
-        hook = IncidentHook(self.runtime, function)
-        self.runtime.declarations.append(lambda registry: registry.alert_sinks.append(hook))
-        return function
 
     async def start(self) -> None:
         """Load secrets, validate all registrations and create missing tables. Starts no worker.

@@ -18,7 +18,7 @@ from landed.idempotency.once import OnceFunction
 _LOGGER: Final = logging.getLogger("landed")
 
 
-def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., Any]:
+def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Any:
     """Build the callable that ``@landed.once`` returns."""
     if "django" in sys.modules:
         from landed.django import views
@@ -59,7 +59,7 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., 
     wrapper: Any = call_async if inspect.iscoroutinefunction(function) else call
     if "fastapi" not in sys.modules or once.store.has_implicit_session:
         wrapper.__signature__ = once.signature
-        return wrapper  # type: ignore[no-any-return]
+        return wrapper
     from landed.fastapi.once import make_endpoint
 
     return make_endpoint(once, caller, wrapper)
