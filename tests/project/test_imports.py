@@ -44,5 +44,7 @@ assert not [name for name in sys.modules if name.startswith("landed.log")]
 def test_routes_webhooks_the_dashboard_and_the_worker_do_not_import_the_log(tmp_path):
     (tmp_path / "shop.py").write_text(APPLICATION)
     command = [sys.executable, "-c", SCRIPT]
-    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    ran = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False
+    )
     assert ran.returncode == 0, ran.stderr
