@@ -117,7 +117,7 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
     async with door(db, cloudevents(), note=note) as at:
         # What opens and beats is not what is killed here.
         at.intake.verifier()
-        at.intake._do_chores = lambda: None  # type: ignore[method-assign]
+        at.intake._start_maintenance = lambda: None  # type: ignore[method-assign]
         _arm(at.runtime.engine, kill)
 
         async def deliver(wanted: Mapping[str, Any]) -> None:

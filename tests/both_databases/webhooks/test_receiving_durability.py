@@ -44,7 +44,7 @@ class Gate:
 async def ready(at: Door) -> None:
     """What is done once per process is done."""
     at.intake.verifier()
-    at.intake._do_chores = lambda: None  # type: ignore[method-assign]
+    at.intake._start_maintenance = lambda: None  # type: ignore[method-assign]
 
 
 @contextmanager
