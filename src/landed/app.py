@@ -47,7 +47,7 @@ from landed.inbox.releases import record_release
 from landed.inbox.source import Intake
 from landed.ops.worker import Worker, create_worker
 from landed.registrations import Registrations
-from landed.views import check_routes, refuse_routed, view
+from landed.views import check_not_routed, check_routes, view
 from landed.worker.functions import LimitOptions
 from landed.worker.loops import GRACE_S
 from landed.worker.registry import Registry
@@ -250,7 +250,7 @@ class Landed(Registrations):
                 )
                 if bound is not None:
                     return bound
-            refuse_routed(found, [*frame.f_globals.values(), *frame.f_locals.values()])
+            check_not_routed(found, [*frame.f_globals.values(), *frame.f_locals.values()])
             if name is not None and any(name == other.name for other in self._once.values()):
                 raise ConfigurationError(
                     f"Two functions are named {name}, so they would share responses. Give "

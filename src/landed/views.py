@@ -81,7 +81,7 @@ def _flask_exchange(once: OnceFunction, args: tuple[Any, ...], given: dict[str, 
     return find_exchange(once)
 
 
-def refuse_routed(function: Callable[..., Any], places: Iterable[object]) -> None:
+def check_not_routed(function: Callable[..., Any], places: Iterable[object]) -> None:
     """Check that no framework calls the undecorated function, as it does if ``once`` is above ``@app.post``.
 
     Args:
@@ -114,7 +114,7 @@ def check_routes(declared: Collection[OnceFunction], app: object) -> None:
         ConfigurationError: a route would not be idempotent.
     """
     for once in declared:
-        refuse_routed(once.function, [app])
+        check_not_routed(once.function, [app])
     if "fastapi" in sys.modules:
         from landed.fastapi.setup import check_app
 

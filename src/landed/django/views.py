@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Any, Final, cast
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
+from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import (
     BadRequest,
@@ -24,6 +25,8 @@ from django.core.exceptions import (
     SuspiciousOperation,
 )
 from django.core.handlers.exception import response_for_exception
+from django.db import connections
+from django.db.models import Model
 from django.http import Http404, HttpRequest, HttpResponse, HttpResponseBase, JsonResponse
 from django.http.multipartparser import MultiPartParserError
 from django.template import TemplateDoesNotExist, loader
@@ -34,7 +37,7 @@ from django.views import View
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected
 from landed.django.once import DjangoFunction
 from landed.django.requests import fingerprint_request, read_form_keys
-from landed.idempotency.checks import dependency_of, no_stream
+from landed.idempotency.checks import dependency_of, stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import is_anonymous
 from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, IdempotencyError, RejectionReason
@@ -59,8 +62,9 @@ _CLIENT_ERRORS: Final = (
 )
 _ACTIVE: Final = "_landed_is_active"
 _OPERATION: Final = "_landed_operation"
-_CHECKED_OBJECT: Final = ("landed-checked-object", "1")
-"""Stored with the response and never sent: the original request called ``get_object()``."""
+_CHECKED: Final = "landed-checked-object"
+"""Stored with the response and never sent: an object whose permissions the original request checked."""
+_GET_OBJECT: Final = "get_object"
 _PAGE: Final = (
     '<!doctype html><html lang="en"><meta charset="utf-8">'
     '<meta name="viewport" content="width=device-width"><title>{0}</title><main><h1>{0}</h1><p>{1}</p></main>'
@@ -321,7 +325,8 @@ class _Exchange:
         self._request, self._raw = request, _unwrap(request)
         self._response: Any = None
         self._given: dict[str, Any] = {}
-        self._has_form_key = self._has_checked_object = False
+        self._has_form_key = False
+        self._checked: list[str] = []
 
     def run(self, given: dict[str, Any], arguments: dict[str, Any]) -> Any:
         """Return the view's response, the stored response, or a rejection."""
@@ -329,10 +334,11 @@ class _Exchange:
         options: dict[str, Any] = {"http": self} if isinstance(once, DjangoFunction) else {}
         try:
             identity = self._identify(arguments)
-            self._observe_get_object()
+            self._observe_object_checks()
             vars(self._raw)[_ACTIVE] = True
             result = once.run(identity, given, self._render, self._render_error, **options)
         except Rejected as rejection:
+            self._roll_back_other_databases()
             return self._send(self._reject(rejection))
         finally:
             vars(self._raw).pop(_ACTIVE, None)
@@ -391,20 +397,27 @@ class _Exchange:
     def _render_error(self, error: Exception) -> StoredResponse | None:
         if isinstance(error, IdempotencyError) or is_transient(error):
             return None
-        if isinstance(error, Rejected):
-            return self._record(self._reject(error))
-        response = self._handle(error)
+        response = self._reject(error) if isinstance(error, Rejected) else self._handle(error)
+        if isinstance(error, Rejected) or self._catcher == _Exchange._catcher:
+            self._roll_back_other_databases()
         return None if response is None else self._record(response)
+
+    def _roll_back_other_databases(self) -> None:
+        """Roll back the other blocks of ``ATOMIC_REQUESTS``, which the exception no longer reaches."""
+        own = self._once.alias if isinstance(self._once, DjangoFunction) else None
+        for db in connections.all(initialized_only=True):
+            if db.alias != own and db.in_atomic_block and self.is_atomic(db.alias):
+                db.set_rollback(True)
 
     def _record(self, response: Any) -> StoredResponse:
         if response.streaming:
-            raise no_stream(self._once.function)
+            raise stream_error(self._once.function)
         if callable(getattr(response, "render", None)):
             for hook in self._middleware("process_template_response"):
                 response = hook(self._raw, response)
             response = response.render()
         self._response = response
-        headers = [*response.items(), *([_CHECKED_OBJECT] if self._has_checked_object else [])]
+        headers = [*response.items(), *((_CHECKED, each) for each in dict.fromkeys(self._checked))]
         return StoredResponse.of_headers(response.status_code, response.content, headers)
 
     def _to_response(self, returned: Any) -> Any:
@@ -431,36 +444,54 @@ class _Exchange:
             return []
         return _load_hooks(tuple(settings.MIDDLEWARE), name)
 
-    def _observe_get_object(self) -> None:
-        if (get_object := getattr(self._view, "get_object", None)) is None:
-            return
+    def _observe_object_checks(self) -> None:
+        """Record the object permissions that the handler checks, so that a retry can check them too."""
+        view = self._view
+        get_object = getattr(view, "get_object", None)
+        check = getattr(view, "check_object_permissions", None)
 
-        def observed(*args: Any, **given: Any) -> Any:
-            found = get_object(*args, **given)
-            self._has_checked_object |= not args and not given
+        def observe_get_object(*args: Any, **given: Any) -> Any:
+            before, found = len(self._checked), get_object(*args, **given)  # type: ignore[misc]
+            if not args and not given:
+                self._checked[before:] = [_GET_OBJECT]
             return found
 
-        self._view.get_object = observed
+        def observe_check(request: Any, obj: Any) -> None:
+            check(request, obj)  # type: ignore[misc]
+            # The browsable API also checks other methods, to decide which forms to show.
+            if isinstance(obj, Model) and obj.pk is not None and request is self._request:
+                self._checked.append(
+                    json.dumps([obj._meta.label, obj._state.db, obj.pk], default=str)
+                )
+
+        if get_object is not None:
+            view.get_object = observe_get_object
+        if check is not None:
+            view.check_object_permissions = observe_check
 
     # --- Retries and rejections -----------------------------------------------------------------
 
     def _replay(self, stored: StoredResponse) -> Any:
-        if _CHECKED_OBJECT in stored.headers:
-            self._check_object()
         response = HttpResponse(stored.body, stored.content_type or None, stored.status)
         if not stored.content_type:
             del response["Content-Type"]
         for name, value in stored.headers:
-            if (name, value) != _CHECKED_OBJECT:
+            if name == _CHECKED:
+                self._check_object(value)
+            else:
                 response[name] = value
         if "Location" in response:
             response.url = response["Location"]  # as on a redirect, which tests read
         return response
 
-    def _check_object(self) -> None:
-        """Check the object permissions, which a generic view checks inside its handler."""
+    def _check_object(self, checked: str) -> None:
         try:
-            self._view.get_object()
+            if checked == _GET_OBJECT:
+                self._view.get_object()
+            else:
+                label, alias, pk = json.loads(checked)
+                found = apps.get_model(label)._base_manager.using(alias).get(pk=pk)
+                self._view.check_object_permissions(self._request, found)
         except Exception as e:
             is_missing = isinstance(e, Http404 | ObjectDoesNotExist)
             status = 404 if is_missing else getattr(e, "status_code", 500)
@@ -544,7 +575,7 @@ class _NinjaExchange(_Exchange):
     def _to_response(self, returned: Any) -> Any:
         operation = vars(self._raw)[_OPERATION]
         if getattr(operation, "stream_format", None):
-            raise no_stream(self._once.function)
+            raise stream_error(self._once.function)
         temporal = self._given.get(operation.signature.response_arg or "")
         if temporal is None:
             temporal = operation.api.create_temporal_response(self._raw)

@@ -33,7 +33,7 @@ from landed._internal.errors import (
     Rejected,
 )
 from landed._internal.fingerprint import digest_parts
-from landed.idempotency.checks import no_stream
+from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import is_held
 from landed.idempotency.locks import KeyQueue
@@ -275,7 +275,7 @@ class Exchange:
             return
         if message.get("more_body"):
             if self.has_started:
-                raise no_stream(route.once.function)
+                raise stream_error(route.once.function)
             return
         # Background tasks start when this call returns. They need the commit and open dependencies.
         tasks = self.tasks if self.returned is None else self.returned.background

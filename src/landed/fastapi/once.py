@@ -39,7 +39,7 @@ from landed.fastapi.setup import (
     missing_install,
     response_class_of_route,
 )
-from landed.idempotency.checks import dependency_of, kinds_of, no_stream, response_class_of
+from landed.idempotency.checks import dependency_of, kinds_of, response_class_of, stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import has_written_to_sqlite
 from landed.idempotency.once import OnceFunction, missing_session, unwrap_session
@@ -143,7 +143,7 @@ def make_endpoint(
     """
     for kind in kinds_of(once.returns):
         if isinstance(kind, type) and issubclass(kind, STREAMS):
-            raise no_stream(once.function)
+            raise stream_error(once.function)
     check_response_class(once.function, response_class_of(once.function))
     route = (_AggregateRoute if once.writes_events else _SessionRoute)(once, caller)
     endpoint = route.endpoint(direct)
@@ -475,7 +475,7 @@ class _SessionRoute(_Route):
     def _returned(self, exchange: Exchange, value: Any) -> Any:
         exchange.has_returned = True
         if isinstance(value, STREAMS):
-            raise no_stream(self.once.function)
+            raise stream_error(self.once.function)
         if isinstance(value, Response):
             exchange.returned = value
         if self.once.opens_session:
@@ -558,7 +558,7 @@ class _Renderer:
     def render(self, returned: Any) -> StoredResponse:
         response = returned if isinstance(returned, Response) else self._serialize(returned)
         if isinstance(response, STREAMS):
-            raise no_stream(self._function)
+            raise stream_error(self._function)
         self.response = response
         headers = response.headers.items()
         return self._exchange.to_stored(response.status_code, bytes(response.body), headers)

@@ -24,7 +24,7 @@ from landed.fastapi.exchange import (
     record_session,
     reject_other_session,
 )
-from landed.idempotency.checks import no_stream
+from landed.idempotency.checks import stream_error
 from landed.idempotency.held import record_changes
 from landed.idempotency.key_store import KeyStore, is_anonymous
 from landed.idempotency.models import database_busy, parse_path_key
@@ -152,7 +152,7 @@ def response_class_of_route(route: Any) -> Any:
 def check_response_class(function: Callable[..., Any], kind: Any) -> None:
     """Raise ``ConfigurationError`` if a response class streams."""
     if isinstance(kind, type) and issubclass(kind, STREAMS):
-        raise no_stream(function, by=f"response_class={kind.__name__}")
+        raise stream_error(function, by=f"response_class={kind.__name__}")
 
 
 def _routes(router: Any) -> Iterable[Any]:

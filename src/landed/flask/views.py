@@ -31,7 +31,7 @@ from landed._internal.errors import (
     is_final,
 )
 from landed._internal.fingerprint import digest_parts
-from landed.idempotency.checks import no_stream
+from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, BodyDigest, database_busy
 from landed.idempotency.once import OnceFunction
@@ -505,7 +505,7 @@ def _to_stored(once: OnceFunction, response: Any) -> StoredResponse:
     # Flask wraps an HTTPException's body in an iterator too, but with a known length.
     if response.direct_passthrough or (response.is_streamed and response.content_length is None):
         response.close()
-        raise no_stream(once.function)
+        raise stream_error(once.function)
     return StoredResponse.of_headers(response.status_code, response.get_data(), response.headers)
 
 

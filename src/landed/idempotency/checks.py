@@ -129,11 +129,11 @@ def check(
     if is_stream or any(
         kind in _STREAMS or getattr(kind, "streaming", 0) is True for kind in kinds
     ):
-        raise no_stream(function)
+        raise stream_error(function)
     _check_return(function, required_type)
 
 
-def no_stream(function: Callable[..., Any], *, by: str = "") -> ConfigurationError:
+def stream_error(function: Callable[..., Any], *, by: str = "") -> ConfigurationError:
     """Build the error for a streaming response.
 
     ``by`` is the route setting that causes it, if any.

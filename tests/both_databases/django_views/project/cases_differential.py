@@ -216,6 +216,11 @@ def replace(owner, name, value):
 @pytest.mark.parametrize(
     ("sabotage", "name", "failure"),
     [
+        (
+            replace(once.HeldAtomic, "_isolate", lambda _, execute, *rest: execute(*rest)),
+            "function-autocommit-write.catch.write-created",
+            "first request",
+        ),
         (protect_dispatch, "on_dispatch-autocommit-write-created", "retry: authentication"),
         (
             replace(views._NinjaExchange, "_to_response", lambda _, r: views.JsonResponse(r.value)),

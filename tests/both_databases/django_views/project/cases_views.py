@@ -17,8 +17,8 @@ from django import forms
 from django.contrib.auth.decorators import login_required, permission_required
 from django.core.files.uploadedfile import SimpleUploadedFile
 from django.core.handlers.asgi import ASGIHandler
-from django.db import IntegrityError, connection, transaction
-from django.http import HttpResponse, JsonResponse, StreamingHttpResponse
+from django.db import IntegrityError, connection, connections, transaction
+from django.http import Http404, HttpResponse, JsonResponse, StreamingHttpResponse
 from django.shortcuts import redirect, render
 from django.test import Client, RequestFactory
 from django.urls import path
@@ -29,6 +29,7 @@ from ninja.testing import TestClient
 from rest_framework import parsers, serializers, viewsets
 from rest_framework.decorators import api_view, parser_classes
 from rest_framework.response import Response
+from rest_framework.views import APIView
 from sqlalchemy import Engine, event
 from store import access
 from store.effects import landed, restock
@@ -323,6 +324,20 @@ def test_a_retry_checks_object_permissions_but_survives_a_deletion(route):
     assert summary(delete(), delete()) == [(204, "false"), (204, "true")]
 
 
+def test_a_retry_repeats_an_explicit_check_of_object_permissions(route):
+    class Like(APIView):
+        @landed.once
+        def post(self, request):
+            self.check_object_permissions(request, Row.objects.get(name="tea"))
+            return Response()
+
+    Row.objects.create(name="tea")
+    send = route(Like.as_view())
+    assert summary(send(), send()) == [(200, "false"), (200, "true")]
+    Row.objects.update(owner="bob")
+    assert summary(send()) == [(403, None)]
+
+
 def test_a_response_that_changes_after_it_was_stored_is_never_sent(route):
     class Filtered(Rows):
         def create(self, request):
@@ -512,6 +527,35 @@ def test_using_selects_the_database_and_other_writes_are_reported(route, caplog)
     assert (len(names("other")), "writes to the database" in caplog.text) == (1, False)
     route(landed.once(view))()
     assert "writes to the database 'other'" in caplog.text
+
+
+def test_a_raised_error_rolls_back_every_atomic_request(route, monkeypatch):
+    @landed.once
+    def view(request):
+        Row.objects.using("other").create(name="tea")
+        raise Http404
+
+    monkeypatch.setitem(connections["other"].settings_dict, "ATOMIC_REQUESTS", True)
+    assert (route(view)().status_code, names("other")) == (404, [])
+
+
+@pytest.mark.parametrize("has_written", [False, True])
+def test_a_deadlock_asks_for_a_retry(route, has_written):
+    @api_view(["POST"])
+    @landed.once
+    def view(request):
+        if has_written:
+            add(request)
+        with connection.cursor() as cursor:
+            cursor.execute(statements.pop())
+        return Response()
+
+    if connection.vendor != "postgresql":
+        pytest.skip("SQLite has no deadlocks")
+    statements = ["select 1", "do $$ begin raise deadlock_detected; end $$"]
+    send = route(view)
+    assert summary(send(), send()) == [(503, None), (200, "false")]
+    assert len(names()) == has_written
 
 
 def test_a_task_runs_once_for_each_key():
