@@ -11,8 +11,9 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple, TypeVar
 from weakref import WeakValueDictionary
 
+from asgiref.sync import SyncToAsync
 from django.conf import settings
-from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
+from django.db import DEFAULT_DB_ALIAS, Error, close_old_connections, connections, transaction
 from django.db.backends.signals import connection_created
 from django.urls import get_resolver
 from sqlalchemy import Connection, Engine, delete, false
@@ -217,6 +218,10 @@ class DjangoRuntime(Runtime):
                 yield
         finally:
             connections.close_all()  # the thread may end, and Django's pool would lose them
+
+    def after_async_call(self) -> None:
+        # The async ORM runs on this shared thread, where a broken connection would stay forever.
+        SyncToAsync.single_thread_executor.submit(close_old_connections)
 
 
 @dataclass(frozen=True)

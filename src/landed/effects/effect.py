@@ -750,7 +750,10 @@ async def _invoke(
         else await on_thread(partial(runtime.call_in_context, call), name=f"landed {function.name}")
     )
     while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
-        returned = await returned
+        try:
+            returned = await returned
+        finally:
+            runtime.after_async_call()
     return returned
 
 

@@ -294,6 +294,9 @@ class Runtime:
         with self.application_context():
             return function(*args)
 
+    def after_async_call(self) -> None:
+        """Release what an async effect has left open. This must not block."""
+
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
         """Return the session among the positional arguments of ``name``, and the other arguments."""
         if not args or not hasattr(args[0], "flush"):

@@ -13,18 +13,20 @@ from tests.support import forked
 
 PROJECT = Path(__file__).with_name("project")
 PYTHON = os.environ.get("LANDED_TEST_DJANGO_PYTHON", sys.executable)
-WITHOUT_KILLS = ["-k", "not killed"]
+PSYCOPG2 = "leads_to or current_transaction or foreign_key or deadlock or HarnessIn"
+SLOW = "savepoints_never or timeout or asgi or async_effect or killed_in_atomic or dry_run"
 
 
 @pytest.mark.parametrize(
     ("driver", "arguments"),
     [
         pytest.param("memory", ["cases_rolled_back.py", "--nomigrations"], id="sqlite-memory"),
-        pytest.param("sqlite", ["cases_committed.py"], id="sqlite"),
-        pytest.param("psycopg", [], id="postgres"),
-        pytest.param("psycopg2", WITHOUT_KILLS, id="postgres-psycopg2"),
-        pytest.param("psycopg2", ["-k", "killed"], id="postgres-kills2", marks=pytest.mark.long),
-        pytest.param("sqlite", ["cases_rolled_back.py"], id="sqlite-file", marks=pytest.mark.long),
+        pytest.param("sqlite", ["cases_committed.py", "-k", f"not ({SLOW})"], id="sqlite"),
+        pytest.param("psycopg", ["cases_committed.py"], id="postgres"),
+        pytest.param("psycopg2", ["-k", PSYCOPG2], id="postgres-psycopg2"),
+        pytest.param("sqlite", [], id="sqlite-all", marks=pytest.mark.long),
+        pytest.param("psycopg", [], id="postgres-all", marks=pytest.mark.long),
+        pytest.param("psycopg2", [], id="postgres-psycopg2-all", marks=pytest.mark.long),
     ],
 )
 def test_the_cases_pass(driver, arguments, tmp_path, request):

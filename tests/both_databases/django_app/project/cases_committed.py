@@ -15,6 +15,7 @@ from datetime import timedelta
 import httpx
 import pytest
 from django.contrib.auth.models import Permission, User
+from django.core import mail
 from django.core.asgi import get_asgi_application
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
@@ -30,6 +31,19 @@ from landed.testing.app_harness import _expire_leases
 
 pytestmark = pytest.mark.django_db(transaction=True, databases="__all__")
 ADMIN = "/admin/landed/incident/"
+
+
+@pytest.fixture(autouse=True)
+def _pool_as_in_production(monkeypatch):
+    """Reuse connections between handlers, which Landed avoids under Django's test runner."""
+    landed.runtime._reset()
+    with monkeypatch.context() as patched:
+        patched.delattr(mail, "outbox")
+        engine = landed.runtime.engine
+    yield
+    asyncio.run(landed.close())
+    engine.dispose()  # the test may have reset the runtime
+    landed.runtime._reset()
 
 
 def work(until=lambda: True):
@@ -216,6 +230,31 @@ def test_a_timeout_stops_a_job_at_its_next_query():
     assert (count("slow"), len(incidents())) == (0, 1)
 
 
+@pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has one writer")
+def test_a_deadlock_does_not_use_up_a_retry():
+    effects.deadlocked.later(order := new_order())
+    work()
+    assert (count("deadlocked"), effects.deadlocked.get_sync(order).state) == (1, "done")
+
+
+def test_an_async_effect_does_not_inherit_a_broken_connection():
+    for order in (1, 2):
+        effects.read_async.later(order)
+        work()
+        assert effects.read_async.get_sync(order).succeeded
+
+
+def test_a_dry_run_rolls_back_orm_writes_and_drops_commit_hooks(admin_client):
+    deliver("trial", how="fine", order=(order := new_order()))
+    work()
+    found = admin_client.get(f"{ADMIN}0/api/find?q=evt_{order}").json()["found"]
+    url = f"{ADMIN}0/api/handled/{found[0]['event']}"
+    assert admin_client.post(url, {}, "application/json").json()["failures"] == []
+    expire.later(order)
+    work()
+    assert (count("fine"), count("hook"), count("job")) == (1, 1, 1)
+
+
 def manage(*arguments):
     command = [sys.executable, "-m", "django", *arguments]
     return subprocess.run(command, timeout=100, check=False, capture_output=True, text=True)
@@ -262,6 +301,7 @@ def test_run_sync_twice_writes_one_row():
     order = new_order()
     assert len({landed.run_sync(ship, key="k", order=order) for _ in range(2)}) == 1
     assert count("task") == 1
+    assert asyncio.run(landed.purge_responses(timedelta(0))) == 1
 
 
 def test_the_admin_applies_permissions_and_csrf():
@@ -317,10 +357,15 @@ def test_flush_empties_the_tables_only_after_the_confirmation(monkeypatch):
     assert len(calls) == 2
 
 
+def test_the_migration_can_be_reversed_and_applied_again():
+    expire.later(1)
+    call_command("migrate", "landed", "zero", verbosity=0)
+    call_command("migrate", "landed", verbosity=0)
+    landed.runtime._reset()
+    assert expire.later(1).created
+
+
 def test_using_puts_the_tables_and_the_transaction_on_another_database():
-    call_command("migrate", "landed", "zero", database="other", verbosity=0)
-    assert not [n for n in connections["other"].introspection.table_names() if "landed" in n]
-    call_command("migrate", "landed", database="other", verbosity=0)
     second = Landed("second", using="other", auto_migrate=False)
     failures = [ZeroDivisionError]
 

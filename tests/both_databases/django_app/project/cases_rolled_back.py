@@ -100,7 +100,7 @@ def test_a_webhook_from_the_test_client_is_rolled_back_with_the_test(db, client,
 def test_the_project_has_no_missing_migration_and_can_be_dumped():
     call_command("makemigrations", "landed", check=True, dry_run=True, verbosity=0)
     call_command("dumpdata", "landed", "--all", stdout=(out := io.StringIO()))
-    assert out.getvalue() == "[]"
+    assert out.getvalue().strip() == "[]"
     # When this fails, add a migration that calls tables.migrate.
     assert [one.newest for one in tables.TABLE_SETS] == [1, 1]
 

@@ -12,6 +12,8 @@ SQLITE = {"ENGINE": "django.db.backends.sqlite3", "OPTIONS": {"transaction_mode"
 if DRIVER.startswith("psycopg"):
     MAIN = {"ENGINE": "django.db.backends.postgresql", "NAME": NAME, "TEST": {"NAME": NAME}}
     MAIN |= {"HOST": os.environ["PGHOST"], "USER": os.environ["PGUSER"]}
+    if os.environ.get("POOL"):
+        MAIN["OPTIONS"] = {"pool": {"min_size": 1, "max_size": 4}, "server_side_binding": True}
 else:
     MAIN = {**SQLITE, "NAME": NAME, "TEST": {} if DRIVER == "memory" else {"NAME": NAME}}
 DATABASES = {

@@ -9,6 +9,7 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
+from asgiref.sync import sync_to_async
 from django.db import IntegrityError, connection, connections, transaction
 
 from landed import Landed
@@ -43,6 +44,24 @@ def refunded(result):
 @landed.effect()
 def doubtful(api, order: int):
     raise TimeoutError
+
+
+@landed.effect()
+async def read_async(api, order: int):
+    def break_connection():
+        connection.connection.close()
+
+    found = await Order.objects.acount()
+    await sync_to_async(break_connection)()
+    return found
+
+
+@landed.job(retries=0)
+def deadlocked(order: int):
+    Entry.objects.create(order_id=order, what="deadlocked")
+    if is_first_time("deadlocked"):
+        with connection.cursor() as cursor:
+            cursor.execute("DO $$ BEGIN RAISE deadlock_detected; END $$")
 
 
 @landed.job
