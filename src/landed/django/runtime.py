@@ -160,6 +160,10 @@ class DjangoRuntime(Runtime):
             self._reject_other_transactions()
         self.prepare()
         with self._connection() as conn:
+            is_registered = any(hook == self.notify for _, hook, _ in wrapper.run_on_commit)
+            # A test may count its on_commit functions.
+            if wrapper.in_atomic_block and not is_registered and not _is_isolated(wrapper):
+                wrapper.on_commit(self.notify)
             return work(self._begin(self.app_context.on(conn), "local"))
 
     def query_sync(self, work: Callable[[AppConnection], R]) -> R:

@@ -148,6 +148,21 @@ def test_later_and_cancel_belong_to_the_current_transaction(refunds):
     assert (count("job"), expire.get_sync(committed).state) == (1, "done")
 
 
+def test_workers_are_woken_once_and_only_after_a_commit(monkeypatch):
+    woken = []
+    monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: woken.append(1))
+    with transaction.atomic():
+        with suppress(ZeroDivisionError), transaction.atomic():
+            expire.later(1)
+            raise ZeroDivisionError
+        expire.later(2)
+        expire.later(3)
+        assert woken == []
+    assert woken == [1]
+    expire.later(4)
+    assert woken == [1, 1]
+
+
 def test_a_rollback_of_the_first_transaction_does_not_undo_the_startup(refunds):
     with transaction.atomic(), borrow("default") as conn:
         schema = "landed." if connection.vendor == "postgresql" else ""
