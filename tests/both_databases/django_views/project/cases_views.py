@@ -20,7 +20,7 @@ from django.core.handlers.asgi import ASGIHandler
 from django.db import IntegrityError, connection, connections, transaction
 from django.http import Http404, HttpResponse, JsonResponse, StreamingHttpResponse
 from django.shortcuts import redirect, render
-from django.test import Client, RequestFactory
+from django.test import AsyncClient, Client, RequestFactory
 from django.urls import path
 from django.utils.decorators import method_decorator
 from django.views import View, generic
@@ -30,7 +30,8 @@ from rest_framework import parsers, serializers, viewsets
 from rest_framework.decorators import api_view, parser_classes
 from rest_framework.response import Response
 from rest_framework.views import APIView
-from sqlalchemy import Engine, event
+from sqlalchemy import Engine, create_engine, event, text
+from sqlalchemy.orm import Session
 from store import access
 from store.effects import landed, restock
 from store.models import Row
@@ -147,6 +148,31 @@ def test_a_view_takes_an_aggregate(route):
     send = partial(route(view, "<card>"), url="/c1")
     assert [each.json()["cents"] for each in (send(), send(), send(key="2"))] == [5, 5, 10]
     asyncio.run(cards.close())
+
+
+def test_a_view_takes_a_sqlalchemy_session(route, tmp_path):
+    engine = create_engine(f"sqlite:///{tmp_path}/own.sqlite")
+
+    @Landed("own", engine, caller="anonymous").once
+    def view(request, db: Session):
+        return JsonResponse({"number": db.scalar(text("select random()"))})
+
+    send = route(view)
+    assert send().json() == send().json() != send(method="get", key=None).json()
+    engine.dispose()
+
+
+@pytest.mark.django_db
+def test_an_async_view_works_with_the_async_client_in_a_test_case(route):
+    @landed.once
+    async def view(request):
+        await Row.objects.acreate(name="tea")
+        return HttpResponse(status=201)
+
+    route(view)
+    post, headers = async_to_sync(AsyncClient().post), {**ANN, "Idempotency-Key": "1"}
+    sent = [post("/rows", {"a": 1}, "application/json", headers=headers) for _ in range(2)]
+    assert (summary(*sent), names()) == ([(201, "false"), (201, "true")], ["tea"])
 
 
 # --- Forms and uploads --------------------------------------------------------------------------
@@ -267,6 +293,24 @@ def test_a_raw_body_is_not_held_in_memory(content_type):
         tracemalloc.stop()
     assert response.content == b'{"size": 20000000}'
     assert peak < size / 4
+
+
+@pytest.mark.parametrize("is_read_before", [False, True])
+def test_a_raw_upload_to_drf_is_fingerprinted(route, is_read_before):
+    class Upload(APIView):
+        parser_classes = (parsers.FileUploadParser,)
+
+        def check_permissions(self, request):
+            assert not is_read_before or request.data
+
+        @landed.once
+        def put(self, request, filename):
+            return Response(describe(request.data["file"]))
+
+    put = partial(route(Upload.as_view(), "<filename>"), url="/a.bin", method="put")
+    first, *others = (put(content) for content in (b"1", b"1", b"2"))
+    assert summary(*others) == [(200, "true"), (422, None)]
+    assert first.json() == {"sha256": hashlib.sha256(b"1").hexdigest()}
 
 
 def test_the_body_of_a_put_counts_although_django_does_not_parse_it():
