@@ -148,5 +148,9 @@ def command(arguments: tuple[str, ...]) -> None:
     """Run Landed's worker and its operator commands."""
     from landed.cli.app import run  # noqa: PLC0415  # slow to import
 
+    if arguments[:1] == ("dev",):
+        raise click.UsageError(
+            "With Flask, set LANDED_DEV=1, then start `flask run` and `flask landed worker`."
+        )
     with patch.dict(os.environ, LANDED_APP=f"{__name__}:{current_landed.__name__}"):
         raise SystemExit(run(list(arguments) or ["--help"], name="flask landed"))

@@ -374,11 +374,13 @@ class _TeardownMiddleware:
                 with self._app_context():
                     replacement = exchanges[0].finish(can_wait=False)
                 if replacement is not None:
+                    getattr(body, "close", list)()
                     replacement.headers.extend(exchanges[0].added_headers(deferred[-1][1]))
                     return replacement(environ, start_response)
             start_response(*deferred[-1])
             return body
         finally:
+            environ.pop(_WAITING, None)  # an inner generator would dispatch the request only later
             if exchanges and exchanges[0].is_open:
                 with self._app_context():
                     exchanges[0].close()

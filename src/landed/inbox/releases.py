@@ -87,8 +87,8 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     store_subjects(conn, registry.key_subjects)
     if declared and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
         _LOG.warning(
-            "Enqueued work will wait, because no worker has ever run. Call landed.install(app), or "
-            "start `landed worker MODULE:APP` beside this process."
+            "Enqueued work will wait, because no worker has ever run. Start `landed worker MODULE:APP`, "
+            "`flask landed worker` or `manage.py landed worker`. With FastAPI, call landed.install(app)."
         )
 
 

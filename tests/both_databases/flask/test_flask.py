@@ -316,6 +316,20 @@ def test_a_test_session_on_an_outer_transaction_works(shop):
     assert shop.rows() == []
 
 
+def test_a_generator_as_inner_middleware_still_gets_its_response(small_shop):
+    shop, app = small_shop, Flask("shop")
+    app.config["SQLALCHEMY_DATABASE_URI"] = "sqlite://"
+    app.teardown_request(lambda _: shop.db.session.commit())
+    app.post("/", endpoint="place")(shop.landed.once(lambda: str(shop.add("tea").id)))
+    inner = app.wsgi_app
+    app.wsgi_app = lambda *args: (yield from inner(*args))
+    shop.db.init_app(app)
+    shop.landed.init_app(app)
+    with app.app_context():
+        shop.db.create_all()
+    assert [app.test_client().post("/", headers=KEY).text for _ in range(2)] == ["1", "1"]
+
+
 def test_a_scoped_session_without_flask_sqlalchemy_is_the_views_session(url):
     engine = create_engine(url)
     sessions, app = scoped_session(sessionmaker(engine)), Flask("shop")
