@@ -36,7 +36,7 @@ from landed.idempotency.guard import StoredResponse
 from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, BodyDigest, database_busy
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-from landed.worker.transactions import commit_session, in_managed_transaction
+from landed.worker.transactions import in_managed_transaction
 
 Caller = Callable[..., Any] | str
 
@@ -186,7 +186,8 @@ class Exchange:
         with self._cleanup:
             session = self._open_session(once)
             yield {once.session: session}
-            commit_session(session)
+            if session.in_transaction():
+                session.commit()
 
     def _open_session(self, once: OnceFunction) -> Session:
         if once.store.scoped is not None:

@@ -337,12 +337,14 @@ def test_a_scoped_session_without_flask_sqlalchemy_is_the_views_session(url):
     landed = Landed("shop", sessions, caller="anonymous")
     landed.init_app(app)
 
-    @app.post("/")
+    @app.route("/", methods=["GET", "POST"])
     @landed.once
     def place(db: Session):
+        db.connection()
         return {"is_same": db is sessions()}
 
     assert app.test_client().post("/", headers=KEY).json == {"is_same": True}
+    assert app.test_client().get("/").json == {"is_same": True}
     engine.dispose()
 
 
