@@ -187,6 +187,7 @@ async def acme(
         else AppContext(db.app_context.name, db.app_context.digest_key, clock)
     )
     landed = Landed("shop", sessionmaker(db.engine))
+    landed.runtime.note = _note
     api = Api(worker_lives.RECIPIENT, "http://127.0.0.1:9" if far is None else far.url)
     api.contract = contract  # exactly this one, without the default status codes
     collect = add_effect(landed, api, "collect", send)
@@ -234,10 +235,15 @@ def add_effect(
     """Register an effect for ``FakeRecipients``, with the functions that its contract requires."""
     contract = provider.contract
 
+    async def trace(step: str, _info: object) -> None:
+        if step.endswith("send_request_headers.complete"):  # the body is not written yet
+            landed.runtime.note("crash_point", {"point": "crash-17"})
+
     @landed.effect(provider, name=name, key="{key}")
     async def effect(api: ApiClient, id: str = "", key: str = "", cents: int = 0) -> None:
         path = "/effects" if contract.key else "/effects?by=reference"
-        await api.post(path, content=canonical_json({"id": id, "key": key}))
+        body = canonical_json({"id": id, "key": key})
+        await api.post(path, content=body, extensions={"trace": trace})
 
     async def find(api: ApiClient, id: str, key: str, cents: int) -> object:
         response = await api.get(f"/effects/{api.key if contract.key else key}")

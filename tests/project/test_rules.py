@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from tests.project.test_words import text_files
+from tests.project.test_tidy import tracked
 
 ROOT = Path(__file__).parents[2]
 ROW = re.compile(r"^\| ([A-Z]{1,3}\d+) \| (.+) \| (`.+`) \|$", re.MULTILINE)
@@ -47,8 +47,8 @@ def test_nothing_cites_a_text_outside_the_repository() -> None:
     """A reader can look up every number that is named: it is a rule here, or a standard's name."""
     cited = [
         f"{path.relative_to(ROOT)}:{number}: {found.group()}"
-        for path in text_files()
-        if path != Path(__file__)
+        for path in tracked()
+        if path.suffix in (".py", ".md", ".toml", ".js", ".html") and path != Path(__file__)
         for number, line in enumerate(path.read_text(errors="replace").splitlines(), 1)
         for found in OUTSIDE.finditer(line)
         if found.group().upper() not in STANDARDS

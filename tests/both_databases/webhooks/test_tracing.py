@@ -71,7 +71,7 @@ def test_application_works_without_opentelemetry() -> None:
     """Guards against an optional package that everybody needs."""
     code = (
         "import sys; sys.modules['opentelemetry'] = None\n"
-        "from landed._internal import tracing\n"
+        "from landed._internal import instrumentation as tracing\n"
         "with tracing.span('landed.receive') as tell: tell(outcome='accepted')\n"
         "tracing.record_effect_enqueued(1, 'tell/1')"
     )
