@@ -341,6 +341,22 @@ def _close_on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
     entry.invalidate()
 
 
+def roll_back_failed_commits(engine: Engine) -> None:
+    """Release SQLite's write lock after a ``COMMIT`` that violates a deferred constraint.
+
+    SQLite leaves the transaction open, but SQLAlchemy returns the connection to the pool as it is.
+    """
+    dialect = engine.dialect
+    if dialect.name == "sqlite" and not event.contains(dialect, "handle_error", _end_failed_commit):
+        event.listen(dialect, "handle_error", _end_failed_commit)
+
+
+def _end_failed_commit(context: ExceptionContext) -> None:
+    conn, is_commit = context.connection, context.statement is None
+    if conn is not None and is_commit and isinstance(context.sqlalchemy_exception, IntegrityError):
+        conn.connection.rollback()
+
+
 def configure_sqlite(engine: Engine) -> None:
     """Configure a SQLite engine with WAL mode, full synchronization and a busy timeout.
 
@@ -364,6 +380,8 @@ def configure_sqlite(engine: Engine) -> None:
         cursor.close()
         if isinstance(connection, CancellableConnection):
             connection.watch_files()
+
+    roll_back_failed_commits(engine)
 
     @event.listens_for(engine, "begin")
     def _begin(conn: Connection) -> None:

@@ -35,6 +35,7 @@ from landed.db.connection import (
     forbid_use_after_fork,
     is_postgres,
     reconnect_after_fork,
+    roll_back_failed_commits,
 )
 from landed.db.drivers import (
     BridgedConnection,
@@ -92,6 +93,7 @@ def watch_engine(engine: Engine | AsyncEngine) -> None:
 def watch_errors(engine: Engine) -> None:
     """Install the listeners for failovers and cancelled statements. Repeating the call has no effect."""
     discard_read_only_connections(engine)
+    roll_back_failed_commits(engine)
     dialect = engine.dialect
     is_async_sqlite = dialect.name == "sqlite" and dialect.is_async
     if is_async_sqlite and not event.contains(dialect, "handle_error", _roll_back_cancelled):
