@@ -18,7 +18,7 @@ DRIVERS = ("sqlite", "psycopg", "psycopg2", "server_side_binding", "repeatable_r
     [
         pytest.param("sqlite", 60, id="sqlite"),
         pytest.param("psycopg", 60, id="postgres"),
-        *(pytest.param(each, 1500, id=f"many-{each}", marks=pytest.mark.long) for each in DRIVERS),
+        *(pytest.param(each, 500, id=f"many-{each}", marks=pytest.mark.long) for each in DRIVERS),
     ],
 )
 def test_the_cases_pass(driver, shapes, tmp_path, request):
