@@ -148,7 +148,7 @@ def make_endpoint(
     route = (_AggregateRoute if once.writes_events else _SessionRoute)(once, caller)
     endpoint = route.endpoint(direct)
     first, last = (
-        _parameter(name, Annotated[SkipJsonSchema[Any], Depends(dependency)]).replace(default=None)
+        _parameter(name, Annotated[SkipJsonSchema[Any], Depends(dependency)]).replace(default=None)  # type: ignore[misc]
         for name, dependency in (
             (_FIRST, route.first_dependency()),
             (_LAST, route.last_dependency()),
