@@ -13,7 +13,7 @@ from tests.support import forked
 
 PROJECT = Path(__file__).with_name("project")
 PYTHON = os.environ.get("LANDED_TEST_DJANGO_PYTHON", sys.executable)
-PSYCOPG2 = "leads_to or current_transaction or foreign_key or deadlock or HarnessIn"
+PSYCOPG2 = "leads_to or current_transaction or foreign_key or deadlock or 503 or HarnessIn"
 SLOW = "savepoints_never or timeout or asgi or async_effect or killed_in_atomic or dry_run"
 
 

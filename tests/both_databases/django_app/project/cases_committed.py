@@ -11,6 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 
 import httpx
 import pytest
@@ -250,6 +251,21 @@ def test_a_deadlock_does_not_use_up_a_retry():
     effects.deadlocked.later(order := new_order())
     work()
     assert (count("deadlocked"), effects.deadlocked.get_sync(order).state) == (1, "done")
+
+
+@pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
+def test_a_lost_connection_gives_a_503_and_is_replaced(client):
+    deliver("trial", how="fine", order=new_order())
+    with connection.cursor() as cursor:
+        cursor.execute(
+            "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity"
+            " WHERE datname = current_database() AND pid <> pg_backend_pid()"
+        )
+    headers, body = signed("trial", how="fine", order=new_order())
+    post = partial(client.post, "/landed/stripe", body, "application/json", headers=headers)
+    assert [post().status_code for _ in range(2)] == [503, 200]
+    work()
+    assert count("fine") == 2
 
 
 def test_an_async_effect_does_not_inherit_a_broken_connection():
