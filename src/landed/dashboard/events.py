@@ -117,6 +117,7 @@ class Events:
             return 404, {
                 "title": f"There is no webhook source {provider!r}. Available sources: {available}."
             }
+        receiving = await self._intake.app()  # loads the secret that signs the event
         id = f"evt_dev_{hashlib.sha256(key.encode()).hexdigest()[:12]}"
         if "data" in options:
             headers, body = source.provider.sign(type, options["data"], id)
@@ -130,9 +131,9 @@ class Events:
             headers, body = source.provider.sign_document(
                 type, payload, first.event_id if is_same else id, body=sent
             )
-        receiving = await self._intake.app()
         lines = {name.lower(): [value] for name, value in headers.items()}
-        response = await receiving.intake.receive(provider, lines, body)
+        # Under WSGI, this event loop ends with the request, and the receiver's tasks would too.
+        response = await asyncio.to_thread(receiving.intake.receive_sync, provider, lines, body)
         if isinstance(response, RejectedDelivery):
             return response.status, {"title": response.detail}
         (item,) = response.items

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
+from unittest.mock import AsyncMock
 
 import httpx
 import pytest
@@ -284,6 +285,18 @@ def test_a_dry_run_rolls_back_orm_writes_and_drops_commit_hooks(admin_client):
     expire.later(order)
     work()
     assert (count("fine"), count("hook"), count("job")) == (1, 1, 1)
+
+
+def test_the_development_page_sends_events(admin_client, monkeypatch):
+    monkeypatch.setattr(landed.runtime, "is_dev", True)
+    monkeypatch.setattr("landed.dashboard.events.Events._handled", AsyncMock(return_value={}))
+    for _ in range(2):  # each request has an event loop of its own
+        event = {"type": "trial", "data": {"how": "fine", "order": new_order()}}
+        assert (
+            admin_client.post(f"{ADMIN}0/api/events", event, "application/json").status_code == 200
+        )
+    work()
+    assert count("fine") == 2
 
 
 def manage(*arguments):
