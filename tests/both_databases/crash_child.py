@@ -97,5 +97,7 @@ async def _work(point: str, dialect: str, url: str, port: int, contract: Contrac
     db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
     async with workers.acme(db, FakeRecipients(port=port), contract=contract, note=note) as acme:
         await Worker(
-            [acme.executor, acme.reconciler, acme.rescuer], note=acme.worker_context.note
+            [acme.executor, acme.reconciler, acme.rescuer],
+            acme.worker_context.database,
+            note=acme.worker_context.note,
         ).run()

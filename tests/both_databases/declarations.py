@@ -29,10 +29,11 @@ from landed.effects.contracts import (
 )
 from landed.effects.models import Success
 from landed.inbox import receipts
-from landed.inbox.handlers import HandlerAgent
-from landed.inbox.tasks import HandlingSettings
+from landed.ops.worker import LOADERS
 from landed.outbox.sinks import LogSink
 from landed.providers import StandardWebhooks
+from landed.worker.failures import HandlingSettings
+from landed.worker.handlers import HandlerRunner
 from landed.worker.tasks import rows
 from tests.both_databases.conftest import LEDGER, LedgerDb
 from tests.both_databases.delivering import TYPE, prepare, whsec
@@ -125,10 +126,11 @@ class Shop:
         note: EventCallback = ignore_event,
         settings: HandlingSettings = QUICK,
         owner: str = "w1",
-    ) -> HandlerAgent:
-        return HandlerAgent(
+    ) -> HandlerRunner:
+        return HandlerRunner(
             WorkerDatabase(self.runtime.engine, self.app_context),
             self.runtime.registry,
+            LOADERS,
             owner=owner,
             note=note,
             rng=random.Random(1),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
@@ -32,6 +32,8 @@ from landed.effects.rate_limit import RateLimiter
 from landed.effects.reconciler import AttemptRecovery, Reconciler
 from landed.effects.transitions import OrderPolicy
 from landed.ops.housekeeping import Housekeeper
+from landed.worker.dispatcher import Dispatcher, QueueRunner
+from landed.worker.loops import WorkerRun
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.fake_recipient import FakeRecipients
@@ -274,3 +276,9 @@ def outcomes(rows: list[Any]) -> list[str | None]:
 async def forever(*_args: Any) -> None:
     """A sender that hangs."""
     await asyncio.Event().wait()
+
+
+async def dispatch(runners: Sequence[QueueRunner], worker_run: WorkerRun) -> None:
+    """Serve some queues until ``worker_run`` is stopped."""
+    note = runners[0]._note
+    await Dispatcher(runners, runners[0].database, worker_run, note=note).run()

@@ -178,7 +178,7 @@ def nobody_is_told(swap: Swap) -> None:
     caught_by="the_stored_records_are_consistent",
 )
 def done_mark_left_out(swap: Swap) -> None:
-    swap(outbox, "mark_done", lambda db, ids, **rest: set(ids))
+    swap(outbox, "mark_done", lambda db, row: True)
 
 
 @_rule(

@@ -126,7 +126,6 @@ def worker(
 
 
 async def _work(app: Landed, options: WorkOptions) -> None:
-    from landed.ops.worker import queue_of
 
     # Installed first, so that a signal during startup is handled too.
     shutdown = _Shutdown(options.grace_s)
@@ -145,7 +144,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
                 json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
             )
             return
-        names = [queue_of(agent) for agent in worker.agents]
+        names = [agent.name for agent in worker.agents]
         typer.echo(
             json.dumps({"working": app.name, "queues": names})
             if options.as_json

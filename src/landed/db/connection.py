@@ -113,6 +113,10 @@ IDLE_S: Final = 60
 
 Without it, a machine that disappears would hold its locks until TCP detects the failure.
 """
+_BY_KEY: Final = "".join(
+    f", pg_catalog.set_config('enable_{method}', 'off', true)"
+    for method in ("seqscan", "hashjoin", "mergejoin")
+)
 _OWN: Final = (
     f"{_RAISE}, pg_catalog.set_config('idle_in_transaction_session_timeout', '{IDLE_S}s', true)"
 )
@@ -495,6 +499,30 @@ def read(engine: Engine, work: Callable[[Connection], T]) -> T:
         raise failure_of(e, is_committing=False) from e
 
 
+def autocommit(engine: Engine, work: Callable[[Connection], T]) -> T:
+    """Run ``work`` on PostgreSQL without BEGIN and COMMIT, so that each statement commits by itself.
+
+    Raises:
+        StorageError: The database failed.
+    """
+    try:
+        with engine.connect() as conn, conn.begin():
+            # Not isolation_level="AUTOCOMMIT": SQLAlchemy would then reset the connection to the level of the
+            # application's engine.
+            driver: Any = conn.connection.dbapi_connection
+            try:
+                driver.autocommit = True
+            except engine.dialect.loaded_dbapi.Error:
+                return work(conn)  # a listener of the application has begun a transaction
+            try:
+                return work(conn)
+            finally:
+                if not conn.invalidated:
+                    driver.autocommit = False
+    except DBAPIError as e:
+        raise failure_of(e, is_committing=False) from e
+
+
 def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
     """Convert a driver error to a ``StorageError``.
 
@@ -506,15 +534,20 @@ def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
     )
 
 
-def configure_transaction(conn: Connection, wait_ms: int | None = None) -> None:
-    """Set a synchronous commit, an idle timeout and a lock timeout for a PostgreSQL transaction."""
+def configure_transaction(
+    conn: Connection, wait_ms: int | None = None, *, by_key: bool = False
+) -> None:
+    """Set a synchronous commit, an idle timeout and a lock timeout for a PostgreSQL transaction.
+
+    With ``by_key``, its statements use indexes even if the statistics say that a table is small.
+    """
     if is_postgres(conn.dialect):
         waits = (
             ""
             if wait_ms is None
             else f", pg_catalog.set_config('lock_timeout', '{wait_ms}ms', true)"
         )
-        conn.exec_driver_sql(_OWN + waits)
+        conn.exec_driver_sql(_OWN + waits + (_BY_KEY if by_key else ""))
 
 
 def sqlstate_of(error: BaseException | None) -> str | None:

@@ -12,7 +12,16 @@ from typing import Final, TypeVar
 
 from sqlalchemy import ColumnElement, Connection, Engine, and_, case, func, select
 
-from landed.db.connection import AppConnection, AppContext, insert_into, read, transact
+from landed.db.connection import (
+    AppConnection,
+    AppContext,
+    autocommit,
+    configure_transaction,
+    insert_into,
+    is_postgres,
+    read,
+    transact,
+)
 from landed.db.tables import ingest_clock
 
 # --- Transactions of a worker
@@ -56,11 +65,38 @@ class WorkerDatabase:
         def on_connection(conn: Connection) -> T:
             return work(self.context.on(conn))
 
-        run = partial(self.transact_blocking, on_connection, is_durable=is_durable)
         async with self.write_lock:
-            return await asyncio.get_running_loop().run_in_executor(
-                self._threads, contextvars.copy_context().run, run
+            return await self._on_thread(
+                partial(self.transact_blocking, on_connection, is_durable=is_durable)
             )
+
+    async def transact_by_key(self, work: Callable[[AppConnection], T]) -> T:
+        """Run a durable transaction whose statements all look up rows by key, whatever the statistics say."""
+
+        def configured(db: AppConnection) -> T:
+            if not self.runs_inline:  # in a test's transaction, the settings would outlast this one
+                configure_transaction(db.conn, by_key=True)
+            return work(db)
+
+        return await self.transact(configured, is_durable=False)
+
+    async def query(self, work: Callable[[AppConnection], T]) -> T:
+        """Run statements that need no common transaction. On SQLite they must not write.
+
+        Raises:
+            StorageError: The database failed.
+        """
+        if self.runs_inline:
+            return await self.transact(work)
+        run = autocommit if is_postgres(self.engine.dialect) else read
+        return await self._on_thread(
+            lambda: run(self.engine, lambda conn: work(self.context.on(conn)))
+        )
+
+    async def _on_thread(self, function: Callable[[], T]) -> T:
+        return await asyncio.get_running_loop().run_in_executor(
+            self._threads, contextvars.copy_context().run, function
+        )
 
     async def read(self, work: Callable[[Connection], T]) -> T:
         """Run a read-only transaction on a thread. It neither waits for a writer nor delays one."""

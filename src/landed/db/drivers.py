@@ -87,6 +87,11 @@ class BridgedConnection:
         self.is_closed = False
         self.loop = loop
 
+    @property
+    def adapted(self) -> Any:
+        """SQLAlchemy's adapter of the driver's connection. Use it only within ``call``."""
+        return self._adapted
+
     def call(self, function: Callable[..., R], *args: Any, **kwargs: Any) -> R:
         """Run a function on the connection's loop.
 

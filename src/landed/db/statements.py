@@ -12,8 +12,9 @@ one statement per row SQLite would rebuild its temporary tables for every ``IN``
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 import msgspec
@@ -28,14 +29,18 @@ from sqlalchemy import (
     Executable,
     LargeBinary,
     Text,
+    and_,
     any_,
     bindparam,
+    case,
     cast,
     column,
+    exists,
     func,
     literal_column,
     select,
     text,
+    true,
 )
 from sqlalchemy.dialects import postgresql, sqlite
 from sqlalchemy.sql.schema import Table
@@ -72,6 +77,14 @@ Insert = postgresql.Insert | sqlite.Insert
 _AT: Final = "at_us"
 _ROWS: Final = "its_rows"
 _BLOBS: Final = "its_blobs"
+_EXPENSIVE: Final = literal_column(
+    "(SELECT count(*) FROM pg_catalog.generate_series(1, 1000000)) = 0", Boolean
+)
+"""A condition that is never evaluated. It keeps PostgreSQL from caching a prepared statement's plan.
+
+A plan that was cached while a table was small scans the whole table, until the next ANALYZE. A plan for given
+parameters drops this branch, so it always looks cheaper than the generic one, and it uses the table's current size.
+"""
 
 
 def sql_literals(*words: str) -> list[ColumnElement[str]]:
@@ -87,18 +100,26 @@ class StatementParts:
     """The parameters and helpers from which a statement is built for one dialect."""
 
     def __init__(
-        self, types: Mapping[str, TypeEngine[Any]], *, is_postgres: bool, is_each: bool
+        self,
+        types: Mapping[str, TypeEngine[Any]],
+        *,
+        is_postgres: bool,
+        is_each: bool,
+        suffix: str = "",
+        insert_if: ColumnElement[bool] | None = None,
     ) -> None:
         self.is_postgres = is_postgres
+        self._suffix = suffix
+        self._insert_if = insert_if
         self.at: ColumnElement[int] = (
             DATABASE_CLOCK if is_postgres else bindparam(_AT, type_=NUMBER)
         )
         """The current time on the database clock (see ``AppConnection.now``)."""
         self._columns: dict[str, ColumnElement[Any]] = {
-            name: bindparam(f"its_{name}", type_=kind) for name, kind in types.items()
+            name: bindparam(f"its_{name}{suffix}", type_=kind) for name, kind in types.items()
         }
         if is_each and is_postgres:
-            rows = func.json_to_recordset(cast(bindparam(_ROWS, type_=TEXT), JSON))
+            rows = func.json_to_recordset(cast(bindparam(_ROWS + suffix, type_=TEXT), JSON))
             columns = (column(name, kind) for name, kind in types.items())
             table = rows.table_valued(*columns, name="each").render_derived(with_types=True)
             self._columns = {name: table.c[name] for name in types}
@@ -112,7 +133,8 @@ class StatementParts:
     def among(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
         """Return a condition that ``element`` is in the list of ids passed as parameter ``name``."""
         if self.is_postgres:
-            return element == any_(bindparam(f"its_{name}", type_=_IDS))
+            ids = bindparam(f"its_{name}{self._suffix}", type_=_IDS)
+            return and_(element == any_(ids), case((ids.is_not(None), true()), else_=_EXPENSIVE))
         # Not json_each: SQLite estimates 25 rows for it, and then scans a table that it considers
         # small.
         return element.in_(bindparam(f"its_{name}", type_=ID, expanding=True))
@@ -123,6 +145,8 @@ class StatementParts:
         columns = {**own, **values}
         # Without a WHERE, SQLite parses the ON of ON CONFLICT as part of a join.
         source = select(*columns.values()).where(text("1 = 1"))
+        if self._insert_if is not None:
+            source = source.where(self._insert_if)
         insert: Insert = postgresql.insert(table) if self.is_postgres else sqlite.insert(table)
         return insert.from_select(list(columns), source)
 
@@ -192,10 +216,7 @@ class Prepared:
         A bare ``Connection`` is enough unless the statement uses ``at``.
         """
         conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
-        given = {
-            f"its_{name}": _ids_for(conn.dialect, value) if isinstance(value, list) else value
-            for name, value in values.items()
-        }
+        given = _parameters(conn.dialect, values)
         if context is not None and not is_postgres(conn.dialect):
             given[_AT] = context.now_us()
         return conn.execute(self._statement(conn), given)
@@ -207,6 +228,13 @@ class Prepared:
             # Without this option, an INSERT does not report its row count.
             self._built[form] = self._build(shape).execution_options(preserve_rowcount=True)
         return self._built[form]
+
+
+def _parameters(dialect: Dialect, values: Values, suffix: str = "") -> dict[str, Any]:
+    return {
+        f"its_{name}{suffix}": _ids_for(dialect, value) if isinstance(value, list) else value
+        for name, value in values.items()
+    }
 
 
 def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
@@ -286,3 +314,66 @@ class Each(Prepared):
                 return
             given[_AT] = db.context.now_us()
         yield db.conn.execute(self._statement(db.conn, is_each=True), given)
+
+
+class Step(NamedTuple):
+    """A write and its rows. Only an ``Each`` may have several rows. Without rows, the step is skipped."""
+
+    statement: Prepared
+    rows: Sequence[Values]
+
+
+def run_steps(db: AppConnection, *steps: Step) -> None:
+    """Execute writes that do not depend on each other. On PostgreSQL, they are one statement."""
+    steps = tuple(step for step in steps if step.rows)
+    if len(steps) > 1 and is_postgres(db.conn.dialect):
+        _execute_combined(db, steps, is_conditional=False)
+        return
+    for statement, rows in steps:
+        if isinstance(statement, Each):
+            statement.run(db, rows)
+        else:
+            statement.execute(db, **rows[0])
+
+
+def insert_and_run(db: AppConnection, first: Step, *inserts: Step) -> bool:
+    """Execute an INSERT with RETURNING, and further inserts only if it returned a row. Return whether it did.
+
+    On PostgreSQL, this is one statement.
+    """
+    if is_postgres(db.conn.dialect):
+        return _execute_combined(db, (first, *inserts), is_conditional=True).first() is not None
+    is_inserted = first.statement.execute(db, **first.rows[0]).first() is not None
+    if is_inserted:
+        run_steps(db, *inserts)
+    return is_inserted
+
+
+def _execute_combined(
+    db: AppConnection, steps: Sequence[Step], *, is_conditional: bool
+) -> CursorResult[Any]:
+    given: dict[str, Any] = {}
+    for index, (statement, rows) in enumerate(steps):
+        if isinstance(statement, Each):
+            given[f"{_ROWS}_{index}"] = _rows_for_postgres(rows, statement._types)[_ROWS]
+        else:
+            given |= _parameters(db.conn.dialect, rows[0], f"_{index}")
+    combined = _combine(tuple(step.statement for step in steps), is_conditional=is_conditional)
+    return db.conn.execute(combined, given)
+
+
+@cache
+def _combine(statements: tuple[Prepared, ...], *, is_conditional: bool) -> Executable:
+    ctes: list[Any] = []
+    for index, statement in enumerate(statements):
+        parts = StatementParts(
+            statement._types,
+            is_postgres=True,
+            is_each=isinstance(statement, Each),
+            suffix=f"_{index}",
+            insert_if=exists().select_from(ctes[0]) if is_conditional and ctes else None,
+        )
+        built: Any = statement._build(parts)
+        ctes.append(built.cte(f"step_{index}"))
+    query = select(ctes[0]) if is_conditional else select(literal_column("1", NUMBER))
+    return query.add_cte(*ctes)

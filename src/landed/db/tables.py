@@ -21,9 +21,11 @@ from sqlalchemy import (
     text,
 )
 
+from landed.db.routines import CLAIM_FUNCTION
 from landed.db.types import (
     PREFIX,
     blob,
+    create_function,
     flag,
     forbid_changes,
     forbid_column_updates,
@@ -560,6 +562,7 @@ queue: Final = Table(
     metadata,
     uuid("work_id", primary_key=True),
     string("queue"),
+    string("task_name", default=""),
     string("kind"),
     uuid("subject_id"),
     string("group_key", nullable=True),
@@ -572,8 +575,15 @@ queue: Final = Table(
     time("lease_until", nullable=True),
     UniqueConstraint("kind", "subject_id", name=PREFIX + "queue_subject"),
 )
-Index(PREFIX + "queue_due", queue.c.queue, queue.c.ready_at)
-Index(PREFIX + "queue_group", queue.c.queue, queue.c.group_key, queue.c.group_seq)
+Index(PREFIX + "queue_due", queue.c.queue, queue.c.task_name, queue.c.ready_at)
+Index(
+    PREFIX + "queue_group",
+    queue.c.queue,
+    queue.c.group_key,
+    queue.c.group_seq,
+    **only("group_key IS NOT NULL"),
+)
+create_function(queue, CLAIM_FUNCTION)
 # Rows are claimed, updated and deleted within moments, so vacuum aggressively.
 store(
     queue,

@@ -177,6 +177,11 @@ def register_trigger_function(metadata: MetaData) -> None:
     _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 
+def create_function(table: Table, definition: str) -> None:
+    """Create a PostgreSQL function together with a table."""
+    _add_ddl(table, "after_create", "postgresql", definition)
+
+
 def store(table: Table, settings: str) -> None:
     """Set PostgreSQL storage parameters for a table when it is created."""
     _add_ddl(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")

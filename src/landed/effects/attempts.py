@@ -14,20 +14,33 @@ from uuid import UUID
 from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import (
+    ColumnElement,
+    Executable,
     Update,
     and_,
     case,
     exists,
     func,
+    insert,
     or_,
     select,
     update,
 )
 
 from landed._internal.task_errors import RetryTransactionError
-from landed.db.connection import AppConnection
+from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import ingest_us
-from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts, Values
+from landed.db.statements import (
+    BYTES,
+    FLAG,
+    ID,
+    NUMBER,
+    TEXT,
+    Each,
+    StatementParts,
+    Values,
+    sql_literals,
+)
 from landed.db.tables import attempts, effects
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, storable
 from landed.effects import completion
@@ -200,22 +213,24 @@ def begin_all(
             "attempt_no": effect.attempt_no,
             "begin_before": _begin_before(effect, contract),
             "timeout_us": int(contract.timeout_s * 1_000_000),
+            "worker": worker,
         }
         for effect_id, (effect, contract) in tried.items()
     ]
     opened = {row.effect_id: row for row in _open(db, rows)}
-    _RECORD.run(
-        db,
-        [
-            {
-                "effect_id": effect_id,
-                "attempt_no": row.attempt_no,
-                "started_at": row.last_started_at,
-                "worker": worker,
-            }
-            for effect_id, row in opened.items()
-        ],
-    )
+    if not is_postgres(db.conn.dialect):
+        _RECORD.run(
+            db,
+            [
+                {
+                    "effect_id": effect_id,
+                    "attempt_no": row.attempt_no,
+                    "started_at": row.last_started_at,
+                    "worker": worker,
+                }
+                for effect_id, row in opened.items()
+            ],
+        )
     missed = {
         found.effect_id: found for found in views(db.conn, list(tried.keys() - opened.keys()))
     }
@@ -286,8 +301,26 @@ def _opening(each: StatementParts) -> Update:
     )
 
 
+def _opening_and_recording(each: StatementParts) -> Executable:
+    """On PostgreSQL, the same statement inserts the attempts. On SQLite, ``_RECORD`` follows."""
+    if not each.is_postgres:
+        return _opening(each)
+    opened = _opening(each).returning(each["worker"]).cte("opened")
+    recorded = insert(attempts).from_select(
+        ["effect_id", "attempt_no", "started_at", "worker"],
+        select(*opened.c["effect_id", "attempt_no", "last_started_at", "worker"]),
+    )
+    return select(*opened.c[_Opened.__struct_fields__]).add_cte(recorded.cte("recorded"))
+
+
 _OPEN: Final = Each(
-    _opening, effect_id=ID, state=TEXT, attempt_no=NUMBER, begin_before=NUMBER, timeout_us=NUMBER
+    _opening_and_recording,
+    effect_id=ID,
+    state=TEXT,
+    attempt_no=NUMBER,
+    begin_before=NUMBER,
+    timeout_us=NUMBER,
+    worker=TEXT,
 )
 _RECORD: Final = Each(
     lambda each: each.insert(attempts),
@@ -499,14 +532,17 @@ def abandon(
     return effect.effect_id in _move(db, [one])
 
 
+def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
+    """Return the condition that an effect's open attempt is past its deadline and the grace period."""
+    (sending,) = sql_literals("sending")
+    return and_(effects.c.state == sending, effects.c.send_deadline + GRACE_US < now_us)
+
+
 def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     """Return the effects whose open attempt is past its deadline and grace period, oldest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
-        .where(
-            effects.c.state == "sending",
-            effects.c.send_deadline + GRACE_US < db.now,
-        )
+        .where(is_overdue(db.now))
         .order_by(effects.c.send_deadline)
         .limit(limit)
     )

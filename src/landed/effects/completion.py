@@ -117,11 +117,13 @@ def after_move(
 def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     """Update the queue, ``done`` tasks and incidents after several transitions."""
     ended = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
-    task_queue.drop_all(db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in ended])
+    dequeue = task_queue.drop_step(
+        kind=EFFECT, subject_ids=[move.effect.effect_id for move in ended]
+    )
+    tasks.add(db, [message for move in ended for message in _done_messages(move)], dequeue)
     closed = [move.effect for move in ended if move.to is not EffectState.REJECTED]
     with_incident = [effect.effect_id for effect in closed if _may_have_incident(effect)]
     incidents.close_subjects(db, with_incident)
-    tasks.add(db, [message for move in ended for message in _done_messages(move)])
     for move in ended:
         if move.to is EffectState.REJECTED:
             _report_rejection(db, move)
@@ -514,15 +516,18 @@ _IS_CONFIRMED: Final = effects.c.state.in_(sql_literals("confirmed"))
 _IS_UNSETTLED: Final = is_not_terminal(effects.c.state)
 
 
+def is_expired(now_us: ColumnElement[int]) -> ColumnElement[bool]:
+    """Return the condition that an effect is waiting for an attempt and its deadline has passed."""
+    # As a subquery the clock is read once, so that it can bound the index scan.
+    is_past = effects.c.not_after <= select(now_us).scalar_subquery()
+    return effects.c.not_after.is_not(None) & _MAY_EXPIRE & is_past
+
+
 def expired(db: AppConnection, *, limit: int) -> list[UUID]:
     """Return the waiting or parked effects whose deadline has passed, earliest deadline first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
-        .where(
-            effects.c.not_after.is_not(None),
-            _MAY_EXPIRE,
-            effects.c.not_after <= db.now,
-        )
+        .where(is_expired(db.now))
         .order_by(effects.c.not_after)
         .limit(limit)
     )

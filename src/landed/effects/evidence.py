@@ -333,6 +333,10 @@ class NewEvidence:
         self._since_us = now_us
         self._seen: frozenset[UUID] = frozenset()
 
+    def skip_before(self, time_us: int) -> None:
+        """Ignore events that were received before this time."""
+        self._since_us = max(self._since_us, time_us)
+
     def find_effects(self, conn: Connection) -> list[UUID]:
         """Return the unresolved effects that the events since the last call may refer to."""
         held = _held(self._recipient, self.types, self._since_us - LATE_US)

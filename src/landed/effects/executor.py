@@ -1,8 +1,8 @@
 """The executor, which claims the due effects of one recipient and runs their attempts.
 
-One durable transaction claims an effect and starts its attempt. The request is sent with no
-transaction open, and a second transaction stores the outcome. A claim only assigns the work: the
-effect's own row guards against a second attempt.
+After the claim, one durable transaction starts the attempts. The request is sent with no transaction
+open, and a second transaction stores the outcome. A claim only assigns the work: the effect's own row
+guards against a second attempt.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from landed.effects.records import EffectView, effect_queue, reconcile_queue, vi
 from landed.effects.sending import Attempts
 from landed.effects.transitions import OrderPolicy
 from landed.worker import incidents, queue
+from landed.worker.dispatcher import QueueRunner
 from landed.worker.incidents import wait_for_key
-from landed.worker.loops import QueueRunner
 
 if TYPE_CHECKING:
     from landed.effects.effect import Effect
 
-W = TypeVar("W")
+W = TypeVar("W", "ClaimedEffect", "AttemptToSend")
 
 UNDECLARED_US: Final = 60_000_000
 """The longest delay for an effect whose type or contract this release does not have."""
@@ -71,12 +71,10 @@ class AttemptToSend(Struct, frozen=True, gc=False):
 
 
 class RecipientAgent(QueueRunner[W]):
-    """A worker loop that calls one recipient, within the concurrency of its contract."""
+    """A queue runner that calls one recipient, within the concurrency of its contract."""
 
     queue_of: Callable[[str], str]
     """Returns the queue name for a recipient."""
-    calls_max = 1
-    """The most calls that one work item makes. The lease is extended by a timeout for each."""
 
     def __init__(
         self,
@@ -89,40 +87,28 @@ class RecipientAgent(QueueRunner[W]):
         declared = worker_context.registry.recipients[recipient]
         super().__init__(
             type(self).queue_of(recipient),
-            slots=declared.concurrency if slots is None else min(slots, declared.concurrency),
+            worker_context.database,
+            owner=worker_context.worker,
+            lease_s=worker_context.worker_settings.lease_s,
             note=worker_context.note,
         )
+        self.slots = declared.concurrency if slots is None else min(slots, declared.concurrency)
         self._worker_context = worker_context
         self._rate_limiter = rate_limiter
         self._attempts = Attempts(worker_context, rate_limiter)
-        kinds = worker_context.registry.effect_types_of(recipient)
-        timeout_s = max((k.adjust(k.contract).timeout_s for k in kinds), default=declared.timeout_s)
-        lease_s = worker_context.worker_settings.lease_s + self.calls_max * timeout_s
-        self._lease_us = int(lease_s * 1_000_000)
 
-    def _claim(
-        self, db: AppConnection, limit: int, excluded: tuple[str, ...] = ()
-    ) -> list[ClaimedEffect]:
-        """Claim and read the oldest due effects of the queue, except those with an excluded name."""
-        if queue.pause_reason_of(db.conn, self.name) is not None:
-            return []
-        claims = queue.claim(
-            db,
-            queue=self.name,
-            owner=self._worker_context.worker,
-            limit=limit,
-            lease_us=self._lease_us,
-            is_idle=self.is_idle,
-            only=queue.ExcludedEffects(excluded) if excluded else None,
-        )
+    def claims_of(self, item: W) -> Sequence[queue.Claim]:
+        """Return the claim of an effect."""
+        return [item.claim]
+
+    def _read(self, db: AppConnection, claims: Sequence[queue.Claim]) -> list[ClaimedEffect]:
         found = {one.effect_id: one for one in views(db.conn, [c.subject_id for c in claims])}
-        if claims:
-            self._worker_context.crash_point("crash-13")
+        self._worker_context.crash_point("crash-13")
         return [ClaimedEffect(one, found.get(one.subject_id)) for one in claims]
 
 
 class Executor(RecipientAgent[AttemptToSend]):
-    """The worker loop for the queue ``effect:<recipient>``."""
+    """The runner of the queue ``effect:<recipient>``."""
 
     queue_of = staticmethod(effect_queue)
 
@@ -136,14 +122,21 @@ class Executor(RecipientAgent[AttemptToSend]):
     ) -> None:
         super().__init__(worker_context, recipient, rate_limiter, slots=slots)
         self._total_max = self.slots * HOSTS_MAX if slots is None else slots
-        rate_limiter.on_moved = self.notify_room
+        rate_limiter.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
 
-    def room(self, held: int) -> int:
-        """Return the free slots. An attempt that has moved to another host holds none."""
-        return min(self.slots + self._rate_limiter.elsewhere, self._total_max) - held
+    def capacity(self) -> queue.ClaimRequest:
+        """Return the calls that may begin now. An attempt that has moved to another host holds no slot."""
+        limiter = self._rate_limiter
+        free = min(self.slots + limiter.elsewhere, self._total_max) - self.held.total()
+        limit = limiter.available(min(free, BATCH_MAX))
+        return queue.ClaimRequest(limit=limit, default_limit=limit, limits=limiter.free_by_type)
 
-    async def take(self, limit: int) -> Sequence[AttemptToSend]:
-        """Claim due effects and start their attempts. Return nothing while the recipient is paused.
+    def paused_for_s(self) -> float | None:
+        """Return the seconds until the circuit breaker and the rate limit allow a call."""
+        return self._rate_limiter.paused_for_s()
+
+    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[AttemptToSend]:
+        """Start the attempts of claimed effects.
 
         The rate limiter's permits are acquired first, so a started attempt never waits for one.
 
@@ -151,15 +144,13 @@ class Executor(RecipientAgent[AttemptToSend]):
             StorageError: The transaction failed, or its outcome is unknown (crash-15). Nothing is
                 sent. Any attempt that was committed is closed later by ``AttemptRecovery``.
         """
-        taken = self._rate_limiter.take_some(min(limit, BATCH_MAX))
-        if not taken:
-            return ()
+        taken = self._rate_limiter.take_some(len(claims))
         begun = 0
         free = self._rate_limiter.reserve_types()
         started_ms = self._worker_context.database.monotonic_ms()
         try:
-            made = await self._worker_context.transact(
-                lambda db: self._begun(db, taken, free, started_ms)
+            made = await self.database.transact_by_key(
+                lambda db: self._begun(db, claims, taken, free, started_ms)
             )
             begun = sum(one.begun is not None for one in made)
             if begun:
@@ -173,7 +164,6 @@ class Executor(RecipientAgent[AttemptToSend]):
         finally:
             self._rate_limiter.release(taken - begun)
             self._rate_limiter.release_types(free)
-        self.is_alone = any(one.claim.expired_leases for one in made)
         return made
 
     async def work(self, attempt: AttemptToSend) -> None:
@@ -199,13 +189,16 @@ class Executor(RecipientAgent[AttemptToSend]):
             self._rate_limiter.release_types({effect.effect_type: 1})
 
     def _begun(
-        self, db: AppConnection, limit: int, free: Mapping[str, int], started_ms: float
+        self,
+        db: AppConnection,
+        claims: Sequence[queue.Claim],
+        limit: int,
+        free: Mapping[str, int],
+        started_ms: float,
     ) -> list[AttemptToSend]:
-        """Claim effects, and start an attempt for each one that may be sent."""
+        """Start an attempt for each claimed effect that may be sent."""
         worker_context = self._worker_context
-        excluded = tuple(sorted(name for name, slots in free.items() if not slots))
-        claimed = self._claim(db, limit, excluded)
-        claimed = _within_limits(db, claimed, dict(free))
+        claimed = self._read(db, _within_limits(db, claims, limit, dict(free)))
         made = {one.claim.work_id: self._inspect(db, one, started_ms) for one in claimed}
         ready = [
             (one, one.effect, one.contract)
@@ -290,7 +283,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         elif effect.state is EffectState.SENDING:
             # The queue row is updated when the open attempt ends or is recovered.
             until_us = max(0, (effect.send_deadline or now_us) - now_us) + GRACE_US
-            queue.requeue(db, claim, delay_us=until_us, is_untouched=True)
+            queue.requeue(db, claim, delay_us=until_us, keep_expired_leases=True)
         elif effect.not_before is not None and effect.not_before > now_us:
             # A rebuilt queue has lost its delays.
             queue.requeue(db, claim, delay_us=effect.not_before - now_us)
@@ -316,18 +309,18 @@ class Executor(RecipientAgent[AttemptToSend]):
 
 
 def _within_limits(
-    db: AppConnection, claimed: Sequence[ClaimedEffect], free: dict[str, int]
-) -> list[ClaimedEffect]:
-    """Release the claims that exceed an effect's own ``concurrency``, and return the others."""
-    kept, excess = [], []
-    for one in claimed:
-        name = "" if one.effect is None else one.effect.effect_type
-        if free.get(name) == 0:
-            excess.append(one.claim)
+    db: AppConnection, claims: Sequence[queue.Claim], limit: int, free: dict[str, int]
+) -> list[queue.Claim]:
+    """Return the claims that fit the limits, and release the others. A resend may have taken their slots."""
+    kept: list[queue.Claim] = []
+    excess = []
+    for claim in claims:
+        if len(kept) == limit or free.get(claim.task_name) == 0:
+            excess.append(claim)
             continue
-        kept.append(one)
-        if name in free:
-            free[name] -= 1
+        kept.append(claim)
+        if claim.task_name in free:
+            free[claim.task_name] -= 1
     queue.release(db.conn, excess)
     return kept
 

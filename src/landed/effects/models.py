@@ -262,8 +262,8 @@ class WorkerSettings:
     lookup_us: int = 1_000_000
     """The delay before the first check of an unknown outcome. It doubles for each later check."""
     lookup_max_us: int = 900_000_000
-    lease_s: float = 30.0
-    """The lease of a claim, in addition to the attempt's timeout."""
+    lease_s: float = 10.0
+    """The length of a lease. It is renewed while the effect is being sent or checked."""
     breaker_after: int = 5
     """Consecutive failures before the circuit breaker pauses calls to a host."""
     breaker_s: float = 1.0

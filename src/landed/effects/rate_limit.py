@@ -98,7 +98,7 @@ class RateLimiter:
     async def take_for_resend(self) -> bool:
         """Reserve one call, ahead of first attempts. Return ``False`` if none may begin soon.
 
-        The executor reserves every free slot while it polls, so a resend must wait for the next one.
+        Under load the executor reserves every free slot, so a resend must wait for the next one.
         """
         self._resends_waiting += 1
         try:
@@ -110,10 +110,27 @@ class RateLimiter:
             self._resends_waiting -= 1
         return self._reserve(self.room(1)) == 1
 
+    def available(self, wanted: int) -> int:
+        """Return how many of ``wanted`` calls ``take_some`` would reserve."""
+        free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
+        return self.room(min(wanted, free))
+
+    def paused_for_s(self) -> float | None:
+        """Return the seconds until the circuit breaker or the rate limit allows a call, if one forbids it."""
+        wait_s = (self._own.paused_until_ms - self._now_ms()) / 1000 if self.is_open else 0.0
+        if self._rate_per_s is not None:
+            self._fill()
+            wait_s = max(wait_s, (1 - self._tokens) / self._rate_per_s)
+        return wait_s if wait_s > 0 else None
+
+    @property
+    def free_by_type(self) -> Mapping[str, int]:
+        """The free slots of the effects that have their own ``concurrency``, by name."""
+        return dict(self._free_by_type)
+
     def take_some(self, wanted: int) -> int:
         """Reserve up to ``wanted`` calls, and return how many were reserved."""
-        free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
-        return self._reserve(self.room(min(wanted, free)))
+        return self._reserve(self.available(wanted))
 
     def _reserve(self, taken: int) -> int:
         if self._rate_per_s is not None:

@@ -14,7 +14,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 from uuid import UUID
 
+from sqlalchemy import ColumnElement, exists
+
 from landed.db.connection import AppConnection
+from landed.db.statements import StatementParts
+from landed.db.tables import effects
 from landed.effects import attempts, completion, evidence
 from landed.effects.attempts import AttemptNotBegun, sanitize
 from landed.effects.context import WorkerContext
@@ -38,7 +42,8 @@ from landed.effects.rate_limit import RateLimiter
 from landed.effects.records import EFFECT, EffectView, effect_queue, reconcile_queue, view
 from landed.effects.transitions import certainty_of, final_absence, may_resend
 from landed.worker import queue
-from landed.worker.loops import shielded
+from landed.worker.dispatcher import ConditionalLoop
+from landed.worker.loops import Loop, shielded
 
 if TYPE_CHECKING:
     from landed.effects.effect import Effect
@@ -49,6 +54,8 @@ if TYPE_CHECKING:
 A = TypeVar("A", bound=tuple[Any, ...])
 
 _LATER_US: Final = 5_000_000
+_EVIDENCE_AGE_US: Final = 60_000_000
+"""Older events are not watched. An effect's next scheduled check finds them."""
 _HELD_US: Final = 30_000_000
 _RECHECK_US: Final = 900_000_000
 """How often to check an effect that waits for an operator, in case a later release adds a lookup."""
@@ -75,11 +82,37 @@ class UnresolvedEffect:
     proof: evidence.Proof | None
 
 
+class EvidenceWatcher(ConditionalLoop):
+    """Makes an effect with an unknown outcome due as soon as a received event may prove it."""
+
+    ignores_wakeups = False
+
+    def __init__(self, context: WorkerContext, recipient: str, types: tuple[str, ...]) -> None:
+        self.name = reconcile_queue(recipient)
+        self._context = context
+        self._recipient = recipient
+        self._evidence = evidence.NewEvidence(recipient, types, now_us=context.app_context.now_us())
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return whether the recipient has an unresolved effect."""
+        del parts
+        return exists().where(effects.c.recipient == self._recipient, completion.IS_UNRESOLVED)
+
+    async def run_once(self) -> int:
+        """Read the new events, and return the number of effects that they mention."""
+        self._evidence.skip_before(self._context.app_context.now_us() - _EVIDENCE_AGE_US)
+        ids = await self._context.database.query(lambda db: self._evidence.find_effects(db.conn))
+        if ids:
+            await self._context.transact(
+                lambda db: queue.make_due(db, EFFECT, ids), is_durable=False
+            )
+        return len(ids)
+
+
 class Reconciler(RecipientAgent[ClaimedEffect]):
     """The worker loop for the queue ``reconcile:<recipient>``."""
 
     queue_of = staticmethod(reconcile_queue)
-    calls_max = 2  # a lookup, then possibly a retry or a tombstone
 
     def __init__(
         self,
@@ -92,27 +125,32 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         super().__init__(worker_context, recipient, rate_limiter, slots=slots)
         declared = worker_context.registry.recipients[recipient]
         proving = tuple({event.type for event in declared.evidence_events})
-        self._new_evidence = evidence.NewEvidence(
-            recipient, proving, now_us=worker_context.app_context.now_us()
-        )
+        self._watchers = [EvidenceWatcher(worker_context, recipient, proving)] if proving else []
 
-    async def take(self, limit: int) -> Sequence[ClaimedEffect]:
-        """Claim unresolved effects whose next check is due, or that a new event may resolve."""
-        if self._new_evidence.types:
-            await self._worker_context.transact(self._wake_proven, is_durable=False)
-        taken = await self._worker_context.transact(
-            lambda db: self._claim(db, limit), is_durable=False
-        )
-        self.is_alone = any(claimed.claim.expired_leases for claimed in taken)
-        return taken
+    def extra_loops(self) -> Sequence[Loop]:
+        """Return the loop that watches for events that prove an outcome, if the contract lists any."""
+        return self._watchers
 
-    def _wake_proven(self, db: AppConnection) -> None:
-        ids = self._new_evidence.find_effects(db.conn)
-        queue.make_due(db, EFFECT, ids)
+    async def run_once(self) -> int:
+        """Check for new events, then resolve one batch of effects."""
+        for watcher in self._watchers:
+            await watcher.run_once()
+        return await super().run_once()
+
+    def capacity(self) -> queue.ClaimRequest:
+        """Return the free slots."""
+        free = self.slots - self.held.total()
+        return queue.ClaimRequest(limit=free, default_limit=free)
+
+    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[ClaimedEffect]:
+        """Read the claimed effects."""
+        return await self.database.query(lambda db: self._read(db, claims))
 
     async def work(self, claimed: ClaimedEffect) -> None:
         """Try once to resolve one effect."""
-        unresolved = await self._worker_context.transact(lambda db: self._load(db, claimed))
+        unresolved = await self._worker_context.transact(
+            lambda db: self._load_unresolved(db, claimed)
+        )
         if unresolved is None:
             return
         if unresolved.proof is not None:
@@ -152,7 +190,9 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     # --- Loading
 
-    def _load(self, db: AppConnection, claimed: ClaimedEffect) -> UnresolvedEffect | None:
+    def _load_unresolved(
+        self, db: AppConnection, claimed: ClaimedEffect
+    ) -> UnresolvedEffect | None:
         worker_context, claim = self._worker_context, claimed.claim
         effect = view(db.conn, claim.subject_id)
         if effect is None or effect.state in TERMINAL:
@@ -163,7 +203,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             return None
         if effect.state is EffectState.SENDING:
             # The queue row is updated when the open attempt ends or is recovered.
-            queue.requeue(db, claim, delay_us=_LATER_US, is_untouched=True)
+            queue.requeue(db, claim, delay_us=_LATER_US, keep_expired_leases=True)
             return None
         is_blocked = effect.reason == EffectReason.BLOCKED_WRITE.value
         if effect.state is EffectState.UNKNOWN and is_blocked:
@@ -410,17 +450,20 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 BATCH: Final = 100
 
 
-class AttemptRecovery:
+class AttemptRecovery(ConditionalLoop):
     """The worker loop that closes attempts that are past their deadline.
 
     Such an attempt may have been executed, so its effect becomes unknown, never due for a retry.
     """
 
     name = "rescue"
-    ignores_wakeups = True
 
     def __init__(self, worker_context: WorkerContext) -> None:
         self._worker_context = worker_context
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return whether an attempt is overdue."""
+        return exists().where(attempts.is_overdue(parts.at))
 
     async def run_once(self) -> int:
         """Close overdue attempts, and return how many were closed."""

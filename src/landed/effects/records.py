@@ -6,7 +6,7 @@ table in transitions.py allows.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -44,6 +44,9 @@ from landed.db.statements import (
     Insert,
     Prepared,
     StatementParts,
+    Step,
+    insert_and_run,
+    run_steps,
     sql_literals,
 )
 from landed.db.tables import contracts, effect_causes, effects, order_heads, order_versions
@@ -359,7 +362,22 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         "supersedes": None if intent.after is None else intent.after.effect_id,
         "origin": intent.cause.origin,
     }
-    if not _insert_once(db, values):
+    group = _group(intent.order)
+    entry = queue.QueueEntry(
+        effect_queue(intent.recipient),
+        EFFECT,
+        effect_id,
+        group_key=group,
+        group_seq=version if group else None,
+        delay_us=intent.after_us or 0,
+        task_name=intent.effect_type,
+    )
+    if not insert_and_run(
+        db,
+        Step(_INSERT, [values]),
+        _cause_step(effect_id, intent.cause),
+        queue.put_step(db, [entry]),
+    ):
         found = view_by_identity(db.conn, identity)
         assert found is not None, "the conflicting row is visible in the same transaction"
         return _found(db, intent, found)
@@ -368,17 +386,6 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
             db.conn, intent.order, version, effect_id, is_newest=not placed.is_behind_head
         )
     transactions.count_effect(db.conn, intent.cause.origin)
-    group = _group(intent.order)
-    work = queue.QueueEntry(
-        effect_queue(intent.recipient),
-        EFFECT,
-        effect_id,
-        group_key=group,
-        group_seq=version if group else None,
-        delay_us=intent.after_us or 0,
-    )
-    _add_causes(db, [(effect_id, intent.cause)])
-    queue.put(db, [work])
     return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
 
 
@@ -463,10 +470,6 @@ def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
     return db.context.content_digest(intent.fingerprint.digest)
 
 
-def _insert_once(db: AppConnection, values: Mapping[str, object]) -> bool:
-    return _INSERT.execute(db, **values).first() is not None
-
-
 def _inserting(shape: StatementParts) -> Insert:
     return shape.insert(
         effects,
@@ -521,7 +524,7 @@ def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> Effec
             recorded=found.fingerprint,
             requested=fingerprint,
         )
-    _add_causes(db, [(found.effect_id, intent.cause)])
+    run_steps(db, _cause_step(found.effect_id, intent.cause))
     return EffectRef(
         found.effect_id,
         intent.effect_key,
@@ -531,20 +534,15 @@ def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> Effec
     )
 
 
-def _add_causes(db: AppConnection, added: Sequence[tuple[UUID, Cause]]) -> None:
-    _CAUSE.run(
-        db,
-        [
-            {
-                "effect_id": effect_id,
-                "cause_kind": cause.kind,
-                "cause_id": cause.id,
-                "handler": cause.handler,
-                "origin": cause.origin,
-            }
-            for effect_id, cause in added
-        ],
-    )
+def _cause_step(effect_id: UUID, cause: Cause) -> Step:
+    row = {
+        "effect_id": effect_id,
+        "cause_kind": cause.kind,
+        "cause_id": cause.id,
+        "handler": cause.handler,
+        "origin": cause.origin,
+    }
+    return Step(_CAUSE, [row])
 
 
 def _group(order: Ordered | None) -> str | None:

@@ -370,7 +370,9 @@ class Attempts:
 
     async def _write(self, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
         """Store the outcomes of several attempts in one transaction."""
-        ended = await self._worker_context.transact(lambda db: self._written(db, group))
+        ended = await self._worker_context.database.transact_by_key(
+            lambda db: self._written(db, group)
+        )
         self._worker_context.crash_point("crash-20")
         return ended
 
@@ -392,7 +394,7 @@ class Attempts:
 
         for tries in count(1):
             try:
-                ended = await worker_context.transact(_work)
+                ended = await worker_context.database.transact_by_key(_work)
             except StorageError as e:
                 worker_context.note(
                     "attempt.end_failed",

@@ -20,7 +20,7 @@ from sqlalchemy.sql.dml import ReturningInsert
 from landed._internal.fingerprint import RAW, Fingerprint, fingerprint_raw
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import ingest_us
-from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts
+from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts, Step
 from landed.db.tables import cursors, payloads, quarantine, receipt_conflicts, receipts, rejections
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, storable
 from landed.inbox.classification import (
@@ -39,12 +39,11 @@ from landed.inbox.classification import (
 )
 from landed.inbox.events import DeliveredEvent, Verified
 from landed.worker import incidents, queue, tasks
-from landed.worker.tasks import Subscribers, event_topic
+from landed.worker.tasks import HANDLE_QUEUE, Subscribers, event_topic
 
 # --- Receipts
 
 RECEIPT = "receipt"
-HANDLE_QUEUE = "handle"
 
 Routes = Callable[[DeliveredEvent], tuple[str, ...]]
 """Returns the names of this process's handlers for an event."""
@@ -213,10 +212,9 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     inserted = _insert_receipts(db, arrivals, digests, ids)
     fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
     known = _known(db.conn, [digests[i] for i in range(len(ids)) if ids[i] not in inserted])
-    _store_payloads(db, fresh)
     positions = take_positions(db, fresh)
     _quarantine(db, fresh, positions)
-    enqueue(db, fresh, positions)
+    enqueue(db, fresh, positions, _payload_step(fresh))
     taken: list[ReceiptResult] = []
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
@@ -344,14 +342,14 @@ _Stored = Sequence[tuple[UUID, NewReceipt]]
 """Events with the ids of their receipts."""
 
 
-def _store_payloads(db: AppConnection, fresh: _Stored) -> None:
+def _payload_step(fresh: _Stored) -> Step:
     rows = []
     for receipt_id, a in fresh:
         # A quarantined event's body is in the quarantine table until it is resolved.
         is_quarantined = isinstance(a.disposition, QuarantinedEvent)
         body = None if is_quarantined else a.event.data
         rows.append({"receipt_id": receipt_id, "body": body, "headers": _headers(a)})
-    _STORE_PAYLOAD.run(db, rows)
+    return Step(_STORE_PAYLOAD, rows)
 
 
 def _headers(arrival: NewReceipt) -> str:
@@ -446,7 +444,9 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
         )
 
 
-def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Position]) -> list[UUID]:
+def enqueue(
+    db: AppConnection, stored: _Stored, positions: Mapping[UUID, Position], *others: Step
+) -> list[UUID]:
     """Enqueue each accepted event for each of its handlers. Return the ids of the outbox rows."""
     return tasks.add(
         db,
@@ -458,6 +458,7 @@ def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Positio
             if isinstance(a.disposition, AcceptedEvent)
             for handler in a.handlers
         ],
+        *others,
     )
 
 

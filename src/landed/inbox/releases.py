@@ -7,10 +7,8 @@ key, and tasks under the old name would never run.
 from __future__ import annotations
 
 import logging
-import os
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
-from uuid import UUID
 
 from sqlalchemy import ColumnElement, Connection, and_, exists, select, update
 
@@ -19,11 +17,12 @@ from landed.db import migrations
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import meta, queue
-from landed.db.tables import outbox as outbox_rows
 from landed.effects.executor import MISMATCH, report_undeclared
 from landed.effects.records import effect_queue, views
 from landed.inbox.receipts import HANDLE_QUEUE
 from landed.worker import incidents, tasks
+from landed.worker.incidents import UNREADABLE, report_unrunnable
+from landed.worker.queue import task_names
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
@@ -33,12 +32,6 @@ _LOG: Final = logging.getLogger("landed")
 _PREFIX: Final = "function/"
 _ABOUT: Final = "about/"
 _IN_USE, _RETIRED = "in use", "retired"
-
-
-def release() -> str:
-    """Return the running release's name for messages, from ``LANDED_RELEASE``."""
-    name = os.environ.get("LANDED_RELEASE")
-    return f"release {name}" if name else "the application"
 
 
 class Renamed(NamedTuple):
@@ -150,25 +143,20 @@ def retire_aliases(conn: Connection, aliases: Collection[str]) -> None:
 
 # --- Incidents for tasks that the running release cannot run
 
-UNREADABLE: Final = "unreadable"
-"""The kind of these incidents."""
 GRACE_US: Final = 60_000_000
 """How long a worker of another release has to claim the work."""
 
 
 def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -> int:
     """Open incidents for overdue work whose destination is not ``known``. Return how many were opened."""
-    # A scalar subquery keeps the planner on the queue, which is small, and away from the outbox.
-    destination = (
-        select(outbox_rows.c.destination)
-        .where(outbox_rows.c.outbox_id == queue.c.subject_id, outbox_rows.c.state == "queued")
-        .scalar_subquery()
-    )
+    names = {name for of, name in task_names(db) if of == HANDLE_QUEUE} - {*known, ""}
+    if not names:
+        return 0
     overdue = db.conn.execute(
-        select(queue.c.subject_id, destination)
+        select(queue.c.subject_id, queue.c.task_name)
         .where(
             queue.c.queue == HANDLE_QUEUE,
-            destination.not_in([*known, ""]),
+            queue.c.task_name.in_(sorted(names)),
             _is_overdue_and_unreported(db, UNREADABLE),
         )
         .limit(limit)
@@ -189,11 +177,14 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
 
     No executor of this release polls their queue. It reports unknown effects of known providers itself.
     """
+    queues = {name for name, _ in task_names(db) if name.startswith(effect_queue(""))}
+    queues -= {effect_queue(name) for name in known}
+    if not queues:
+        return 0
     overdue = db.conn.execute(
         select(queue.c.work_id, queue.c.subject_id)
         .where(
-            queue.c.queue.startswith(effect_queue("")),
-            queue.c.queue.not_in([effect_queue(name) for name in known]),
+            queue.c.queue.in_(sorted(queues)),
             _is_overdue_and_unreported(db, MISMATCH),
         )
         .limit(limit)
@@ -220,20 +211,5 @@ def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bo
             incident_rows.c.subject_id == uuid_text(db.conn, queue.c.subject_id),
             incident_rows.c.kind == kind,
             incident_rows.c.state == "open",
-        ),
-    )
-
-
-def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
-    """Open an incident for one outbox row. All rows of one function share it."""
-    incidents.open_incident(
-        db,
-        incidents.NewIncident(
-            kind=UNREADABLE,
-            subject_kind=tasks.OUTBOX,
-            subject_id=str(outbox_id),
-            severity="warning",
-            description=f"{release()}: {error}",
-            cause=incidents.cause_digest(UNREADABLE, destination),
         ),
     )

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 from uuid import UUID
 
-from sqlalchemy import Connection, RowMapping, insert, select, update
+from sqlalchemy import ColumnElement, Connection, RowMapping, and_, insert, select, update
 
 from landed._internal.fingerprint import Json, canonical_json, fingerprint_raw
 from landed._internal.task_errors import (
@@ -147,13 +147,18 @@ def start(db: AppConnection, replay_id: UUID) -> None:
     )
 
 
-def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapping]:
-    """Return the approved and running replays that need no file, oldest first."""
-    found = select(replays).where(
+def is_for_workers(namespaces: Sequence[str]) -> ColumnElement[bool]:
+    """Return the condition that a replay is approved or running, and reads no file."""
+    return and_(
         replays.c.state.in_(("approved", "running")),
         replays.c.kind != BACKFILL,
         replays.c.namespace.in_(namespaces),
     )
+
+
+def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapping]:
+    """Return the approved and running replays that need no file, oldest first."""
+    found = select(replays).where(is_for_workers(namespaces))
     return conn.execute(found.order_by(replays.c.created_at)).mappings().all()
 
 
@@ -167,16 +172,6 @@ def begin(db: AppConnection, replay_id: UUID) -> None:
         .where(replays.c.replay_id == replay_id, replays.c.state == "approved")
         .values(state="running", changed_at=db.now)
     )
-
-
-def pause(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
-    """Pause a replay, and return whether it was running."""
-    paused = db.conn.execute(
-        update(replays)
-        .where(replays.c.replay_id == replay_id, replays.c.state == "running")
-        .values(state="paused", pause_reason=because[:500], changed_at=db.now)
-    )
-    return paused.rowcount == 1
 
 
 def pause_all(db: AppConnection, *, because: str) -> int:

@@ -22,7 +22,6 @@ from landed.db.tables import effects as effect_rows
 from landed.inbox import runs
 from landed.inbox.admission import AdmittedDelivery, UnadmittedDelivery
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.handlers import run_discarded
 from landed.inbox.receipts import StoredReceipt
 from landed.inbox.tasks import StoredEvent, event_of, stored_rows
 from landed.ops.audit import Action, Details, perform
@@ -34,6 +33,7 @@ from landed.ops.replay import (
     run_replay,
     store_admitted,
 )
+from landed.worker.handlers import run_discarded
 from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx
 
 # --- Dry runs

@@ -10,8 +10,12 @@ from functools import partial
 from typing import Final
 from uuid import UUID
 
+from sqlalchemy import ColumnElement, exists
+
 from landed.db import database, migrations
 from landed.db.connection import AppConnection
+from landed.db.statements import StatementParts
+from landed.db.tables import replays
 from landed.effects import completion
 from landed.effects.context import WorkerContext
 from landed.effects.models import EffectReason, EffectState
@@ -20,21 +24,22 @@ from landed.effects.records import EffectView, view, views
 from landed.inbox import receipts, releases, retention, runs
 from landed.inbox.retention import policy_of
 from landed.worker import incidents
+from landed.worker.dispatcher import ConditionalLoop
 
 BATCH: Final = 100
 _ALERT_RED_S: Final = 600.0
 
 
-class Housekeeper:
+class Housekeeper(ConditionalLoop):
     """The worker loop for periodic maintenance."""
 
     name = "housekeeping"
-    ignores_wakeups = True
 
     def __init__(
         self, worker_context: WorkerContext, rate_limiters: Sequence[RateLimiter] = ()
     ) -> None:
         self._worker_context = worker_context
+        self.interval_s = worker_context.worker_settings.gauge_every_s
         self._rate_limiters = tuple(rate_limiters)
         self._policy = policy_of(worker_context.registry)
         self._has_sources = bool(worker_context.registry.sources)
@@ -50,6 +55,11 @@ class Housekeeper:
     def is_healthy(self) -> bool:
         """Whether no alert has been waiting for more than ten minutes."""
         return self.alert_age_s <= _ALERT_RED_S
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return whether a deadline has passed, or a replay is running that may have to be paused."""
+        is_replaying = exists().where(replays.c.state == "running")
+        return exists().where(completion.is_expired(parts.at)) | is_replaying
 
     async def run_once(self) -> int:
         """Run the maintenance that is due, and return the number of changed rows."""
@@ -73,9 +83,7 @@ class Housekeeper:
     async def _expire(self) -> int:
         """Cancel the unsent effects whose deadline has passed."""
         worker_context = self._worker_context
-        ids = await worker_context.transact(
-            lambda db: completion.expired(db, limit=BATCH), is_durable=False
-        )
+        ids = await worker_context.database.query(lambda db: completion.expired(db, limit=BATCH))
         expired = 0
         for effect_id in ids:
             expired += await worker_context.transact(partial(self._expired, effect_id=effect_id))
@@ -109,9 +117,8 @@ class Housekeeper:
     async def _check_unknown_outcomes(self) -> int:
         """Check the next page of unknown outcomes, and open incidents for those that are too old."""
         worker_context = self._worker_context
-        ids = await worker_context.transact(
-            lambda db: completion.find_unresolved(db.conn, limit=BATCH, after=self._page),
-            is_durable=False,
+        ids = await worker_context.database.query(
+            lambda db: completion.find_unresolved(db.conn, limit=BATCH, after=self._page)
         )
         self._page = ids[-1] if len(ids) == BATCH else None
         if not ids:

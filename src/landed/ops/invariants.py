@@ -87,6 +87,7 @@ def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
                 group_key=tasks.group_key(row.destination, row.order_domain, row.order_key),
                 group_seq=row.order_seq if is_grouped else None,
                 delay_us=None if row.state == "parked" else 0,
+                task_name=row.destination,
             )
         )
     held = conn.execute(
@@ -112,6 +113,7 @@ def effect_work(conn: Connection) -> list[queue.QueueEntry]:
         select(
             effects.c.effect_id,
             effects.c.recipient,
+            effects.c.effect_type,
             effects.c.state,
             effects.c.order_domain,
             effects.c.order_key,
@@ -129,6 +131,7 @@ def effect_work(conn: Connection) -> list[queue.QueueEntry]:
                 row.effect_id,
                 group_key=f"{row.order_domain}/{row.order_key}" if is_strict else None,
                 group_seq=row.version if is_strict else None,
+                task_name=row.effect_type,
             )
         )
     return works

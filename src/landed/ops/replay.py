@@ -18,12 +18,13 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
-from sqlalchemy import Connection, Engine, RowMapping, func, select
+from sqlalchemy import ColumnElement, Connection, Engine, RowMapping, exists, func, select
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.task_errors import ActionRejectedError, CeilingReachedError, TooOldError
 from landed.db.connection import AppConnection, AppContext, read, transact
+from landed.db.statements import StatementParts
 from landed.db.tables import effects, outbox, payloads, quarantine, queue, receipts
 from landed.effects.completion import IS_UNRESOLVED
 from landed.effects.context import WorkerContext
@@ -54,8 +55,9 @@ from landed.inbox.receipts import (
 from landed.inbox.receiver import store_deliveries
 from landed.inbox.releases import function_name
 from landed.worker import tasks
+from landed.worker.dispatcher import ConditionalLoop
 from landed.worker.registry import Handler, Registry
-from landed.worker.transactions import LIVE, origin_of
+from landed.worker.transactions import LIVE, origin_of, pause_replay
 
 # --- Sources of items
 
@@ -490,7 +492,7 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
         )
         because = _pause_reason(taken, runs.load(db.conn, replay_id))
         if because is not None:
-            runs.pause(db, replay_id, because=because)
+            pause_replay(db, replay_id, because=because)
 
     run_context.transact(_work)
 
@@ -505,7 +507,7 @@ def _take_singly(
         except CeilingReachedError as e:
             because = str(e)
             run_context.transact(
-                lambda db, because=because: runs.pause(  # type: ignore[misc]
+                lambda db, because=because: pause_replay(  # type: ignore[misc]
                     db, replay_id, because=because
                 )
             )
@@ -543,7 +545,7 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
     if unknown <= UNKNOWN_RATIO_MAX * run["new_effects"]:
         return False
     because = f"{unknown} of its {run['new_effects']} effects have an unknown outcome"
-    return runs.pause(db, run["replay_id"], because=because)
+    return pause_replay(db, run["replay_id"], because=because)
 
 
 def _is_live_late(db: AppConnection) -> bool:
@@ -569,14 +571,13 @@ def _load(run_context: RunContext, replay_id: UUID) -> RowMapping:
 # --- The worker loop
 
 
-class ReplayAgent:
+class ReplayAgent(ConditionalLoop):
     """The worker loop that runs approved replays of stored events.
 
     It skips backfills, whose file a worker may not have. ``landed replay start`` runs those.
     """
 
     name = "replay"
-    ignores_wakeups = True
 
     def __init__(self, worker_context: WorkerContext) -> None:
         self._database = worker_context.database
@@ -587,6 +588,11 @@ class ReplayAgent:
             note=worker_context.note,
         )
         self._started: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return whether there is a replay for a worker to run."""
+        del parts
+        return exists().where(runs.is_for_workers(list(self._run_context.registry.sources)))
 
     async def run_once(self) -> int:
         """Process one batch of each replay, and return how many were not throttled."""

@@ -1,31 +1,41 @@
-"""Assembly of a worker from the loops of an application's queues.
+"""Assembles a worker from the queues and loops of all features.
 
-Workers need no leader election. Any number of them may process any queues.
+Workers need no leader. Any number of them may serve any queue.
 """
 
 from __future__ import annotations
 
-import asyncio
 import os
 import socket
 from collections.abc import Iterable, Sequence
+from contextlib import ExitStack
+from typing import Final
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
+from landed.db.connection import is_postgres
 from landed.db.database import WorkerDatabase
+from landed.db.notifications import listen
 from landed.effects.context import WorkerContext
+from landed.effects.done import load_results
 from landed.effects.executor import Executor
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.reconciler import AttemptRecovery, Reconciler
-from landed.inbox.handlers import HandlerAgent, Scheduler
 from landed.inbox.reader import ReaderLoop
 from landed.inbox.retention import check_retention
-from landed.inbox.tasks import HandlingSettings
+from landed.inbox.tasks import load_events
 from landed.ops.housekeeping import Housekeeper
 from landed.ops.replay import ReplayAgent
 from landed.outbox.publisher import publishers
-from landed.worker.loops import GRACE_S, Loop, Wakeup, WorkerRun, run
+from landed.worker.dispatcher import Dispatcher
+from landed.worker.failures import HandlingSettings
+from landed.worker.handlers import HandlerRunner
+from landed.worker.loops import GRACE_S, POLL_S, Loop, Wakeup, WorkerRun
 from landed.worker.runtime import Runtime
+from landed.worker.scheduler import Scheduler
+
+LOADERS: Final = {"handle": load_events, "settled": load_results}
+"""The loaders of the ``handle`` queue, by kind of task."""
 
 
 def create_worker(
@@ -50,8 +60,14 @@ def create_worker(
         rng=runtime.rng,
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
-    agents = create_loops(context, queues=queues, slots=concurrency)
-    return Worker(agents, note=runtime.note, grace_s=grace_s, wake_up=runtime.wakeup)
+    return Worker(
+        create_loops(context, queues=queues, slots=concurrency),
+        context.database,
+        note=runtime.note,
+        grace_s=grace_s,
+        runtime=runtime,
+        serves_all_queues=queues is None,
+    )
 
 
 def create_loops(
@@ -61,25 +77,22 @@ def create_loops(
 
     Args:
         worker_context: The state that the loops share.
-        queues: The queues to process, or ``None`` for all. ``effect`` includes every
-            ``effect:NAME``.
-        slots: The slots that handlers and jobs share, and an upper bound on the attempts per
-            recipient.
+        queues: Queue names, or kinds such as ``effect``. ``None`` selects all.
+        slots: The slots that handlers and jobs share, and an upper bound on the attempts per recipient.
 
     Raises:
         ConfigurationError: A queue does not exist, or a retention period is too short.
     """
     check_retention(worker_context.registry)
     agents: list[Loop] = [
-        HandlerAgent(
+        HandlerRunner(
             worker_context.database,
             worker_context.registry,
+            LOADERS,
             owner=worker_context.worker,
             note=worker_context.note,
             rng=worker_context.rng,
-            settings=None
-            if slots is None
-            else HandlingSettings(concurrency=slots, batch=2 * slots),
+            settings=None if slots is None else HandlingSettings(concurrency=slots),
         ),
         *publishers(
             worker_context.database,
@@ -118,96 +131,111 @@ def create_loops(
     return agents if queues is None else select_loops(agents, tuple(queues))
 
 
-def select_loops(agents: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
+def select_loops(loops: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
     """Return the loops of the named queues.
 
     Raises:
         ConfigurationError: A queue does not exist.
     """
     for queue in queues:
-        if not any(_is_of(agent, queue) for agent in agents):
-            available = ", ".join(sorted(queue_of(agent) for agent in agents))
-            raise ConfigurationError(f"There is no queue {queue!r}. Available queues: {available}.")
-    return [agent for agent in agents if any(_is_of(agent, queue) for queue in queues)]
+        if not any(_serves(loop, queue) for loop in loops):
+            names = ", ".join(sorted(loop.name for loop in loops))
+            raise ConfigurationError(f"There is no queue {queue!r}. Available queues: {names}.")
+    return [loop for loop in loops if any(_serves(loop, queue) for queue in queues)]
 
 
-def queue_of(agent: Loop) -> str:
-    """Return the name of a loop's queue, as ``--queues`` accepts it."""
-    return "handle" if agent.name == "handling" else agent.name
-
-
-def _is_of(agent: Loop, queue: str) -> bool:
-    name = queue_of(agent)
-    if name == "cron" and queue == "handle":  # a worker that runs jobs also schedules them
+def _serves(loop: Loop, queue: str) -> bool:
+    if loop.name == "cron" and queue == "handle":  # a worker that runs jobs also schedules them
         return True
-    return name == queue or name.partition(":")[0] == queue
+    return queue in (loop.name, loop.name.partition(":")[0])
 
 
 class Worker:
-    """Runs worker loops concurrently.
+    """Runs an application's background work in this process. Create it with ``Landed.worker()``.
 
-    A loop that fails is restarted and does not stop the others.
+    Attributes:
+        poll_s: The seconds between two polls of an idle worker. Set it before ``run``.
     """
 
     def __init__(
         self,
         agents: Sequence[Loop],
+        database: WorkerDatabase,
         *,
         note: EventCallback,
         grace_s: float = GRACE_S,
-        wake_up: Wakeup | None = None,
+        runtime: Runtime | None = None,
+        serves_all_queues: bool = False,
     ) -> None:
         self.agents = list(agents)
-        self._wake_up = Wakeup() if wake_up is None else wake_up
+        self.poll_s = POLL_S
+        self._database = database
+        self._runtime = runtime
+        self._serves_all_queues = serves_all_queues
         self._note = note
         self._worker_run = WorkerRun(grace_s=grace_s)
 
     def wake(self) -> None:
-        """Poll the queues now instead of at the next interval."""
+        """Check for new work now. Call this on the worker's event loop."""
         self._worker_run.wake()
 
     def stop(self) -> None:
-        """Stop claiming work.
-
-        ``run`` returns when running work has finished or the grace period has ended.
-        """
+        """Claim no more tasks. ``run`` returns when the running ones have finished or the grace period ends."""
         self._note("worker.stopping", {"grace_s": self._worker_run.grace_s})
         self._worker_run.stop()
 
     async def run(self) -> None:
-        """Process the queues until ``stop`` is called."""
-        self._note("worker.started", {"queues": [queue_of(agent) for agent in self.agents]})
+        """Run tasks until ``stop`` is called."""
+        self._note("worker.started", {"queues": [loop.name for loop in self.agents]})
+        self._worker_run.poll_s = self.poll_s
+        wakeup = Wakeup() if self._runtime is None else self._runtime.wakeup
+        dispatcher = Dispatcher(
+            self.agents,
+            self._database,
+            self._worker_run,
+            note=self._note,
+            notify_remote=wakeup.notify_remote,
+        )
         try:
-            with self._wake_up.heard(self._worker_run.hurry):
-                await self._run_all()
+            with ExitStack() as stack:
+                stack.enter_context(
+                    wakeup.subscribe(self.wake, serves_all_queues=self._serves_all_queues)
+                )
+                self._listen(stack)
+                await dispatcher.run()
         finally:
             await self._close()
         self._note("worker.stopped", {})
 
-    async def _run_all(self) -> None:
-        async with asyncio.TaskGroup() as group:
-            for agent in self.agents:
-                group.create_task(
-                    run(agent, self._worker_run, note=self._note), name=f"agent {agent.name}"
-                )
+    def _listen(self, stack: ExitStack) -> None:
+        runtime, engine = self._runtime, self._database.engine
+        if runtime is None or runtime.borrowed is not None or not is_postgres(engine.dialect):
+            return
+        own = runtime.notifier.sender
+
+        def on_notification(sender: str) -> None:
+            if sender != own:
+                runtime.wakeup.notify_local()
+
+        stack.enter_context(listen(engine, on_notification))
 
     async def _close(self) -> None:
-        """Close the loops' resources, such as a sink's connections."""
-        for agent in self.agents:
-            close = getattr(agent, "close", None)
+        """Close the resources of the loops, such as a sink's connections."""
+        for loop in self.agents:
+            close = getattr(loop, "close", None)
             if close is not None:
                 await close()
 
     async def run_until_idle(self, *, rounds_max: int = 1000) -> int:
-        """Run the loops until nothing is due, and return the number of processed items.
+        """Run the work that is due, including work that it causes, and return the number of items.
 
-        ``landed worker --once`` and tests use this. Work that is due later stays in the queue.
+        This is for ``--once`` and for tests. Delayed work is left in the queue.
         """
         total = 0
         for _ in range(rounds_max):
             done = 0
-            for agent in self.agents:
-                done += await agent.run_once()
+            for loop in self.agents:
+                done += await loop.run_once()
             total += done
             if done == 0 or self._worker_run.is_stopping:
                 break
@@ -217,11 +245,11 @@ class Worker:
         return total
 
     def health(self) -> dict[str, object]:
-        """Return the document for ``/healthz``."""
-        housekeeper = next((agent for agent in self.agents if isinstance(agent, Housekeeper)), None)
+        """Return the status for a health check: ``is_healthy``, ``is_stopping``, ``queues`` and ``alert_age_s``."""
+        housekeeper = next((loop for loop in self.agents if isinstance(loop, Housekeeper)), None)
         return {
             "is_stopping": self._worker_run.is_stopping,
-            "queues": [queue_of(agent) for agent in self.agents],
+            "queues": [loop.name for loop in self.agents],
             "is_healthy": housekeeper is None or housekeeper.is_healthy,
             "alert_age_s": None if housekeeper is None else housekeeper.alert_age_s,
         }

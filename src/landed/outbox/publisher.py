@@ -32,9 +32,9 @@ from landed.outbox.sinks import (
 )
 from landed.worker import brokers, incidents, tasks
 from landed.worker import queue as task_queue
+from landed.worker.dispatcher import LEASE_S, QueueRunner
 from landed.worker.functions import Limits
 from landed.worker.incidents import wait_for_key
-from landed.worker.loops import LEASE_S, Leases
 from landed.worker.registry import Registry
 
 
@@ -67,7 +67,10 @@ class _Sent(NamedTuple):
     result: SendResult
 
 
-class Publisher:
+_Batch = Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]
+
+
+class Publisher(QueueRunner[_Batch]):
     """The worker loop for one queue: ``publish:<destination>`` or ``alert``."""
 
     def __init__(
@@ -83,15 +86,12 @@ class Publisher:
         is_skipping: bool = False,
         limits: Limits | None = None,
     ) -> None:
-        self.name = queue
-        self.queue = queue
-        self._database = database
-        self._sink = sink
-        self._owner = owner
-        self._rng = rng
-        self._note = note
-        self._limits = limits = limits or Limits()
         defaults = settings or PublishingSettings()
+        super().__init__(queue, database, owner=owner, lease_s=defaults.takeover_s, note=note)
+        self.queue = queue
+        self._sink = sink
+        self._rng = rng
+        self._limits = limits = limits or Limits()
         concurrency = limits.concurrency or defaults.concurrency
         self._settings = replace(
             defaults,
@@ -106,20 +106,31 @@ class Publisher:
         self._slots = asyncio.Semaphore(self._settings.concurrency)
         self._paused_until_ms = 0.0
         self._outage: Unavailable | None = None
-        self._leases = Leases(database, lease_s=self._settings.takeover_s)
 
-    async def run_once(self) -> int:
-        """Claim due messages, send them and store the results. Return how many were claimed."""
-        if self._database.monotonic_ms() < self._paused_until_ms:
-            return 0
-        claimed = await self._database.transact(self._claim, is_durable=False)
-        if claimed:
-            self._leases.hold([claim for claim, _ in claimed])
-            async with self._leases.kept():
-                await self._send_all(claimed)
-        return len(claimed)
+    def capacity(self) -> task_queue.ClaimRequest | None:
+        """Return one batch, unless the previous one is still being sent or the sink asked for a pause."""
+        if self.held or self.paused_for_s() is not None:
+            return None
+        return task_queue.ClaimRequest(
+            limit=self._settings.batch, default_limit=self._settings.batch
+        )
 
-    async def _send_all(self, claimed: Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]) -> None:
+    def paused_for_s(self) -> float | None:
+        """Return the rest of the pause that the sink asked for."""
+        wait_s = (self._paused_until_ms - self.database.monotonic_ms()) / 1000
+        return wait_s if wait_s > 0 else None
+
+    async def load(self, claims: Sequence[task_queue.Claim]) -> Sequence[_Batch]:
+        """Read the claimed messages, and return those that can be sent as one batch."""
+        batch = await self.database.transact(lambda db: self._read(db, claims), is_durable=False)
+        return [batch] if batch else []
+
+    def claims_of(self, item: _Batch) -> Sequence[task_queue.Claim]:
+        """Return the claims of a batch."""
+        return [claim for claim, _ in item]
+
+    async def work(self, claimed: _Batch) -> None:
+        """Send a batch, and store each result."""
         pending = {asyncio.ensure_future(self._send(claim, row)) for claim, row in claimed}
         try:
             while pending:
@@ -129,22 +140,12 @@ class Publisher:
         finally:
             for task in pending:
                 task.cancel()
-            self._leases.let_go([claim for claim, _ in claimed])
 
     async def close(self) -> None:
         """Close the sink's connections."""
         await self._sink.close()
 
-    def _claim(self, db: AppConnection) -> list[tuple[task_queue.Claim, tasks.OutboxRow]]:
-        if task_queue.pause_reason_of(db.conn, self.queue) is not None:
-            return []
-        claims = task_queue.claim(
-            db,
-            queue=self.queue,
-            owner=self._owner,
-            limit=self._settings.batch,
-            lease_us=int(self._settings.takeover_s * 1_000_000),
-        )
+    def _read(self, db: AppConnection, claims: Sequence[task_queue.Claim]) -> _Batch:
         tasks.count_expired_leases(db.conn, claims)
         rows = {row.outbox_id: row for row in tasks.rows(db.conn, [c.subject_id for c in claims])}
         claimed = []
@@ -162,7 +163,7 @@ class Publisher:
 
     async def _send(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> _Sent:
         async with self._slots:
-            if self._outage is not None and self._database.monotonic_ms() < self._paused_until_ms:
+            if self._outage is not None and self.database.monotonic_ms() < self._paused_until_ms:
                 return _Sent(claim, row, self._outage)
             self._note("crash_point", {"point": "crash-9"})
             self._check_dedup_window(claim, row)
@@ -172,7 +173,7 @@ class Publisher:
             except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result = NotDelivered(f"{type(e).__name__}: {e}")
             if isinstance(result, Unavailable):
-                until_ms = self._database.monotonic_ms() + self._settings.outage_pause_s * 1000
+                until_ms = self.database.monotonic_ms() + self._settings.outage_pause_s * 1000
                 self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
             elif isinstance(result, Delivered):
                 self._outage = None
@@ -184,7 +185,7 @@ class Publisher:
         return OutgoingMessage(
             message_id=row.message_id,
             type=row.type,
-            source=headers.get("source", f"{self._database.context.name}/{row.kind}s"),
+            source=headers.get("source", f"{self.database.context.name}/{row.kind}s"),
             data=bytes(row.body or b"null"),
             created_us=row.created_at,
             order_key=row.order_key,
@@ -196,7 +197,7 @@ class Publisher:
         window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
             return
-        age_s = (self._database.context.now_us() - row.created_at) / 1_000_000
+        age_s = (self.database.context.now_us() - row.created_at) / 1_000_000
         if age_s > window_s:
             self._note("publish.outside_window", {"queue": self.queue, "message": row.message_id})
 
@@ -204,9 +205,10 @@ class Publisher:
 
     async def _record(self, sent: Sequence[_Sent]) -> None:
         try:
-            await self._database.transact(lambda db: self._write(db, sent))
+            await self.database.transact_by_key(lambda db: self._write(db, sent))
         except StorageError as e:
             # The leases will expire, and the messages will be sent again.
+            self.abandon(one.claim for one in sent)
             self._note("publish.unrecorded", {"queue": self.queue, "why": str(e)})
         for one in sent:
             self._note(
@@ -218,7 +220,7 @@ class Publisher:
                 },
             )
             if isinstance(one.result, NotDelivered) and one.result.retry_after_s is not None:
-                until_ms = self._database.monotonic_ms() + one.result.retry_after_s * 1000
+                until_ms = self.database.monotonic_ms() + one.result.retry_after_s * 1000
                 self._paused_until_ms = max(self._paused_until_ms, until_ms)
 
     def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:

@@ -40,12 +40,12 @@ from landed.effects.models import Success
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receiver import receive_in_transaction
 from landed.inbox.source import Source
-from landed.inbox.tasks import FailureLogEntry
 from landed.ops.replay import ReplayAgent
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
 from landed.worker import tasks
+from landed.worker.failures import FailureLogEntry
 from landed.worker.incidents import ALERT_QUEUE
 from landed.worker.loops import Loop, shielded
 

@@ -34,10 +34,10 @@ from landed._internal.instrumentation import EventCallback
 from landed.app import Landed
 from landed.db.connection import AppConnection
 from landed.db.tables import outbox
-from landed.inbox.tasks import Job
 from landed.ops.invariants import check as broken_invariants
 from landed.testing.app_harness import is_time_passing, settle
 from landed.testing.checks import is_database_port, watch_network
+from landed.worker.failures import LoadedTask
 
 # --- Named crash points (see docs/reference/crash-points.md)
 
@@ -466,7 +466,7 @@ class _Steps:
 def _watched() -> Iterator[None]:
     """Intercept every commit, table write and network connection within the block."""
     commit: Callable[..., None] = DefaultDialect.do_commit
-    traced = Job.traced
+    traced = LoadedTask.traced
 
     def _commit(self: DefaultDialect, dbapi_connection: Any) -> None:
         run = _run_on(self)
@@ -487,7 +487,7 @@ def _watched() -> Iterator[None]:
             run.wrote(conn.connection.dbapi_connection, found.group(1))
 
     @contextmanager
-    def _in_handler(job: Job) -> Iterator[Any]:
+    def _in_handler(job: LoadedTask) -> Iterator[Any]:
         token = _handler.set(job.handler.name)
         try:
             with traced(job) as handle:
@@ -505,7 +505,9 @@ def _watched() -> Iterator[None]:
     try:
         with (
             patch.object(DefaultDialect, "do_commit", _commit),
-            patch.object(Job, "traced", _in_handler),  # surrounds sync and async handlers alike
+            patch.object(
+                LoadedTask, "traced", _in_handler
+            ),  # surrounds sync and async handlers alike
             watch_network(_check_network),
         ):
             yield

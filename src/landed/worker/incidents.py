@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
@@ -254,5 +255,25 @@ def wait_for_key(db: AppConnection, claim: queue.Claim, why: str) -> None:
             severity="critical",
             description=why,
             cause=cause_digest(NO_KEY, claim.kind, why),
+        ),
+    )
+
+
+UNREADABLE: Final = "unreadable"
+"""The kind of the incident about a task that the running release cannot run."""
+
+
+def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
+    """Open an incident for a task that this release cannot run. The tasks of one function are grouped."""
+    name = os.environ.get("LANDED_RELEASE")
+    open_incident(
+        db,
+        NewIncident(
+            kind=UNREADABLE,
+            subject_kind=tasks.OUTBOX,
+            subject_id=str(outbox_id),
+            severity="warning",
+            description=f"{f'release {name}' if name else 'the application'}: {error}",
+            cause=cause_digest(UNREADABLE, destination),
         ),
     )

@@ -240,8 +240,8 @@ class Job(Task[JobStatus], Generic[P]):
         key, document = self._arguments.encode(args, kwargs)
 
         def enqueue(tx: Tx) -> Enqueued:
-            found, created = _enqueue(tx, self.name, key, canonical_json(document), after=after)
-            return Enqueued(key=key, created=created, state=_STATES[found.state])
+            state, created = _enqueue(tx, self.name, key, canonical_json(document), after=after)
+            return Enqueued(key=key, created=created, state=state)
 
         return self._runtime.within(db, enqueue)
 
@@ -308,8 +308,8 @@ def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
 
 def _enqueue(
     tx: Tx, job: str, key: str, arguments: bytes, *, after: timedelta | None
-) -> tuple[tasks.OutboxRow, bool]:
-    """Find or create the job with this name and key. Return its row, and whether it is new.
+) -> tuple[JobState, bool]:
+    """Find or create the job with this name and key. Return its state, and whether it is new.
 
     Raises:
         PayloadMismatchError: The key was enqueued with other arguments.
@@ -326,17 +326,20 @@ def _enqueue(
         cause_id=None,
         type=job,
         body=arguments,
-        queue="handle",
+        queue=tasks.HANDLE_QUEUE,
         headers=json.dumps({"digest": digest.hex(), "after_us": after_us}),
     )
-    found, is_new = tx.run(lambda: tasks.add_once(tx.db, message, after_us=after_us or None))
+    if tx.run(lambda: tasks.add_once(tx.db, message, after_us=after_us or None)):
+        return "pending", True
+    found = tx.run(lambda: tasks.find(tx.conn, destination=message.destination, message_id=key))
+    assert found is not None, "the row that prevented the insert is visible to this transaction"
     first = json.loads(found.headers)
     if first["digest"] != digest.hex():
         recorded = bytes.fromhex(first["digest"])
         raise PayloadMismatchError(job, key, recorded=recorded, requested=digest)
     if first["after_us"] != after_us and found.state in ("queued", "cancelled"):
         _reject_another_time(tx, found, first["after_us"], after_us)
-    return found, is_new
+    return _STATES[found.state], False
 
 
 def _reject_another_time(tx: Tx, found: tasks.OutboxRow, first_us: int, after_us: int) -> None:

@@ -1,370 +1,252 @@
-"""The loop that every background task runs in, wake-ups and lease renewal.
-
-An agent is anything with a ``name`` and ``run_once() -> int``. ``QueueRunner`` is one that claims
-work from a queue of the schedule and does several things at once.
-"""
+"""The building blocks of a worker: wake-ups, shutdown, and the loops that do not serve a queue."""
 
 from __future__ import annotations
 
 import asyncio
 import threading
 import traceback
-from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Sequence
-from contextlib import asynccontextmanager, contextmanager, suppress
-from typing import Any, Final, Generic, Protocol, TypeVar
-from uuid import UUID
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback
-from landed.db.database import WorkerDatabase
-from landed.worker import queue
 
-# --- Tells the workers of this process that something was committed, so that they need not poll for it.
-#
-# A lost wake-up costs latency and nothing else: every worker also looks by itself.
+T = TypeVar("T")
+
+POLL_S: Final = 1.0
+"""The interval of the fallback poll, and so the longest delay if every wake-up is lost."""
+BACKOFF_MIN_S: Final = 0.02
+"""The first pause of a loop that found no work. Each further one doubles, up to the poll interval."""
+DEBOUNCE_S: Final = 0.02
+"""Frequent wake-ups are combined for this long, so that a busy worker does not only query."""
+GRACE_S: Final = 10.0
+"""How long running tasks may continue after a stop."""
 
 Notify = Callable[[], None]
-"""Say that there may be work. From any thread; does not wait, and does not fail."""
+"""Reports that there may be new work. Thread-safe, and neither blocks nor raises."""
 
 
 def silent() -> None:
-    """Notifies no worker."""
+    """Notify no worker."""
+
+
+class _Subscriber(NamedTuple):
+    loop: asyncio.AbstractEventLoop
+    wake: Notify
+    serves_all_queues: bool
 
 
 class Wakeup:
-    """Wakes an application's workers in this process, which may run on other event loops."""
+    """Wakes an application's workers after a commit. A lost wake-up only delays work until the next poll.
 
-    def __init__(self) -> None:
+    Args:
+        notify_remote: Wakes the workers of other processes.
+    """
+
+    def __init__(self, notify_remote: Notify = silent) -> None:
+        self._notify_remote = notify_remote
         self._lock = threading.Lock()
-        self._hearing: tuple[tuple[asyncio.AbstractEventLoop, Notify], ...] = ()
+        self._subscribers: tuple[_Subscriber, ...] = ()
 
     @contextmanager
-    def heard(self, wake: Notify) -> Iterator[None]:
-        """Have ``wake`` called on this event loop at every ``notify`` within the block."""
-        mine = (asyncio.get_running_loop(), wake)
+    def subscribe(self, wake: Notify, *, serves_all_queues: bool = False) -> Iterator[None]:
+        """Have each ``notify`` within the block call ``wake`` on the running event loop."""
+        subscriber = _Subscriber(asyncio.get_running_loop(), wake, serves_all_queues)
         with self._lock:
-            self._hearing = (*self._hearing, mine)
+            self._subscribers = (*self._subscribers, subscriber)
         try:
             yield
         finally:
             with self._lock:
-                self._hearing = tuple(one for one in self._hearing if one is not mine)
+                self._subscribers = tuple(one for one in self._subscribers if one is not subscriber)
 
     def notify(self) -> None:
-        """There may be work. To be called after the commit: before it, nothing is found."""
-        for loop, wake in self._hearing:
-            try:
-                loop.call_soon_threadsafe(wake)
-            except RuntimeError:  # that loop was closed with its worker still on it
-                continue
+        """Wake the workers. Call this after the commit, because they find nothing before it."""
+        self.notify_local()
+        self.notify_remote()
+
+    def notify_local(self) -> None:
+        """Wake the workers of this process."""
+        for subscriber in self._subscribers:
+            with suppress(RuntimeError):  # the loop was closed while its worker was running
+                subscriber.loop.call_soon_threadsafe(subscriber.wake)
+
+    def notify_remote(self) -> None:
+        """Wake the workers of other processes, unless one in this process serves all queues."""
+        if not any(subscriber.serves_all_queues for subscriber in self._subscribers):
+            self._notify_remote()
 
 
-# --- The shape of every agent: a bounded amount of work at a time, again and again until the stop.
+class Signal:
+    """A wake-up for coroutines of one event loop, with optional debouncing."""
 
-W = TypeVar("W")
+    def __init__(self) -> None:
+        self.next = asyncio.Event()
+        """Set by the next wake-up. Read it before a query, so that a wake-up during the query counts."""
+        self._timer: asyncio.TimerHandle | None = None
+        self._quiet_from_s = 0.0
 
-IDLE_MIN_S: Final = 0.02
-"""First rest of an agent that found nothing; each further one is twice as long."""
-IDLE_MAX_S: Final = 1.0
-"""Longest rest: how late work is found when every wake-up is lost."""
-NUDGE_S: Final = 0.02
-"""Wake-ups from finished work are gathered for so long, or a busy worker would do nothing but query."""
-GRACE_S: Final = 10.0
-"""After the stop, what is under way may finish within this time."""
+    def wake(self) -> None:
+        """Wake the waiting coroutines now."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        woken, self.next = self.next, asyncio.Event()
+        woken.set()
 
+    def wake_later(self) -> None:
+        """Wake them within ``DEBOUNCE_S``."""
+        if self._timer is None:
+            self._timer = asyncio.get_running_loop().call_later(DEBOUNCE_S, self.wake)
 
-class Loop(Protocol):
-    """Something that works in the background."""
-
-    @property
-    def name(self) -> str: ...
-
-    async def run_once(self) -> int:
-        """Do a bounded amount of work; return how much there was. 0: nothing is due."""
-        ...
+    def wake_debounced(self) -> None:
+        """Wake them now, or later if this was called within the last ``DEBOUNCE_S``."""
+        now_s = asyncio.get_running_loop().time()
+        if now_s < self._quiet_from_s:
+            self.wake_later()
+        else:
+            self._quiet_from_s = now_s + DEBOUNCE_S
+            self.wake()
 
 
 class WorkerRun:
-    """One run of a worker, as its agents see it: wake-ups, and the stop.
+    """The state that the loops of one running worker share: its signals, and whether it is stopping."""
 
-    A lost wake-up costs latency and nothing else.
-    """
-
-    def __init__(self, *, grace_s: float = GRACE_S, idle_max_s: float = IDLE_MAX_S) -> None:
+    def __init__(self, *, grace_s: float = GRACE_S, poll_s: float = POLL_S) -> None:
         self.grace_s = grace_s
-        self.idle_max_s = idle_max_s
-        self._stopping = asyncio.Event()
-        self._woken = asyncio.Event()
-        self._nudge: asyncio.TimerHandle | None = None
-        self._hurried: dict[str, float] = {}
+        self.poll_s = poll_s
+        self.stopping = asyncio.Event()
+        self._signals: list[Signal] = []
+        self.dispatcher = self.create_signal()
+        self.loops = self.create_signal()
 
     @property
     def is_stopping(self) -> bool:
-        return self._stopping.is_set()
+        """Whether ``stop`` was called."""
+        return self.stopping.is_set()
+
+    def create_signal(self) -> Signal:
+        """Return a new signal that ``stop`` also wakes."""
+        self._signals.append(Signal())
+        return self._signals[-1]
 
     def stop(self) -> None:
-        """Claim nothing more. What is under way gets its grace."""
-        self._stopping.set()
-        self.wake()
+        """Claim no more tasks. Running tasks may finish within the grace period."""
+        self.stopping.set()
+        for signal in self._signals:
+            signal.wake()
 
     def wake(self) -> None:
-        """There may be work: resting agents look again at once."""
-        woken, self._woken = self._woken, asyncio.Event()
-        woken.set()
+        """Have the dispatcher and the loops check for new work."""
+        self.dispatcher.wake_debounced()
+        self.loops.wake_debounced()
+
+    async def sleep(self, seconds: float, *, until: asyncio.Event | None = None) -> None:
+        """Sleep until the time has passed, the worker stops, or a signal's ``next`` event is set."""
+        if not self.is_stopping:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await (until or self.stopping).wait()
+
+    async def wait_for(self, task: asyncio.Future[Any]) -> None:
+        """Wait for a task. Cancel it if it is still running when the grace period ends."""
+        stopped = asyncio.ensure_future(self.stopping.wait())
+        try:
+            await asyncio.wait({task, stopped}, return_when="FIRST_COMPLETED")
+            if not task.done():
+                await asyncio.wait({task}, timeout=self.grace_s)
+        finally:
+            stopped.cancel()
+            if not task.done():
+                task.cancel()
+                await asyncio.gather(task, return_exceptions=True)
+
+
+class Loop(Protocol):
+    """Background work that a worker runs repeatedly.
+
+    An idle loop is polled, and woken by commits unless it has ``ignores_wakeups = True``.
+    """
 
     @property
-    def now(self) -> asyncio.Event:
-        """This moment: set by the next wake-up."""
-        return self._woken
+    def name(self) -> str:
+        """The name by which ``--queues`` selects the loop."""
 
-    def hurry(self, by: str = "") -> None:
-        """Something was committed, by this agent or elsewhere: wake at once, but not for each of many."""
-        now = asyncio.get_running_loop().time()
-        if now - self._hurried.get(by, -NUDGE_S) < NUDGE_S:
-            self.nudge()
-            return
-        self._hurried[by] = now
-        self.wake()
-
-    def nudge(self) -> None:
-        """Something was done, and may have made work for another queue: wake, but not for each."""
-        if self._nudge is None and not self.is_stopping:
-            loop = asyncio.get_running_loop()
-            self._nudge = loop.call_later(NUDGE_S, self._nudged)
-
-    def _nudged(self) -> None:
-        self._nudge = None
-        self.wake()
-
-    async def rest(
-        self, seconds: float, *, is_wakeful: bool = True, since: asyncio.Event | None = None
-    ) -> None:
-        """Rest until a wake-up or the stop, or for so long; only the stop ends a sound rest.
-
-        Args:
-            seconds: the longest.
-            is_wakeful: False for a sound rest.
-            since: the moment (``now``) from which on a wake-up counts; None: from here on.
-        """
-        end = (since or self._woken) if is_wakeful else self._stopping
-        if self.is_stopping:
-            return
-        try:
-            async with asyncio.timeout(seconds):
-                await end.wait()
-        except TimeoutError:
-            return
-
-    async def stopped(self) -> None:
-        """Wait for the stop."""
-        await self._stopping.wait()
+    async def run_once(self) -> int:
+        """Do a bounded amount of work, and return the number of items. Return 0 if nothing was due."""
 
 
-class IdleBackoff:
-    """How long to rest: twice as long each time nothing was found."""
+class Trigger:
+    """The latest value of a loop's condition, and the signal that it has become true."""
 
-    def __init__(self, worker_run: WorkerRun, *, is_wakeful: bool = True) -> None:
-        self._worker_run = worker_run
-        self._is_wakeful = is_wakeful
-        self._idle_s = IDLE_MIN_S
-        self._since: asyncio.Event | None = None
+    def __init__(self, signal: Signal, *, interval_s: float) -> None:
+        self.signal = signal
+        self.interval_s = interval_s
+        self.is_set = False
 
-    def looks(self) -> None:
-        """A look begins: what wakes while it goes on may have come too late for it."""
-        self._since = self._worker_run.now
-
-    def found(self) -> None:
-        """Work was found: the next rest is short again."""
-        self._idle_s = IDLE_MIN_S
-
-    async def take(self) -> None:
-        """Rest once."""
-        idle_s = min(self._idle_s, self._worker_run.idle_max_s)
-        self._idle_s = min(self._idle_s * 2, self._worker_run.idle_max_s)
-        since, self._since = self._since, None
-        await self._worker_run.rest(idle_s, is_wakeful=self._is_wakeful, since=since)
+    def update(self, *, is_set: bool) -> None:
+        """Store the result of a check."""
+        self.is_set = is_set
+        if is_set:
+            self.signal.wake()
 
 
-async def run(agent: Loop, worker_run: WorkerRun, *, note: EventCallback) -> None:
-    """Run an agent until the stop. A failure of one round is noted, and the next one comes.
+async def run_loop(
+    loop: Loop,
+    worker_run: WorkerRun,
+    *,
+    note: EventCallback,
+    on_work: Notify = silent,
+    trigger: Trigger | None = None,
+) -> None:
+    """Run a loop until the worker stops. A failed round is reported, and does not end the loop.
 
-    An agent with a ``run`` of its own (``QueueRunner``) is run by that. At the stop, a round that is
-    under way gets the grace, and is then cancelled.
+    Args:
+        loop: The loop to run.
+        worker_run: The running worker.
+        note: Receives failures.
+        on_work: Called after a round that did work, which may have enqueued tasks.
+        trigger: While it is not set, the loop runs only once in the trigger's interval.
     """
-    if isinstance(agent, QueueRunner):
-        await agent.run(worker_run)
-        return
-    # What only time brings (deadlines) is not hurried by what others did.
-    rest = IdleBackoff(worker_run, is_wakeful=not getattr(agent, "ignores_wakeups", False))
+    pause_s = BACKOFF_MIN_S
     while not worker_run.is_stopping:
-        done = 0
-        rest.looks()
-        round_ = asyncio.ensure_future(agent.run_once())
-        await until_stopped(worker_run, {round_})
+        count = 0
+        woken = None if getattr(loop, "ignores_wakeups", False) else worker_run.loops.next
+        round_ = asyncio.ensure_future(loop.run_once())
+        await worker_run.wait_for(round_)
         try:
-            done = await round_
+            count = await round_
         except asyncio.CancelledError:
             if not worker_run.is_stopping:
                 raise
-        except Exception as e:  # noqa: BLE001  # one agent's failure must not stop the others
-            report_failure(note, agent.name, e)
-        if done:
-            rest.found()
-            worker_run.nudge()
+        except Exception as e:  # noqa: BLE001  # one loop's failure must not stop the others
+            report_failure(note, loop.name, e)
+        if count:
+            pause_s = BACKOFF_MIN_S
+            on_work()
+        elif trigger is not None and not trigger.is_set:
+            await worker_run.sleep(trigger.interval_s, until=trigger.signal.next)
         else:
-            await rest.take()
-
-
-async def until_stopped(worker_run: WorkerRun, tasks: set[asyncio.Future[int]]) -> None:
-    """Wait for tasks; once the stop has come, for the grace only, then cancel what is left."""
-    stopped: asyncio.Future[None] = asyncio.ensure_future(worker_run.stopped())
-    try:
-        pending = set(tasks)
-        while pending and not worker_run.is_stopping:
-            waited: set[asyncio.Future[Any]] = {*pending, stopped}
-            await asyncio.wait(waited, return_when="FIRST_COMPLETED")
-            pending = {task for task in pending if not task.done()}
-        if pending:
-            _, pending = await asyncio.wait(pending, timeout=worker_run.grace_s)
-    finally:
-        stopped.cancel()
-        left = [task for task in tasks if not task.done()]
-        for task in left:
-            task.cancel()
-        if left:
-            await asyncio.gather(*left, return_exceptions=True)
+            await worker_run.sleep(min(pause_s, worker_run.poll_s), until=woken)
+            pause_s = min(2 * pause_s, worker_run.poll_s)
 
 
 def report_failure(note: EventCallback, name: str, error: BaseException) -> None:
-    """Note that a round, or an item of work, failed; storage's failures are told from our own.
+    """Emit the event for a failed round or task.
 
-    An error that is not ours is named by its class and its line: its text may hold a payload.
+    Only a database error is reported with its message. Any other message may contain a payload.
     """
     if isinstance(error, StorageError):
-        note("worker.storage_failed", {"agent": name, "detail": str(error)[:500]})
+        note("worker.storage_failed", {"queue": name, "detail": str(error)[:500]})
         return
     frames = traceback.extract_tb(error.__traceback__)
     line = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else ""
-    note("worker.loop_failed", {"agent": name, "error": type(error).__name__, "at": line})
+    note("worker.loop_failed", {"queue": name, "error": type(error).__name__, "at": line})
 
 
-class QueueRunner(ABC, Generic[W]):
-    """Claims work of one queue and does up to ``slots`` items at once.
-
-    Each queue has its own slots, so that a slow recipient holds up no other.
-    """
-
-    def __init__(self, name: str, *, slots: int, note: EventCallback) -> None:
-        self.name = name
-        self.slots = slots
-        self.is_idle = True
-        """Whether nothing that was taken before is still at work, when more is taken."""
-        self.is_alone = False
-        """Whether what was taken last may end the process: nothing is taken beside it."""
-        self._note = note
-        self._has_room = asyncio.Event()
-
-    @abstractmethod
-    async def take(self, limit: int) -> Sequence[W]:
-        """Claim and load at most ``limit`` items of work, oldest first."""
-
-    @abstractmethod
-    async def work(self, item: W) -> None:
-        """Do one item. What it cannot finish is claimed again when its lease ends."""
-
-    def room(self, held: int) -> int:
-        """How many slots are free, while so many are taken up."""
-        return self.slots - held
-
-    def notify_room(self) -> None:
-        """Report that ``room`` has grown although no item has finished."""
-        self._has_room.set()
-
-    async def run_once(self) -> int:
-        """Claim what the slots allow, do it, and return how much it was."""
-        items = await self.take(self.room(0))
-        await asyncio.gather(*(self._guarded(item) for item in items))
-        return len(items)
-
-    async def run(self, worker_run: WorkerRun) -> None:
-        """Claim as slots become free, until the stop; then let open work finish within the grace.
-
-        Whatever is left then is cancelled and stays open: its attempt is rescued later, and never
-        rewritten to be sent again.
-        """
-        rest = IdleBackoff(worker_run)
-        running: set[asyncio.Future[None]] = set()
-
-        def _done(task: asyncio.Future[None]) -> None:
-            running.remove(task)
-            if running:
-                worker_run.nudge()
-            else:
-                # Nothing more is coming that the next queue could wait for.
-                worker_run.hurry(self.name)
-
-        try:
-            while not worker_run.is_stopping:
-                rest.looks()
-                items = await self._taken(self._free_beside(running))
-                for item in items:
-                    task: asyncio.Future[None] = asyncio.ensure_future(self._guarded(item))
-                    running.add(task)
-                    task.add_done_callback(_done)
-                if items:
-                    rest.found()
-                if running and self._free_beside(running) <= 0:
-                    await self._until_a_slot_is_free(set(running), worker_run)
-                elif not items:
-                    await rest.take()
-            if running:
-                await asyncio.wait(set(running), timeout=worker_run.grace_s)
-        finally:
-            left = list(running)
-            for task in left:
-                task.cancel()
-            await asyncio.gather(*left, return_exceptions=True)
-            if left:
-                self._note("worker.loop_left_open", {"agent": self.name, "count": len(left)})
-
-    def _free_beside(self, running: set[asyncio.Future[None]]) -> int:
-        """How many slots may be filled beside what is at work."""
-        self.is_idle = not running
-        return 0 if running and self.is_alone else self.room(len(running))
-
-    async def _taken(self, limit: int) -> Sequence[W]:
-        if limit <= 0:
-            return ()
-        self.is_alone = False
-        try:
-            return await self.take(limit)
-        except Exception as e:  # noqa: BLE001  # the next round comes
-            report_failure(self._note, self.name, e)
-            return ()
-
-    async def _guarded(self, item: W) -> None:
-        try:
-            await self.work(item)
-        except Exception as e:  # noqa: BLE001  # one item's failure must not stop the others
-            report_failure(self._note, self.name, e)
-
-    async def _until_a_slot_is_free(
-        self, running: set[asyncio.Future[None]], worker_run: WorkerRun
-    ) -> None:
-        stopped = asyncio.ensure_future(worker_run.stopped())
-        self._has_room.clear()
-        has_room = asyncio.ensure_future(self._has_room.wait())
-        try:
-            waited: set[asyncio.Future[Any]] = {*running, stopped, has_room}
-            await asyncio.wait(waited, return_when="FIRST_COMPLETED")
-        finally:
-            has_room.cancel()
-            stopped.cancel()
-
-
-async def shielded(work: Coroutine[object, object, W]) -> W:
-    """Finish some work even if the task that waits for it is cancelled; the cancellation comes after."""
+async def shielded(work: Coroutine[object, object, T]) -> T:
+    """Await a coroutine to its end. A cancellation of the caller is raised only after that."""
     task = asyncio.ensure_future(work)
     try:
         return await asyncio.shield(task)
@@ -373,53 +255,3 @@ async def shielded(work: Coroutine[object, object, W]) -> W:
         if not task.cancelled():
             task.exception()
         raise
-
-
-# --- Leases that are renewed while their work is under way, so that they can be short.
-
-LEASE_S: Final = 10.0
-"""Length of a renewed lease: how long the work of a killed worker waits for another one."""
-_RENEWALS: Final = 3
-"""In the time of one lease, so that one or two may fail."""
-
-
-class Leases:
-    """The claims that one agent works on. A lost lease costs work done twice, no effect."""
-
-    def __init__(self, database: WorkerDatabase, *, lease_s: float) -> None:
-        self._database = database
-        self._lease_s = lease_s
-        self._held: dict[UUID, queue.Claim] = {}
-
-    def hold(self, claims: Iterable[queue.Claim]) -> None:
-        """Renew these from now on."""
-        self._held |= {claim.work_id: claim for claim in claims}
-
-    def let_go(self, claims: Iterable[queue.Claim]) -> None:
-        """These are finished, or given back."""
-        for claim in claims:
-            self._held.pop(claim.work_id, None)
-
-    @asynccontextmanager
-    async def kept(self) -> AsyncIterator[None]:
-        """Renew what is held, as long as the block runs."""
-        renewing = asyncio.create_task(self._renew(), name="landed leases")
-        try:
-            yield
-        finally:
-            renewing.cancel()
-            await asyncio.gather(renewing, return_exceptions=True)
-
-    async def _renew(self) -> None:
-        lease_us = int(self._lease_s * 1_000_000)
-        while True:
-            await asyncio.sleep(self._lease_s / _RENEWALS)
-            claims = list(self._held.values())
-            if claims:
-                with suppress(StorageError):  # the next renewal comes, or another worker takes over
-                    await self._database.transact(
-                        lambda db, claims=claims: queue.renew(  # type: ignore[misc]
-                            db, claims, lease_us=lease_us
-                        ),
-                        is_durable=False,
-                    )

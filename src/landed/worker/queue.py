@@ -1,66 +1,73 @@
-"""The queue table, which says which task is due and which worker holds it.
+"""The queue table, which records when each task is due and which worker holds it.
 
-A claim says only who works next, never whether an effect may act or has acted. Losing every row costs a rebuild and no effect.
+A claim only decides who runs a task next. The task's own row decides whether it may run, or has run. The queue
+can therefore be rebuilt from the other tables, and losing it loses no task.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
-from functools import lru_cache
-from itertools import takewhile
+from collections.abc import Collection, Mapping, Sequence
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
+import msgspec
 from msgspec import Struct
 from sqlalchemy import (
     ColumnElement,
     Connection,
+    Select,
     Update,
     and_,
+    any_,
     case,
+    cast,
+    column,
     delete,
     exists,
-    false,
+    func,
     insert,
+    literal_column,
     or_,
     select,
     update,
 )
+from sqlalchemy.dialects.postgresql import JSONB
 
 from landed.db.connection import AppConnection, insert_into, is_postgres
-from landed.db.statements import ID, NUMBER, TEXT, Each, Prepared, StatementParts
+from landed.db.statements import ID, NUMBER, TEXT, Each, Prepared, StatementParts, Step, run_steps
 from landed.db.tables import effects, outbox, stopped_queues
 from landed.db.tables import queue as queue_rows
 
-# --- Who works on what next: the only hot table, and disposable.
-
 _PAGE: Final = 500
 LEASE_US: Final = 30_000_000
-"""Default length of a claim, microseconds; longer than a handler should take."""
-
-
-WORKER_DIED: Final = "the process that worked on it ended without a word"
+"""The lease of a claim that specifies none, in microseconds."""
+WORKER_DIED: Final = "the worker process died while running it"
 EXPIRED_LEASES_MAX: Final = 10
-"""Claims in a row that may never come back before a person is asked."""
-_LOST: Final = queue_rows.c.expired_leases + case((queue_rows.c.lease_token.is_(None), 0), else_=1)
-"""Lost claims, with the open one: it is claimed again only once its holder is gone."""
+"""After this many consecutive expired leases, an incident is opened."""
+_EXPIRED_LEASES: Final = queue_rows.c.expired_leases + case(
+    (queue_rows.c.lease_token.is_(None), 0), else_=1
+)
+"""Includes the current lease, since a leased row is claimed again only after its lease has expired."""
 
 
 class QueueEntry(Struct, frozen=True, gc=False):
-    """A row to be put on the schedule. ``delay_us`` None parks it in place."""
+    """A row to add to the queue."""
 
     queue: str
     kind: str
     subject_id: UUID
     group_key: str | None = None
+    """Entries of one group are claimed one at a time, in the order of ``group_seq``."""
     group_seq: int | None = None
     delay_us: int | None = 0
+    """``None`` means never due. The entry then only blocks its group."""
+    task_name: str = ""
+    """An outbox row's destination or an effect's name. Each name gets a fair share of its queue."""
 
 
 class Claim(Struct, frozen=True, gc=False):
-    """One claimed row. Scheduling only."""
+    """A leased row of the queue."""
 
     work_id: UUID
     queue: str
@@ -69,194 +76,64 @@ class Claim(Struct, frozen=True, gc=False):
     claims: int
     token: UUID
     expired_leases: int = 0
-    """How many claims in a row never came back: each may have ended its process."""
+    """The consecutive leases that expired. The task may have killed its worker each time."""
+    task_name: str = ""
 
 
-class Destinations(NamedTuple):
-    """Restricts a claim to the outbox rows with these destinations."""
+class ClaimRequest(Struct, frozen=True, kw_only=True):
+    """The number of tasks to claim from one queue."""
 
-    names: tuple[str, ...]
+    limit: int
+    limits: Mapping[str, int] = {}
+    """Further limits, by task name."""
+    default_limit: int = 0
+    """The limit of each task name that is not in ``limits``."""
+    held: Mapping[str, int] = {}
+    """The tasks that the worker already holds, by name. Names with fewer are served first."""
+    lease_us: int = LEASE_US
 
-
-@dataclass(frozen=True, slots=True)
-class ExcludedEffects:
-    """Restricts a claim to the effects that have none of these names."""
-
-    names: tuple[str, ...]
-
-
-def put(db: AppConnection, works: Sequence[QueueEntry]) -> None:
-    """Put work on the schedule; work that is there already is left as it is."""
-    if not works:
-        return
-    _PUT.run(
-        db,
-        [
-            {
-                "work_id": db.new_id(),
-                "queue": work.queue,
-                "kind": work.kind,
-                "subject_id": work.subject_id,
-                "group_key": work.group_key,
-                "group_seq": work.group_seq,
-                "after_us": work.delay_us,
-            }
-            for work in works
-        ],
-    )
+    def limit_of(self, task_name: str) -> int:
+        """Return the most tasks with this name that may be claimed."""
+        return min(self.limit, self.limits.get(task_name, self.default_limit))
 
 
-def claim(
-    db: AppConnection,
-    *,
-    queue: str,
-    owner: str,
-    limit: int,
-    lease_us: int = LEASE_US,
-    is_idle: bool = True,
-    only: Destinations | ExcludedEffects | None = None,
-) -> list[Claim]:
-    """Claim due work of a queue, oldest first, one row of a group at a time.
+ClaimRequests = Mapping[str, ClaimRequest]
+"""By queue."""
 
-    A row is due if its time has come and it is not claimed; of a group only the head is.
-    Work whose last claim never came back is claimed alone, and only while nothing else is held: if it
-    ends its process again, nothing goes with it.
-    Transaction: lease fields and nothing else.
 
-    Args:
-        queue: which work.
-        owner: shown to people.
-        limit: how much at most.
-        lease_us: how long the claim lasts, microseconds.
-        is_idle: whether the claimant holds nothing else of this queue.
-        only: skip other work. The cost grows with the number of due rows that are skipped.
-    """
-    token = db.new_id()
-    statement = _CLAIM if only is None else _claim_filtered(only)
-    claimed = statement.execute(
-        db, queue=queue, owner=owner, token=token, limit=limit, lease_us=lease_us
-    )
-    rows: list[Any] = sorted(claimed.all(), key=itemgetter(0))
-    claims = [
-        Claim(work_id, queue, kind, subject_id, count, token, expired_leases)
-        for _, work_id, kind, subject_id, count, expired_leases in rows
+class Claimed(NamedTuple):
+    """The result of a claim."""
+
+    claims: list[Claim]
+    """Oldest first."""
+    next_due_s: float | None
+    """The seconds until the next delayed task is due, or ``None`` if there is none."""
+
+
+# --- Adding ---------------------------------------------------------------------------------------
+
+
+def put(db: AppConnection, entries: Sequence[QueueEntry]) -> None:
+    """Add entries to the queue. An existing entry of the same subject is left unchanged."""
+    run_steps(db, put_step(db, entries))
+
+
+def put_step(db: AppConnection, entries: Sequence[QueueEntry]) -> Step:
+    """Return ``put`` as a step that can share a statement with other writes."""
+    rows = [
+        {
+            "work_id": db.new_id(),
+            "queue": entry.queue,
+            "task_name": entry.task_name,
+            "kind": entry.kind,
+            "subject_id": entry.subject_id,
+            "group_key": entry.group_key,
+            "group_seq": entry.group_seq,
+            "after_us": entry.delay_us,
+        }
+        for entry in entries
     ]
-    return _kept_apart(db.conn, claims, is_idle=is_idle)
-
-
-def _kept_apart(conn: Connection, claims: list[Claim], *, is_idle: bool) -> list[Claim]:
-    """Keep what may be worked on together; the rest is free again, and as suspect as before."""
-    if not any(claim.expired_leases for claim in claims):
-        return claims
-    kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
-    if not kept and is_idle:
-        kept = claims[:1]
-    release(conn, claims[len(kept) :])
-    return kept
-
-
-def release(conn: Connection, claims: Sequence[Claim]) -> None:
-    """Undo claims that were not worked on. The rows keep their place in the queue."""
-    if claims:
-        _FREE.execute(conn, **_ours(claims))
-
-
-@lru_cache(maxsize=256)
-def _claim_filtered(only: Destinations | ExcludedEffects) -> Prepared:
-    if isinstance(only, ExcludedEffects):
-        is_subject = effects.c.effect_id == queue_rows.c.subject_id
-        name = select(effects.c.effect_type).where(is_subject).scalar_subquery()
-        return Prepared(lambda shape: _claiming(shape, name.not_in(only.names)), **_CLAIM_VALUES)
-    # A scalar subquery keeps the planner on the queue's index; it could turn EXISTS into a hash join.
-    destination = (
-        select(outbox.c.destination)
-        .where(outbox.c.outbox_id == queue_rows.c.subject_id)
-        .scalar_subquery()
-    )
-    wanted = destination.in_(only.names) if only.names else false()
-    return Prepared(lambda shape: _claiming(shape, wanted), **_CLAIM_VALUES)
-
-
-def _claiming(shape: StatementParts, *conditions: ColumnElement[bool]) -> Update:
-    other = queue_rows.alias("other")
-    is_head = or_(
-        queue_rows.c.group_key.is_(None),
-        ~exists().where(
-            other.c.queue == queue_rows.c.queue,
-            other.c.group_key == queue_rows.c.group_key,
-            other.c.group_seq < queue_rows.c.group_seq,
-        ),
-    )
-    due = (
-        select(queue_rows.c.work_id)
-        .where(
-            queue_rows.c.queue == shape["queue"],
-            queue_rows.c.ready_at <= shape.at,
-            or_(queue_rows.c.lease_until.is_(None), queue_rows.c.lease_until < shape.at),
-            is_head,
-            *conditions,
-        )
-        .order_by(queue_rows.c.ready_at)
-        .limit(shape["limit"])
-    )
-    chosen: ColumnElement[bool]
-    if shape.is_postgres:
-        # Materialised, or the planner may run the inner select again and claim past the limit.
-        locked = (
-            due.with_for_update(skip_locked=True, of=queue_rows)
-            .cte("due")
-            .prefix_with("MATERIALIZED", dialect="postgresql")
-        )
-        chosen = queue_rows.c.work_id.in_(select(locked.c.work_id))
-    else:
-        chosen = queue_rows.c.work_id.in_(due)
-    return (
-        update(queue_rows)
-        .where(chosen)
-        .values(
-            lease_owner=shape["owner"],
-            lease_token=shape["token"],
-            lease_until=shape.at + shape["lease_us"],
-            claims=queue_rows.c.claims + 1,
-            expired_leases=_LOST,
-        )
-        .returning(
-            queue_rows.c.ready_at,
-            queue_rows.c.work_id,
-            queue_rows.c.kind,
-            queue_rows.c.subject_id,
-            queue_rows.c.claims,
-            queue_rows.c.expired_leases,
-        )
-    )
-
-
-def finish(conn: Connection, claims: Sequence[Claim]) -> int:
-    """Take finished work off the schedule, by token; what another holds meanwhile is left alone.
-
-    Returns how many rows were still ours.
-    """
-    if not claims:
-        return 0
-    return _FINISH.execute(conn, **_ours(claims)).rowcount
-
-
-def reset_expired_leases(conn: Connection, claims: Sequence[Claim]) -> None:
-    """The lost claims of this work are counted elsewhere from now on."""
-    _COUNTED.execute(conn, **_ours(claims))
-
-
-def _ours(claims: Sequence[Claim]) -> dict[str, Any]:
-    return {
-        "works": [claim.work_id for claim in claims],
-        "tokens": list({claim.token for claim in claims}),
-    }
-
-
-def _are_ours(shape: StatementParts) -> ColumnElement[bool]:
-    return and_(
-        shape.among(queue_rows.c.work_id, "works"), shape.among(queue_rows.c.lease_token, "tokens")
-    )
+    return Step(_PUT, rows)
 
 
 _PUT: Final = Each(
@@ -265,55 +142,235 @@ _PUT: Final = Each(
     ).on_conflict_do_nothing(),
     work_id=ID,
     queue=TEXT,
+    task_name=TEXT,
     kind=TEXT,
     subject_id=ID,
     group_key=TEXT,
     group_seq=NUMBER,
     after_us=NUMBER,
 )
-_CLAIM_VALUES: Final[dict[str, Any]] = {
-    "queue": TEXT,
-    "owner": TEXT,
-    "token": ID,
-    "limit": NUMBER,
-    "lease_us": NUMBER,
-}
-_CLAIM: Final = Prepared(_claiming, **_CLAIM_VALUES)
-_FINISH: Final = Prepared(lambda shape: delete(queue_rows).where(_are_ours(shape)))
-_FREE: Final = Prepared(
-    lambda shape: (
-        update(queue_rows)
-        .where(_are_ours(shape))
-        .values(lease_owner=None, lease_token=None, lease_until=None)
+
+
+# --- Claiming -------------------------------------------------------------------------------------
+
+
+def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Claimed:
+    """Lease due tasks of several queues. Paused queues are skipped.
+
+    Of each task name, the oldest tasks are claimed. Of a group, only the first is due. If a queue's limit does
+    not cover all names, they take turns.
+
+    On PostgreSQL this is one statement, and it makes the transaction's commit asynchronous. A claim that is lost
+    in a server crash is harmless, but nothing else may be written in the same transaction.
+
+    Args:
+        db: The connection.
+        requests: What to claim, by queue.
+        owner: Identifies the worker to operators.
+    """
+    token = db.new_id()
+    if is_postgres(db.conn.dialect):
+        encoded = msgspec.json.encode(requests).decode()
+        rows: list[Any] = list(_CLAIM.execute(db, requests=encoded, owner=owner, token=token))
+        next_due_s = next((row[0] / 1_000_000 for row in rows if row[1] is None), None)
+        rows = [row for row in rows if row[1] is not None]
+    else:
+        rows, next_due_s = _claim_on_sqlite(db, requests, owner, token)
+    claims = [
+        Claim(work_id, queue, kind, subject_id, count, token, expired_leases, task_name)
+        for _, work_id, queue, kind, subject_id, count, expired_leases, task_name, *_ in sorted(
+            rows, key=itemgetter(0)
+        )
+    ]
+    return Claimed(claims, next_due_s)
+
+
+def claim(
+    db: AppConnection, *, queue: str, owner: str, limit: int, lease_us: int = LEASE_US
+) -> list[Claim]:
+    """Lease up to ``limit`` due tasks of one queue, whatever their names. See ``claim_all``."""
+    request = ClaimRequest(limit=limit, default_limit=limit, lease_us=lease_us)
+    return claim_all(db, {queue: request}, owner=owner).claims
+
+
+_CLAIMED: Final = (
+    "ready_at",
+    "work_id",
+    "queue",
+    "kind",
+    "subject_id",
+    "claims",
+    "expired_leases",
+    "task_name",
+)
+
+
+def _build_claim(parts: StatementParts) -> Select[Any]:
+    arguments = cast(parts["requests"], JSONB), parts["owner"], parts["token"], parts.at
+    columns = (column(name, queue_rows.c[name].type) for name in _CLAIMED)
+    return select(
+        func.landed.landed_claim(*arguments).table_valued(*columns),
+        literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)"),
     )
-)
-_COUNTED: Final = Prepared(
-    lambda shape: update(queue_rows).where(_are_ours(shape)).values(expired_leases=0)
-)
-_RENEW: Final = Prepared(
-    lambda shape: (
-        update(queue_rows).where(_are_ours(shape)).values(lease_until=shape.at + shape["lease_us"])
+
+
+_CLAIM: Final = Prepared(_build_claim, requests=TEXT, owner=TEXT, token=ID)
+
+
+def _claim_on_sqlite(
+    db: AppConnection, requests: ClaimRequests, owner: str, token: UUID
+) -> tuple[list[Any], float | None]:
+    heads = _requested_heads(db, requests)
+    candidates: dict[str, list[tuple[int, int, UUID]]] = {}
+    for head in heads:
+        if head.has_due:
+            request, name = requests[head.queue], head.task_name
+            due = _DUE.execute(db, queue=head.queue, task_name=name, limit=request.limit_of(name))
+            candidates.setdefault(head.queue, []).extend(
+                (rank, *row) for rank, row in enumerate(due.all(), request.held.get(name, 0))
+            )
+    rows: list[Any] = []
+    for queue, ranked in candidates.items():
+        request = requests[queue]
+        ids = [work_id for *_, work_id in sorted(ranked, key=itemgetter(0, 1))[: request.limit]]
+        leased = _LEASE.execute(db, ids=ids, owner=owner, token=token, lease_us=request.lease_us)
+        by_id = {row.work_id: row for row in leased}
+        rows += [by_id[work_id] for work_id in ids]
+    return rows, _next_due_s(heads)
+
+
+def peek(db: AppConnection, requests: ClaimRequests) -> tuple[bool, float | None]:
+    """Return whether ``claim_all`` would find a task, and its ``next_due_s``. Only reads."""
+    heads = _requested_heads(db, requests)
+    return any(head.has_due for head in heads), _next_due_s(heads)
+
+
+def task_names(db: AppConnection) -> list[tuple[str, str]]:
+    """Return each queue and task name that has entries. The cost does not grow with their number."""
+    return [(row.queue, row.task_name) for row in _NAMES.execute(db)]
+
+
+def _requested_heads(db: AppConnection, requests: ClaimRequests) -> list[Any]:
+    return [
+        head
+        for head in _HEADS.execute(db)
+        if head.queue in requests and requests[head.queue].limit_of(head.task_name) > 0
+    ]
+
+
+def _next_due_s(heads: Sequence[Any]) -> float | None:
+    return min((head.wait_us / 1_000_000 for head in heads if head.wait_us), default=None)
+
+
+def _distinct_names() -> Any:
+    """Select the distinct queues and task names with one index probe for each."""
+    entry = queue_rows.alias("entry")
+
+    def first(of: Any, *conditions: ColumnElement[bool]) -> Any:
+        return select(of).where(*conditions).order_by(of).limit(1).scalar_subquery()
+
+    queues = select(first(entry.c.queue).label("queue")).cte("queues", recursive=True)
+    queues = queues.union_all(
+        select(first(entry.c.queue, entry.c.queue > queues.c.queue)).where(
+            queues.c.queue.is_not(None)
+        )
+    )
+    name = first(entry.c.task_name, entry.c.queue == queues.c.queue).label("task_name")
+    names = select(queues.c.queue, name).cte("names", recursive=True)
+    is_next = entry.c.queue == names.c.queue, entry.c.task_name > names.c.task_name
+    names = names.union_all(
+        select(names.c.queue, first(entry.c.task_name, *is_next)).where(
+            names.c.task_name.is_not(None)
+        )
+    )
+    return select(names).where(names.c.task_name.is_not(None))
+
+
+def _is_due(parts: StatementParts) -> ColumnElement[bool]:
+    head = queue_rows.alias("head")
+    first_seq = select(func.min(head.c.group_seq)).where(
+        head.c.queue == queue_rows.c.queue, head.c.group_key == queue_rows.c.group_key
+    )
+    is_blocked = queue_rows.c.group_seq > first_seq.correlate(queue_rows).scalar_subquery()
+    return and_(
+        queue_rows.c.ready_at <= parts.at,
+        or_(queue_rows.c.lease_until.is_(None), queue_rows.c.lease_until < parts.at),
+        or_(queue_rows.c.group_key.is_(None), ~func.coalesce(is_blocked, False)),
+    )
+
+
+def _build_heads(parts: StatementParts) -> Select[Any]:
+    query = _distinct_names()
+    queue, task_name = query.selected_columns
+    has_name = queue_rows.c.queue == queue, queue_rows.c.task_name == task_name
+    next_us = select(func.min(queue_rows.c.ready_at)).where(
+        *has_name, queue_rows.c.ready_at > parts.at
+    )
+    heads: Select[Any] = query.add_columns(
+        exists().where(*has_name, _is_due(parts)).label("has_due"),
+        (next_us.scalar_subquery() - parts.at).label("wait_us"),
+    ).where(queue.not_in(select(stopped_queues.c.queue)))
+    return heads
+
+
+_NAMES: Final = Prepared(lambda _: _distinct_names())
+_HEADS: Final = Prepared(_build_heads)
+_DUE: Final = Prepared(
+    lambda parts: (
+        select(queue_rows.c.ready_at, queue_rows.c.work_id)
+        .where(
+            queue_rows.c.queue == parts["queue"],
+            queue_rows.c.task_name == parts["task_name"],
+            _is_due(parts),
+        )
+        .order_by(queue_rows.c.ready_at)
+        .limit(parts["limit"])
     ),
+    queue=TEXT,
+    task_name=TEXT,
+    limit=NUMBER,
+)
+_LEASE: Final = Prepared(
+    lambda parts: (
+        update(queue_rows)
+        .where(parts.among(queue_rows.c.work_id, "ids"))
+        .values(
+            lease_owner=parts["owner"],
+            lease_token=parts["token"],
+            lease_until=parts.at + parts["lease_us"],
+            claims=queue_rows.c.claims + 1,
+            expired_leases=_EXPIRED_LEASES,
+        )
+        .returning(*(queue_rows.c[name] for name in _CLAIMED))
+    ),
+    owner=TEXT,
+    token=ID,
     lease_us=NUMBER,
 )
-_DUE_NOW: Final = Prepared(
-    lambda shape: (
-        update(queue_rows)
-        .where(
-            queue_rows.c.kind == shape["kind"],
-            shape.among(queue_rows.c.subject_id, "subjects"),
-            queue_rows.c.lease_token.is_(None),
-        )
-        .values(ready_at=shape.at)
-    ),
-    kind=TEXT,
-)
-_DROP: Final = Prepared(
-    lambda shape: delete(queue_rows).where(
-        queue_rows.c.kind == shape["kind"], shape.among(queue_rows.c.subject_id, "subjects")
-    ),
-    kind=TEXT,
-)
+
+
+# --- Changing claimed entries. An entry that another worker has claimed since is left unchanged ---
+
+
+def release(conn: Connection, claims: Sequence[Claim]) -> None:
+    """Undo claims whose tasks did not start. The entries keep their place in the queue."""
+    if claims:
+        _RELEASE.execute(conn, **_held(claims))
+
+
+def finish(conn: Connection, claims: Sequence[Claim]) -> int:
+    """Delete the entries of finished tasks. Return how many were still held."""
+    return _FINISH.execute(conn, **_held(claims)).rowcount if claims else 0
+
+
+def reset_expired_leases(conn: Connection, claims: Sequence[Claim]) -> None:
+    """Set the count of expired leases to zero, after the caller has recorded them as failed attempts."""
+    _RESET_EXPIRED_LEASES.execute(conn, **_held(claims))
+
+
+def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
+    """Make leases end ``lease_us`` from now. Return how many were changed."""
+    return _RENEW.execute(db, lease_us=lease_us, **_held(claims)).rowcount if claims else 0
 
 
 def requeue(
@@ -322,13 +379,16 @@ def requeue(
     *,
     delay_us: int | None,
     queue: str | None = None,
-    is_untouched: bool = False,
+    keep_expired_leases: bool = False,
 ) -> bool:
-    """Give claimed work back, due after a delay; None parks it in place. By token.
+    """End a lease, and make the entry due after a delay. Return whether it was still held.
 
-    Lost claims are forgotten with it, unless it was not worked on at all (``is_untouched``).
-
-    Returns whether it was still ours.
+    Args:
+        db: The connection.
+        claim: The lease.
+        delay_us: ``None`` means never. The entry then only blocks its group.
+        queue: Another queue to move the entry to.
+        keep_expired_leases: The task did not run, so it is still suspected of killing workers.
     """
     at = db.now
     result = db.conn.execute(
@@ -337,20 +397,48 @@ def requeue(
         .values(
             queue=claim.queue if queue is None else queue,
             ready_at=None if delay_us is None else at + delay_us,
-            expired_leases=queue_rows.c.expired_leases if is_untouched else 0,
-            lease_owner=None,
-            lease_token=None,
-            lease_until=None,
+            expired_leases=queue_rows.c.expired_leases if keep_expired_leases else 0,
+            **_NO_LEASE,
         )
     )
     return result.rowcount == 1
 
 
-def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
-    """Hold on to claims for longer; returns how many are still ours."""
-    if not claims:
-        return 0
-    return _RENEW.execute(db, lease_us=lease_us, **_ours(claims)).rowcount
+def _held(claims: Sequence[Claim]) -> dict[str, Any]:
+    return {
+        "ids": [claim.work_id for claim in claims],
+        "tokens": list({claim.token for claim in claims}),
+    }
+
+
+def _is_held(parts: StatementParts) -> ColumnElement[bool]:
+    return and_(
+        parts.among(queue_rows.c.work_id, "ids"), parts.among(queue_rows.c.lease_token, "tokens")
+    )
+
+
+def _build_renew(parts: StatementParts) -> Update:
+    is_chosen = _is_held(parts)
+    if parts.is_postgres:
+        # A locked entry is being finished. Waiting for it could deadlock with a batch of completions.
+        unlocked = select(queue_rows.c.work_id).where(is_chosen).with_for_update(skip_locked=True)
+        ids = func.array(unlocked.correlate(None).scalar_subquery())
+        is_chosen = queue_rows.c.work_id == any_(ids)
+    return update(queue_rows).where(is_chosen).values(lease_until=parts.at + parts["lease_us"])
+
+
+_NO_LEASE: Final = {"lease_owner": None, "lease_token": None, "lease_until": None}
+_FINISH: Final = Prepared(lambda parts: delete(queue_rows).where(_is_held(parts)))
+_RELEASE: Final = Prepared(
+    lambda parts: update(queue_rows).where(_is_held(parts)).values(_NO_LEASE)
+)
+_RESET_EXPIRED_LEASES: Final = Prepared(
+    lambda parts: update(queue_rows).where(_is_held(parts)).values(expired_leases=0)
+)
+_RENEW: Final = Prepared(_build_renew, lease_us=NUMBER)
+
+
+# --- Changing entries by their subject ------------------------------------------------------------
 
 
 def move(
@@ -364,29 +452,30 @@ def move(
     group_seq: int | None = None,
     is_crash: bool | None = False,
 ) -> None:
-    """Put a subject's work in a queue, due after a delay, also if it is claimed.
+    """Set the queue and delay of a subject's entry, and end its lease. A missing entry is created.
 
-    For transitions that decide what happens next; an old holder's finish no longer matches.
-    ``is_crash`` counts a claim that never came back; False forgets those before, None does not.
+    ``is_crash=True`` counts the lease as expired, ``False`` resets that count, and ``None`` keeps it.
     """
     at = db.now
-    expired_leases = {None: queue_rows.c.expired_leases, True: _LOST, False: 0}[is_crash]
-    values = {
-        "queue": queue,
-        "ready_at": None if delay_us is None else at + delay_us,
-        "lease_owner": None,
-        "lease_token": None,
-        "lease_until": None,
-    }
+    expired_leases = {None: queue_rows.c.expired_leases, True: _EXPIRED_LEASES, False: 0}[is_crash]
+    values = {"queue": queue, "ready_at": None if delay_us is None else at + delay_us, **_NO_LEASE}
     updated = db.conn.execute(
         update(queue_rows)
         .where(queue_rows.c.kind == kind, queue_rows.c.subject_id == subject_id)
         .values(expired_leases=expired_leases, **values)
     )
     if updated.rowcount == 0:
+        task_name = func.coalesce(
+            select(outbox.c.destination).where(outbox.c.outbox_id == subject_id).scalar_subquery(),
+            select(effects.c.effect_type)
+            .where(effects.c.effect_id == subject_id)
+            .scalar_subquery(),
+            "",
+        )
         db.conn.execute(
             insert(queue_rows).values(
                 work_id=db.new_id(),
+                task_name=task_name,
                 kind=kind,
                 subject_id=subject_id,
                 group_key=group_key,
@@ -397,68 +486,92 @@ def move(
 
 
 def make_due(db: AppConnection, kind: str, subject_ids: Collection[UUID]) -> None:
-    """What these subjects wait for is due at once, if it is not being worked on."""
+    """Make the entries of these subjects due now, unless they are claimed."""
     if subject_ids:
-        _DUE_NOW.execute(db, kind=kind, subjects=list(subject_ids))
+        _MAKE_DUE.execute(db, kind=kind, subjects=list(subject_ids))
 
 
 def drop(conn: Connection, *, kind: str, subject_id: UUID) -> None:
-    """Nothing is left to do for a subject."""
+    """Delete a subject's entry, even if it is claimed."""
     drop_all(conn, kind=kind, subject_ids=[subject_id])
 
 
 def drop_all(conn: Connection, *, kind: str, subject_ids: Collection[UUID]) -> None:
-    """Nothing is left to do for several subjects."""
+    """Delete the entries of several subjects, even if they are claimed."""
     if subject_ids:
         _DROP.execute(conn, kind=kind, subjects=list(subject_ids))
 
 
+def drop_step(*, kind: str, subject_ids: Collection[UUID]) -> Step:
+    """Return ``drop_all`` as a step that can share a statement with other writes."""
+    return Step(_DROP, [{"kind": kind, "subjects": list(subject_ids)}] if subject_ids else [])
+
+
+_MAKE_DUE: Final = Prepared(
+    lambda parts: (
+        update(queue_rows)
+        .where(
+            queue_rows.c.kind == parts["kind"],
+            parts.among(queue_rows.c.subject_id, "subjects"),
+            queue_rows.c.lease_token.is_(None),
+        )
+        .values(ready_at=parts.at)
+    ),
+    kind=TEXT,
+)
+_DROP: Final = Prepared(
+    lambda parts: delete(queue_rows).where(
+        queue_rows.c.kind == parts["kind"], parts.among(queue_rows.c.subject_id, "subjects")
+    ),
+    kind=TEXT,
+)
+
+
+# --- Rebuilding -----------------------------------------------------------------------------------
+
+
 class Rebuilt(NamedTuple):
-    """What a rebuild found: rows it took away, rows it put, and rows there are now."""
+    """The numbers of entries that a rebuild removed and added, and the resulting total."""
 
     removed: int
     put: int
     total: int
 
 
-def replace_all(db: AppConnection, works: Sequence[QueueEntry]) -> Rebuilt:
-    """Make the schedule hold exactly this work; claims wait meanwhile.
-
-    Rows that are right already keep their claims and due times.
-    """
+def replace_all(db: AppConnection, entries: Sequence[QueueEntry]) -> Rebuilt:
+    """Make the queue contain exactly these entries. Correct ones keep their leases and due times."""
     stop_claims(db.conn)
-    wanted = {(work.kind, work.subject_id): work for work in works}
+    wanted = {(entry.kind, entry.subject_id): entry for entry in entries}
     stale = []
-    held: set[tuple[str, UUID]] = set()
-    for row in db.conn.execute(
-        select(queue_rows.c.work_id, queue_rows.c.kind, queue_rows.c.subject_id, queue_rows.c.queue)
-    ):
-        work = wanted.get((row.kind, row.subject_id))
-        if work is None or work.queue != row.queue:
+    correct: set[tuple[str, UUID]] = set()
+    columns = queue_rows.c["work_id", "kind", "subject_id", "queue", "task_name"]
+    for row in db.conn.execute(select(*columns)):
+        entry = wanted.get((row.kind, row.subject_id))
+        if entry is None or (entry.queue, entry.task_name) != (row.queue, row.task_name):
             stale.append(row.work_id)
         else:
-            held.add((row.kind, row.subject_id))
+            correct.add((row.kind, row.subject_id))
     for start in range(0, len(stale), _PAGE):
         db.conn.execute(
             delete(queue_rows).where(queue_rows.c.work_id.in_(stale[start : start + _PAGE]))
         )
-    missing = [work for key, work in wanted.items() if key not in held]
+    missing = [entry for key, entry in wanted.items() if key not in correct]
     for start in range(0, len(missing), _PAGE):
         put(db, missing[start : start + _PAGE])
     return Rebuilt(len(stale), len(missing), len(wanted))
 
 
 def stop_claims(conn: Connection) -> None:
-    """Keep claims out until this transaction ends; on SQLite it is the only writer anyway."""
+    """Block all claims until this transaction ends. On SQLite, a writer does so anyway."""
     if is_postgres(conn.dialect):
         conn.exec_driver_sql(f"LOCK TABLE {queue_rows.fullname} IN EXCLUSIVE MODE")
 
 
-# --- Queues that stand still until a person lets them go on.
+# --- Pausing a queue until an operator resumes it -------------------------------------------------
 
 
 def stop(db: AppConnection, queue: str, *, by: str, why: str) -> bool:
-    """Stop a queue; its work stays where it is. Returns whether it was going."""
+    """Pause a queue. Its entries remain. Return ``False`` if it was already paused."""
     stopped = db.conn.execute(
         insert_into(db.conn, stopped_queues)
         .values(queue=queue, reason=why[:1000], stopped_by=by, stopped_at=db.now)
@@ -469,16 +582,10 @@ def stop(db: AppConnection, queue: str, *, by: str, why: str) -> bool:
 
 
 def resume(conn: Connection, queue: str) -> bool:
-    """Let a queue go on. Returns whether it was stopped."""
+    """Resume a queue. Return whether it was paused."""
     return conn.execute(delete(stopped_queues).where(stopped_queues.c.queue == queue)).rowcount == 1
 
 
 def pause_reason_of(conn: Connection, queue: str) -> str | None:
-    """Why a queue is stopped; None if it is not."""
-    return _WHY.execute(conn, queue=queue).scalar()
-
-
-_WHY: Final = Prepared(
-    lambda shape: select(stopped_queues.c.reason).where(stopped_queues.c.queue == shape["queue"]),
-    queue=TEXT,
-)
+    """Return why a queue is paused, or ``None`` if it is not."""
+    return conn.scalar(select(stopped_queues.c.reason).where(stopped_queues.c.queue == queue))

@@ -29,6 +29,7 @@ from landed.db.connection import (
     AppConnection,
     AppContext,
     close_engine,
+    is_postgres,
     open_engine,
     read,
     transact,
@@ -43,6 +44,7 @@ from landed.db.engines import (
     watch_errors,
 )
 from landed.db.migrations import migrate
+from landed.db.notifications import Notifier
 from landed.db.sessions import within
 from landed.worker.functions import FunctionSpec
 from landed.worker.loops import Wakeup
@@ -102,7 +104,7 @@ class Runtime:
         self.clock: Clock = SystemClock()
         self.rng = random.Random()  # noqa: S311  # only for jitter
         self.note: EventCallback = _log_event
-        self.wakeup = Wakeup()
+        self.wakeup = Wakeup(self._notify_remote)
         self.declarations: list[Callable[[Registry], object]] = []
         """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
         self.secrets: dict[object, Secrets] = {}
@@ -238,6 +240,8 @@ class Runtime:
 
     def close(self) -> None:
         """Close the pool's connections. One that is in use is closed when it is returned."""
+        if "notifier" in vars(self):
+            self.notifier.close()
         if "engine" in vars(self):
             close_engine(self.engine)
 
@@ -260,7 +264,7 @@ class Runtime:
 
     def _reset(self) -> None:
         self._is_open = self._is_prepared = False
-        for name in ("registry", "engine", "app_context"):
+        for name in ("registry", "engine", "notifier", "app_context"):
             vars(self).pop(name, None)
 
     def _run_callbacks(
@@ -315,8 +319,27 @@ class Runtime:
     # --- Transactions -----------------------------------------------------------------------------
 
     def notify(self) -> None:
-        """Wake the workers of this process after a commit."""
+        """Wake the workers after a commit."""
         self.wakeup.notify()
+
+    @cached_property
+    def notifier(self) -> Notifier:
+        """Wakes the workers of other processes. Only PostgreSQL supports that."""
+        return Notifier(self.engine)
+
+    def _notify_remote(self) -> None:
+        if self._is_open and self.borrowed is None and is_postgres(self.engine.dialect):
+            self.notifier.notify()
+
+    def _notify_after_commit(self, session: Session) -> None:
+        if self not in session.info:
+            event.listen(session, "after_commit", self._on_commit)
+        session.info[self] = True
+
+    def _on_commit(self, session: Session) -> None:
+        if session.info.get(self) and not session.in_nested_transaction():
+            session.info[self] = False
+            self.notify()
 
     def join(self, session: Session) -> Tx:
         """Return the transaction of one of the application's sessions, and begin it if necessary."""
@@ -335,7 +358,7 @@ class Runtime:
             ) from e
         conn = session.connection()
         reject_autocommit(conn)
-        event.listen(session, "after_commit", lambda _: self.notify(), once=True)
+        self._notify_after_commit(session)
         return self._begin(self.app_context.on(conn), "local", session)
 
     def _prepare_for(self, _session: Session) -> None:

@@ -1,4 +1,7 @@
-"""Task rows: the durable record of each job, handler run and publication."""
+"""Task rows: the durable record of each job, handler run and publication, and the handlers' subscriptions.
+
+A row is written only in the transaction that causes it. All kinds share the ``outbox`` table.
+"""
 
 from __future__ import annotations
 
@@ -8,31 +11,41 @@ from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from msgspec import Struct
-from sqlalchemy import Connection, delete, or_, select, update
+from sqlalchemy import ColumnElement, Connection, Update, delete, or_, select, update
 
 from landed._internal.keys import StoredPayload
 from landed.db.connection import AppConnection, insert_into
-from landed.db.statements import ID, NUMBER, TEXT, Each, Prepared
+from landed.db.statements import (
+    ID,
+    NUMBER,
+    TEXT,
+    Each,
+    Prepared,
+    StatementParts,
+    Step,
+    insert_and_run,
+    run_steps,
+)
 from landed.db.tables import order_heads, outbox, subscriptions
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, storable
 from landed.worker import queue as task_queue
 
-# --- Committed intent to hand something onward; only inside the transaction that it announces.
-
 _PAGE: Final = 500
-OUTBOX = "outbox"
-"""The schedule's word for an outbox row as a subject."""
+OUTBOX: Final = "outbox"
+"""The subject kind of a task row, in the queue and in incidents."""
+HANDLE_QUEUE: Final = "handle"
+"""The queue of handlers, jobs and ``done`` functions."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutboxMessage:
-    """One row to be handed on. The same ``message_id``, bytes and headers on every try."""
+    """A task to store. Every attempt gets the same ``message_id``, body and headers."""
 
     kind: str
     """``handle``, ``event``, ``settled``, ``alert`` or ``job``."""
     destination: str
     message_id: str
-    """Stable; unique with the destination."""
+    """Unique within the destination."""
     cause_kind: str
     cause_id: UUID | None
     type: str
@@ -46,7 +59,7 @@ class OutboxMessage:
 
 
 class OutboxRow(Struct, frozen=True, gc=False):
-    """One outbox row as it stands."""
+    """A stored task."""
 
     outbox_id: UUID
     kind: str
@@ -70,220 +83,214 @@ class OutboxRow(Struct, frozen=True, gc=False):
     not_before: int | None
 
 
-def add(db: AppConnection, messages: Sequence[OutboxMessage]) -> list[UUID]:
-    """Write rows and their schedule rows: two statements, however many rows.
+# --- Adding and reading ---------------------------------------------------------------------------
 
-    Returns the ids in the order given. A row whose destination and message id exist already is a
-    programming error and raises.
+
+def add(db: AppConnection, messages: Sequence[OutboxMessage], *others: Step) -> list[UUID]:
+    """Store tasks with their queue entries, and return their ids in order.
+
+    On PostgreSQL this is one statement, which includes ``others``. A duplicate destination and message id
+    raises ``IntegrityError``.
     """
-    if not messages:
-        return []
     ids = [db.new_id() for _ in messages]
-    _ADD.run(
+    stored = list(zip(ids, messages, strict=True))
+    run_steps(
         db,
-        [
-            {
-                "outbox_id": outbox_id,
-                "kind": message.kind,
-                "destination": message.destination,
-                "message_id": message.message_id,
-                "cause_kind": message.cause_kind,
-                "cause_id": message.cause_id,
-                "type": message.type,
-                "order_domain": message.order_domain,
-                "order_key": message.order_key,
-                "order_seq": message.order_seq,
-                "headers": message.headers,
-                "body": message.body,
-                "origin": message.origin,
-            }
-            for outbox_id, message in zip(ids, messages, strict=True)
-        ],
-    )
-    task_queue.put(
-        db,
-        [
-            task_queue.QueueEntry(
-                message.queue,
-                OUTBOX,
-                outbox_id,
-                group_key=group_of(message),
-                group_seq=message.order_seq,
-            )
-            for outbox_id, message in zip(ids, messages, strict=True)
-        ],
+        *others,
+        Step(_ADD, [_values_of(id, message) for id, message in stored]),
+        task_queue.put_step(db, [_entry_of(id, message) for id, message in stored]),
     )
     return ids
 
 
-def add_once(
-    db: AppConnection, message: OutboxMessage, *, after_us: int | None = None
-) -> tuple[OutboxRow, bool]:
-    """Find or create the one row of a destination and message id; returns it, and whether it is new.
-
-    ``after_us`` is how long it waits from now on, microseconds.
-    """
-    place = {"destination": message.destination, "message_id": message.message_id}
-    is_new = (
-        _ADD_ONCE.execute(
-            db,
-            outbox_id=db.new_id(),
-            kind=message.kind,
-            cause_kind=message.cause_kind,
-            type=message.type,
-            headers=message.headers,
-            body=message.body,
-            after_us=after_us,
-            **place,
-        ).first()
-        is not None
+def add_once(db: AppConnection, message: OutboxMessage, *, after_us: int | None = None) -> bool:
+    """Store a task that is due after ``after_us``. Return ``False`` if its message id already exists."""
+    outbox_id = db.new_id()
+    return insert_and_run(
+        db,
+        Step(_ADD_ONCE, [{**_values_of(outbox_id, message), "after_us": after_us}]),
+        task_queue.put_step(db, [_entry_of(outbox_id, message, after_us or 0)]),
     )
-    found = find(db.conn, **place)
-    assert found is not None, "a row that hindered an insert can be read in the same transaction"
-    if is_new:
-        work = task_queue.QueueEntry(message.queue, OUTBOX, found.outbox_id, delay_us=after_us or 0)
-        task_queue.put(db, [work])
-    return found, is_new
 
 
-def reschedule(db: AppConnection, *, destination: str, message_id: str, after_us: int) -> bool:
-    """Make a queued job due ``after_us`` from now, even if it is claimed. Return whether there was one."""
-    outbox_id = db.conn.scalar(
-        update(outbox)
-        .where(
-            outbox.c.destination == destination,
-            outbox.c.message_id == message_id,
-            outbox.c.state == "queued",
-        )
-        .values(not_before=db.now + after_us)
-        .returning(outbox.c.outbox_id)
+def _values_of(outbox_id: UUID, message: OutboxMessage) -> dict[str, Any]:
+    return {"outbox_id": outbox_id, **{name: getattr(message, name) for name in _MESSAGE_COLUMNS}}
+
+
+def _entry_of(outbox_id: UUID, message: OutboxMessage, delay_us: int = 0) -> task_queue.QueueEntry:
+    return task_queue.QueueEntry(
+        message.queue,
+        OUTBOX,
+        outbox_id,
+        group_key=group_of(message),
+        group_seq=message.order_seq,
+        delay_us=delay_us,
+        task_name=message.destination,
     )
-    if outbox_id is not None:
-        task_queue.move(db, kind=OUTBOX, subject_id=outbox_id, queue="handle", delay_us=after_us)
-    return outbox_id is not None
 
 
 def find(conn: Connection, *, destination: str, message_id: str) -> OutboxRow | None:
-    """Read the one row of a destination and message id."""
+    """Return the task with this destination and message id, or ``None``."""
     row = conn.execute(
-        select(*(outbox.c[name] for name in OutboxRow.__struct_fields__)).where(
+        select(*_ROW_COLUMNS).where(
             outbox.c.destination == destination, outbox.c.message_id == message_id
         )
     ).first()
     return None if row is None else OutboxRow(*row)
 
 
-def next_seq(conn: Connection, *, domain: str, key: str) -> int:
-    """Take the next number of an order key; the head's lock is held to commit.
-
-    Numbers are therefore gap-free and in commit order within the key; a rollback returns them.
-    """
-    return next_seqs(conn, {(domain, key): 1})[domain, key]
-
-
-def next_seqs(
-    conn: Connection, wanted: Mapping[tuple[str, str], int]
-) -> dict[tuple[str, str], int]:
-    """Take the next numbers of several order keys, in key order, in one statement.
-
-    Args:
-        wanted: how many numbers by (domain, key), at least 1 each.
-
-    Returns the first number taken by (domain, key); the others follow it.
-    """
-    if not wanted:
-        return {}
-    statement = insert_into(conn, order_heads).values(
-        [
-            {"order_domain": domain, "order_key": key, "last_seq": count}
-            for (domain, key), count in sorted(wanted.items())
-        ]
-    )
-    taken = conn.execute(
-        statement.on_conflict_do_update(
-            index_elements=["order_domain", "order_key"],
-            set_={"last_seq": order_heads.c.last_seq + statement.excluded.last_seq},
-        ).returning(order_heads.c.order_domain, order_heads.c.order_key, order_heads.c.last_seq)
-    )
-    return {
-        (row.order_domain, row.order_key): row.last_seq
-        - wanted[row.order_domain, row.order_key]
-        + 1
-        for row in taken
-    }
-
-
 def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
-    """Read rows, in no particular order."""
+    """Return the tasks with these ids, in no particular order."""
     if not outbox_ids:
         return []
     found: Sequence[Any] = _ROWS.execute(conn, ids=outbox_ids).all()
     return [OutboxRow(*row) for row in found]
 
 
+_MESSAGE_COLUMNS: Final[Mapping[str, Any]] = {
+    "kind": TEXT,
+    "destination": TEXT,
+    "message_id": TEXT,
+    "cause_kind": TEXT,
+    "cause_id": ID,
+    "type": TEXT,
+    "order_domain": TEXT,
+    "order_key": TEXT,
+    "order_seq": NUMBER,
+    "headers": TEXT,
+    "body": PAYLOAD,
+    "origin": TEXT,
+}
+_ROW_COLUMNS: Final = [outbox.c[name] for name in OutboxRow.__struct_fields__]
 _ADD: Final = Each(
-    lambda each: each.insert(outbox, created_at=each.at),
-    outbox_id=ID,
-    kind=TEXT,
-    destination=TEXT,
-    message_id=TEXT,
-    cause_kind=TEXT,
-    cause_id=ID,
-    type=TEXT,
-    order_domain=TEXT,
-    order_key=TEXT,
-    order_seq=NUMBER,
-    headers=TEXT,
-    body=PAYLOAD,
-    origin=TEXT,
+    lambda each: each.insert(outbox, created_at=each.at), outbox_id=ID, **_MESSAGE_COLUMNS
 )
 _ADD_ONCE: Final = Prepared(
-    lambda shape: (
-        shape.insert(outbox, created_at=shape.at, not_before=shape.at + shape["after_us"])
+    lambda parts: (
+        parts.insert(outbox, created_at=parts.at, not_before=parts.at + parts["after_us"])
         .on_conflict_do_nothing(index_elements=["destination", "message_id"])
         .returning(outbox.c.outbox_id)
     ),
     outbox_id=ID,
-    kind=TEXT,
-    destination=TEXT,
-    message_id=TEXT,
-    cause_kind=TEXT,
-    type=TEXT,
-    headers=TEXT,
-    body=PAYLOAD,
     after_us=NUMBER,
+    **_MESSAGE_COLUMNS,
 )
 _ROWS: Final = Prepared(
-    lambda shape: select(*(outbox.c[name] for name in OutboxRow.__struct_fields__)).where(
-        shape.among(outbox.c.outbox_id, "ids")
+    lambda parts: select(*_ROW_COLUMNS).where(parts.among(outbox.c.outbox_id, "ids"))
+)
+
+
+# --- Order keys -----------------------------------------------------------------------------------
+
+
+def next_seq(conn: Connection, *, domain: str, key: str) -> int:
+    """Return the next sequence number of an order key, and lock the key until the commit.
+
+    The numbers of one key therefore have no gaps and follow the order of commits.
+    """
+    return next_seqs(conn, {(domain, key): 1})[domain, key]
+
+
+def next_seqs(
+    conn: Connection, counts: Mapping[tuple[str, str], int]
+) -> dict[tuple[str, str], int]:
+    """Reserve consecutive numbers for several order keys, and return the first of each.
+
+    ``counts`` has the number to reserve, at least 1, by (domain, key).
+    """
+    if not counts:
+        return {}
+    statement = insert_into(conn, order_heads).values(
+        [
+            {"order_domain": domain, "order_key": key, "last_seq": count}
+            for (domain, key), count in sorted(counts.items())  # one lock order prevents deadlocks
+        ]
     )
-)
-_DONE: Final = Prepared(
-    lambda shape: (
-        update(outbox)
-        .where(shape.among(outbox.c.outbox_id, "ids"), outbox.c.state == "queued")
-        .values(state="done", done_at=shape.at, proof=shape["proof"], last_error=None)
-        .returning(outbox.c.outbox_id)
-    ),
-    proof=TEXT,
-)
-_JOB_DONE: Final = Prepared(
-    lambda shape: (
+    heads = conn.execute(
+        statement.on_conflict_do_update(
+            index_elements=["order_domain", "order_key"],
+            set_={"last_seq": order_heads.c.last_seq + statement.excluded.last_seq},
+        ).returning(order_heads.c.order_domain, order_heads.c.order_key, order_heads.c.last_seq)
+    )
+    return {(domain, key): last - counts[domain, key] + 1 for domain, key, last in heads}
+
+
+def queue_of(kind: str, destination: str) -> str:
+    """Return the queue for a task of this kind and destination."""
+    match kind:
+        case "event":
+            return f"publish:{destination}"
+        case "alert":
+            return "alert"
+        case _:
+            return HANDLE_QUEUE
+
+
+def group_of(message: OutboxMessage | OutboxRow) -> str | None:
+    """Return a task's group in the queue, or ``None`` if it has no order key."""
+    return group_key(message.destination, message.order_domain, message.order_key)
+
+
+def group_key(destination: str, domain: str | None, key: str | None) -> str | None:
+    """Return the queue's group for an order key. All handlers share one; other destinations have their own."""
+    if key is None:
+        return None
+    if destination.startswith("handler:"):
+        return handler_group(domain, key)
+    return f"{destination}/{domain}/{key}"
+
+
+def handler_group(domain: str | None, key: str) -> str:
+    """Return the group in which the events of one order key wait for each other."""
+    return f"{domain}/{key}"
+
+
+# --- State changes --------------------------------------------------------------------------------
+
+# The concatenation hides the state from the planner. With outdated statistics it would otherwise scan the
+# partial index of open tasks instead of using the primary key.
+_IS_QUEUED: Final[ColumnElement[bool]] = outbox.c.state.concat("") == "queued"
+_IS_OPEN: Final[ColumnElement[bool]] = outbox.c.state.concat("").in_(["queued", "parked"])
+
+
+def mark_done(db: AppConnection, row: OutboxRow) -> bool:
+    """Mark a task as done. Return ``False`` if it was finished or rescheduled since ``row`` was read."""
+    return MARK_DONE.execute(db, **done_values(row)).first() is not None
+
+
+def done_values(row: OutboxRow) -> dict[str, Any]:
+    """Return the values of ``MARK_DONE`` for a task."""
+    return {"ids": [row.outbox_id], "not_before": row.not_before}
+
+
+def build_mark_done(parts: StatementParts) -> Update:
+    """Build the statement of ``mark_done``, so that a caller can combine it with another."""
+    return (
         update(outbox)
         .where(
-            outbox.c.outbox_id == shape["outbox_id"],
-            outbox.c.state == "queued",
-            outbox.c.not_before.is_not_distinct_from(shape["not_before"]),
+            parts.among(outbox.c.outbox_id, "ids"),
+            _IS_QUEUED,
+            outbox.c.not_before.is_not_distinct_from(parts["not_before"]),
         )
-        .values(state="done", done_at=shape.at, last_error=None)
-    ),
-    outbox_id=ID,
-    not_before=NUMBER,
-)
-_HANDED_ON: Final = Each(
+        .values(state="done", done_at=parts.at, last_error=None)
+        .returning(outbox.c.outbox_id)
+    )
+
+
+MARK_DONE: Final = Prepared(build_mark_done, not_before=NUMBER)
+
+
+def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
+    """Mark messages as done, each with its sink's acknowledgement. Return how many were still queued."""
+    return _MARK_DELIVERED.run(
+        db, [{"outbox_id": id, "proof": proof} for id, proof in sorted(proofs.items())]
+    )
+
+
+_MARK_DELIVERED: Final = Each(
     lambda each: (
         update(outbox)
-        .where(outbox.c.outbox_id == each["outbox_id"], outbox.c.state == "queued")
+        .where(outbox.c.outbox_id == each["outbox_id"], _IS_QUEUED)
         .values(state="done", done_at=each.at, proof=each["proof"], last_error=None)
     ),
     outbox_id=ID,
@@ -291,38 +298,28 @@ _HANDED_ON: Final = Each(
 )
 
 
-def mark_done(
-    db: AppConnection, outbox_ids: Collection[UUID], *, proof: str | None = None
-) -> set[UUID]:
-    """Mark rows done, all with the same proof; returns those that were still queued.
-
-    A row that was done before (an earlier commit whose answer was lost) is not among them: its work
-    is not done again.
-    """
-    if not outbox_ids:
-        return set()
-    return set(_DONE.execute(db, ids=list(outbox_ids), proof=proof).scalars().all())
-
-
-def mark_job_done(db: AppConnection, row: OutboxRow) -> bool:
-    """Mark a job as done. Return ``False`` if it was finished or rescheduled since ``row`` was read."""
-    return _JOB_DONE.execute(db, outbox_id=row.outbox_id, not_before=row.not_before).rowcount == 1
-
-
-def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
-    """Mark rows done, each with the proof of its hand-off; returns how many were still queued."""
-    return _HANDED_ON.run(
-        db, [{"outbox_id": row, "proof": proof} for row, proof in sorted(proofs.items())]
+def reschedule(db: AppConnection, *, destination: str, message_id: str, after_us: int) -> bool:
+    """Make a queued job due ``after_us`` from now, even if it is claimed. Return whether there was one."""
+    outbox_id = db.conn.scalar(
+        update(outbox)
+        .where(outbox.c.destination == destination, outbox.c.message_id == message_id, _IS_QUEUED)
+        .values(not_before=db.now + after_us)
+        .returning(outbox.c.outbox_id)
     )
+    if outbox_id is not None:
+        task_queue.move(
+            db, kind=OUTBOX, subject_id=outbox_id, queue=HANDLE_QUEUE, delay_us=after_us
+        )
+    return outbox_id is not None
 
 
 def record_failure(
     conn: Connection, outbox_id: UUID, error: str, *, where: str | None = None, attempts: int = 1
 ) -> None:
-    """Note why a row stays queued, and where in the program that arose; ``attempts`` is 0 if nothing was tried."""
+    """Store a queued task's error and its location in the application. Pass ``attempts=0`` if it did not run."""
     conn.execute(
         update(outbox)
-        .where(outbox.c.outbox_id == outbox_id, outbox.c.state == "queued")
+        .where(outbox.c.outbox_id == outbox_id, _IS_QUEUED)
         .values(
             attempts=outbox.c.attempts + attempts,
             last_error=storable(error[:1000]),
@@ -332,14 +329,14 @@ def record_failure(
 
 
 def count_expired_leases(conn: Connection, claims: Sequence[task_queue.Claim]) -> None:
-    """Count claims that never came back as tries: each may have ended its process."""
-    lost = [claim for claim in claims if claim.expired_leases]
-    for claim in lost:
+    """Record expired leases as failed attempts, since the task may have killed its worker."""
+    expired = [claim for claim in claims if claim.expired_leases]
+    for claim in expired:
         record_failure(
             conn, claim.subject_id, task_queue.WORKER_DIED, attempts=claim.expired_leases
         )
-    if lost:
-        task_queue.reset_expired_leases(conn, lost)
+    if expired:
+        task_queue.reset_expired_leases(conn, expired)
 
 
 def park(
@@ -350,16 +347,14 @@ def park(
     where: str | None = None,
     is_skipping: bool = False,
 ) -> bool:
-    """Set a row aside that cannot be handed on; the caller opens its review.
+    """Stop retrying a task, and return whether it was still queued. The caller opens the incident.
 
-    In an ordered group it blocks what comes behind it, unless ``is_skipping``: then it is given up
-    for good, so that it never goes out later under its old number.
-
-    Returns whether it was still queued.
+    A parked task blocks later tasks with its order key. With ``is_skipping`` it is cancelled instead, so that it
+    can never be delivered out of order.
     """
     parked = db.conn.execute(
         update(outbox)
-        .where(outbox.c.outbox_id == outbox_id, outbox.c.state == "queued")
+        .where(outbox.c.outbox_id == outbox_id, _IS_QUEUED)
         .values(state="parked", last_error=storable(error[:1000]), error_location=where)
     )
     if parked.rowcount != 1:
@@ -383,28 +378,26 @@ def park(
 
 
 def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
-    """Have rows tried again now, with a fresh budget of tries; returns how many were parked or queued."""
+    """Make tasks due now and reset their attempts. Return how many were parked or queued."""
     count = 0
     for page in _pages(outbox_ids):
         found = _RETRY.execute(db.conn, ids=page).all()
         task_queue.make_due(db, OUTBOX, [row.outbox_id for row in found])
-        task_queue.put(  # what waited for no turn was taken off when it was parked
-            db,
-            [
-                task_queue.QueueEntry(queue_of(row.kind, row.destination), OUTBOX, row.outbox_id)
-                for row in found
-                if row.order_key is None
-            ],
-        )
+        entries = [
+            task_queue.QueueEntry(queue_of(kind, destination), OUTBOX, id, task_name=destination)
+            for id, kind, destination, order_key in found
+            if order_key is None  # parking deleted its entry
+        ]
+        task_queue.put(db, entries)
         count += len(found)
     return count
 
 
 def cancel(conn: Connection, outbox_ids: Collection[UUID], *, why: str) -> int:
-    """Give up rows that were not handed on, so that their groups go on; returns how many that were."""
+    """Cancel unfinished tasks, which unblocks their order keys. Return how many were cancelled."""
     count = 0
     for page in _pages(outbox_ids):
-        count += _GIVE_UP.execute(conn, ids=page, why=storable(why[:1000])).rowcount
+        count += _CANCEL.execute(conn, ids=page, why=storable(why[:1000])).rowcount
         task_queue.drop_all(conn, kind=OUTBOX, subject_ids=page)
     return count
 
@@ -414,60 +407,29 @@ def _pages(outbox_ids: Collection[UUID]) -> list[list[UUID]]:
     return [ids[start : start + _PAGE] for start in range(0, len(ids), _PAGE)]
 
 
-_OPEN: Final = outbox.c.state.in_(["queued", "parked"])
 _RETRY: Final = Prepared(
-    lambda shape: (
+    lambda parts: (
         update(outbox)
-        .where(shape.among(outbox.c.outbox_id, "ids"), _OPEN)
+        .where(parts.among(outbox.c.outbox_id, "ids"), _IS_OPEN)
         .values(state="queued", attempts=0)
         .returning(outbox.c.outbox_id, outbox.c.kind, outbox.c.destination, outbox.c.order_key)
     )
 )
-_GIVE_UP: Final = Prepared(
-    lambda shape: (
+_CANCEL: Final = Prepared(
+    lambda parts: (
         update(outbox)
-        .where(shape.among(outbox.c.outbox_id, "ids"), _OPEN)
-        .values(state="cancelled", last_error=shape["why"])
+        .where(parts.among(outbox.c.outbox_id, "ids"), _IS_OPEN)
+        .values(state="cancelled", last_error=parts["why"])
     ),
     why=PAYLOAD_TEXT,
 )
 
 
-def queue_of(kind: str, destination: str) -> str:
-    """The queue in which a row of this kind waits."""
-    match kind:
-        case "event":
-            return f"publish:{destination}"
-        case "alert":
-            return "alert"
-        case _:
-            return "handle"
-
-
-def group_of(message: OutboxMessage | OutboxRow) -> str | None:
-    """The group within which a row waits for its turn; None if it need not."""
-    return group_key(message.destination, message.order_domain, message.order_key)
-
-
-def group_key(destination: str, domain: str | None, key: str | None) -> str | None:
-    """Return the queue's group for an order key. All handlers share one; other destinations have their own."""
-    if key is None:
-        return None
-    if destination.startswith("handler:"):
-        return handler_group(domain, key)
-    return f"{destination}/{domain}/{key}"
-
-
-def handler_group(domain: str | None, key: str) -> str:
-    """Return the group in which the events of one order key wait for each other."""
-    return f"{domain}/{key}"
-
-
-# --- The handlers of all releases that share a database.
+# --- Subscriptions --------------------------------------------------------------------------------
 #
-# During a rolling deploy, the process that stores an event or completes an effect may not have the code of every handler.
-# Each process registers its handlers at startup, and every process enqueues work for all registered handlers.
-# A subscription ends only when an operator removes it, because a rollback looks the same as a deleted handler.
+# During a rolling deploy, the process that stores an event or completes an effect may not have the code of every
+# handler. Each process registers its handlers at startup, and every process enqueues work for all registered
+# handlers. Only an operator removes a subscription, because a rollback looks the same as a deleted handler.
 
 
 class Subscription(NamedTuple):

@@ -46,6 +46,16 @@ def replay_id_of(origin: str) -> UUID | None:
     return UUID(run) if colon else None
 
 
+def pause_replay(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
+    """Pause a replay, and return whether it was running."""
+    paused = db.conn.execute(
+        update(replays)
+        .where(replays.c.replay_id == replay_id, replays.c.state == "running")
+        .values(state="paused", pause_reason=because[:500], changed_at=db.now)
+    )
+    return paused.rowcount == 1
+
+
 def count_effect(conn: Connection, origin: str) -> None:
     """Count one new effect of a run, in the transaction that creates it.
 
@@ -188,13 +198,19 @@ def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
         pin_connection(session, tx.conn, sessions.kw["bind"])
         attach_tx(session, tx)
         yield session
-        commit_session(session)
+        commit_session(session, tx.conn)
 
 
-def commit_session(session: Session) -> None:
-    """Commit what the program has left open; with ``autobegin=False`` and nothing open that would raise."""
-    if session.autobegin or session.in_transaction():
+def commit_session(session: Session, conn: Connection) -> None:
+    """Flush and commit a handler's session, whose transaction is a savepoint on ``conn``."""
+    if not (session.autobegin or session.in_transaction()):
+        return  # with autobegin=False, commit() would raise
+    # The outer commit follows and releases the savepoint, so this round trip is not needed.
+    vars(conn)["_release_savepoint_impl"] = lambda _name: None
+    try:
         session.commit()
+    finally:
+        del vars(conn)["_release_savepoint_impl"]
 
 
 def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:

@@ -42,9 +42,14 @@ from tests.both_databases import worker_lives
 TABLE = Path(__file__).parents[3] / "docs/reference/statements.md"
 
 
-def budgets() -> dict[str, tuple[int, int]]:
-    rows = re.findall(r"^\| ([^|]+?) \| (\d+) \| (\d+) \|", TABLE.read_text(), re.MULTILINE)
-    return {path: (int(statements), int(transactions)) for path, statements, transactions in rows}
+def budgets(is_postgres: bool) -> dict[str, tuple[int, int]]:
+    rows = re.findall(
+        r"^\| ([^|]+?) \| (\d+) \| (\d+) \| (\d+) \|", TABLE.read_text(), re.MULTILINE
+    )
+    return {
+        path: (int(postgres if is_postgres else sqlite), int(transactions))
+        for path, postgres, sqlite, transactions in rows
+    }
 
 
 class Counted:
@@ -71,7 +76,7 @@ def test_every_path_takes_the_statements_that_the_table_states(ledger_db):
     _receive(counted)
     _handle(counted)
     _attempt(counted)
-    assert counted.seen == budgets()
+    assert counted.seen == budgets(ledger_db.is_postgres)
 
 
 def _receive(c):
@@ -82,7 +87,7 @@ def _receive(c):
         "new event, with an order key",
         keep(*(worker_lives.arrival(f"s{n}", order_key=f"k{n}") for n in range(5))),
     )
-    c.path("repeat", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
+    c.path("duplicate event", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
     c.path("same event with another payload, first time", keep(worker_lives.arrival("e0", b"{}")))
     c.path("the same conflict again", keep(worker_lives.arrival("e0", b"{}")))
     c.path("quarantined event", keep(worker_lives.arrival("q", disposition=aside)))
@@ -94,20 +99,23 @@ def _handle(c):
             lambda conn: schedule.claim(c.app_context.on(conn), queue="handle", owner="w", limit=1)
         )
 
+        (row,) = c.do(lambda conn: outbox.rows(conn, [claim[0].subject_id]))
+
         def work(conn):
             effects.request(c.app_context.on(conn), intent)
-            assert len(outbox.mark_done(c.app_context.on(conn), [claim[0].subject_id])) == 1
+            assert outbox.mark_done(c.app_context.on(conn), row)
             assert schedule.finish(conn, claim) == 1
 
         return work
 
     order = effects.Ordered(domain="d", key="k", version=None, policy=OrderPolicy.STRICT)
     c.do(lambda conn: metadata.installation(c.app_context.on(conn)))  # read once by a process
-    c.path("handling with one effect", handling(worker_lives.intent("plain")))
+    c.path("handler that enqueues one effect", handling(worker_lives.intent("plain")))
     c.path(
-        "handling with one ordered effect", handling(worker_lives.intent("ordered", order=order))
+        "handler that enqueues one ordered effect",
+        handling(worker_lives.intent("ordered", order=order)),
     )
-    c.path("handling that meets a known effect", handling(worker_lives.intent("plain")))
+    c.path("handler that enqueues an existing effect", handling(worker_lives.intent("plain")))
 
     messages = [
         outbox.OutboxMessage(
@@ -131,12 +139,11 @@ def _handle(c):
 
     def hand_on(conn):
         assert (
-            len(outbox.mark_done(c.app_context.on(conn), [h.subject_id for h in held], proof="ack"))
-            == 5
+            outbox.mark_delivered(c.app_context.on(conn), {h.subject_id: "ack" for h in held}) == 5
         )
         schedule.finish(conn, held)
 
-    c.path("batch to hand on", take, hand_on)
+    c.path("batch of outbox messages", take, hand_on)
 
 
 def _attempt(c):
@@ -167,12 +174,12 @@ def _attempt(c):
     success = Success(b"ok", "r", "200")
     told = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
     c.path("attempt ends in success", end("a", success))
-    c.path("attempt ends in success, one settlement handler", end("b", success, told))
-    c.path("attempt ends in doubt", end("c", Ambiguous("reset")))
-    c.path("attempt proven not to have acted", end("d", NotSent("refused")))
+    c.path("attempt ends in success, with a `done` function", end("b", success, told))
+    c.path("attempt ends with an unknown outcome", end("c", Ambiguous("reset")))
+    c.path("attempt ends and was not executed", end("d", NotSent("refused")))
     open_one = begun(asked("e")).effect
     c.path(
-        "rescued",
+        "attempt is recovered",
         lambda conn: ending.abandon(
             c.app_context.on(conn), open_one, worker_lives.REPLAYS, delays=worker_lives.DELAYS
         ),
@@ -189,8 +196,8 @@ def _attempt(c):
             delays=worker_lives.DELAYS,
         )
 
-    c.path("look-up that finds it", lookup("f", Present(b"ok")))
-    c.path("look-up that finds nothing", lookup("g", Absent()))
+    c.path("lookup that finds it", lookup("f", Present(b"ok")))
+    c.path("lookup that finds nothing", lookup("g", Absent()))
 
 
 def test_an_effect_makes_three_versions_of_its_row_in_an_ordinary_course(ledger_db):
@@ -302,8 +309,8 @@ def plans(db, work):
 
 
 _WALKS = re.compile(
-    r"Seq Scan on (landed_(?:receipts|outbox|effects|effect_causes|quarantine|reviews|schedule))"
-    r"|SCAN (?:main\.)?(landed_(?:receipts|outbox|effects|effect_causes|quarantine|reviews|schedule)|other|older)"
+    r"Seq Scan on (landed_(?:receipts|outbox|effects|effect_causes|quarantine|incidents|queue))"
+    r"|SCAN (?:main\.)?(landed_(?:receipts|outbox|effects|effect_causes|quarantine|incidents|queue)|other|older)"
     r"(?! USING INDEX)"
 )
 AGES_US = 10**17

@@ -11,6 +11,7 @@ from sqlalchemy import select
 from sqlalchemy.exc import IntegrityError, OperationalError
 
 from landed._internal.errors import StorageError
+from landed.db.database import WorkerDatabase
 from landed.db.tables import attempts as attempt_rows
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import queue
@@ -18,7 +19,6 @@ from landed.effects import attempts as beginning
 from landed.effects import records as effects
 from landed.effects import sending as attempt
 from landed.effects import sending as results
-from landed.effects.context import WorkerContext
 from landed.effects.models import Ambiguous, EffectState
 from landed.effects.transitions import OrderPolicy
 from landed.ops import invariants
@@ -46,10 +46,7 @@ async def test_several_attempts_use_the_same_statements_as_one(ledger_db):
         with worker_lives.statements(ledger_db.engine) as ran:
             assert await acme.executor.run_once() == MANY
         assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
-        words = [statement.split()[0] for statement in ran]
-        assert words.count("WITH") + words.count("UPDATE") == 4, "claimed, begun, closed, moved"
-        assert words.count("INSERT") == 1
-        assert words.count("DELETE") == 1
+        assert len(ran) == (7 if ledger_db.is_postgres else 11), "claim, read, begin and end"
 
 
 async def test_an_effect_that_cannot_start_blocks_no_other(ledger_db):
@@ -108,20 +105,20 @@ async def test_each_attempt_in_a_group_gets_its_own_outcome(ledger_db):
 
 @pytest.mark.parametrize("is_kept", [True, False])
 async def test_a_failed_group_commit_is_stored_one_by_one(ledger_db, monkeypatch, is_kept):
-    real = WorkerContext.transact
+    real = WorkerDatabase.transact_by_key
 
-    async def transact(worker_context, work, *, is_durable=True):
+    async def transact(worker_context, work):
         if "Attempts._write.<locals>" in work.__qualname__:
             if is_kept:
-                await real(worker_context, work, is_durable=is_durable)
+                await real(worker_context, work)
             raise StorageError("the connection broke", is_outcome_known=False)
-        return await real(worker_context, work, is_durable=is_durable)
+        return await real(worker_context, work)
 
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             ids = acme.ask_many(f"k{n}" for n in range(MANY))
             made = await acme.executor.take(MANY)
-            monkeypatch.setattr(WorkerContext, "transact", transact)
+            monkeypatch.setattr(WorkerDatabase, "transact_by_key", transact)
             await asyncio.gather(*map(acme.executor.work, made))
             monkeypatch.undo()
             assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
@@ -135,17 +132,17 @@ class Away:
 
     def __init__(self, monkeypatch, *, tries: int | None) -> None:
         self.tries = 0
-        real = WorkerContext.transact
+        real = WorkerDatabase.transact_by_key
 
-        async def transact(worker_context, work, *, is_durable=True):
+        async def transact(worker_context, work):
             is_end = "Attempts._write" in work.__qualname__
             if is_end and (tries is None or self.tries < tries):
                 self.tries += 1
                 lost = OperationalError("COMMIT", {}, Exception("connection refused"))
                 raise StorageError("the database failed", is_outcome_known=True) from lost
-            return await real(worker_context, work, is_durable=is_durable)
+            return await real(worker_context, work)
 
-        monkeypatch.setattr(WorkerContext, "transact", transact)
+        monkeypatch.setattr(WorkerDatabase, "transact_by_key", transact)
         monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
 
 

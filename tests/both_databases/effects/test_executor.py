@@ -16,6 +16,7 @@ from sqlalchemy.orm import sessionmaker
 
 from landed import Api, Landed
 from landed._internal.clock import SystemClock
+from landed.db.database import WorkerDatabase
 from landed.db.tables import effects as effect_rows
 from landed.effects import attempts as ending
 from landed.effects import records as effects
@@ -230,8 +231,8 @@ async def test_a_stop_lets_open_sends_finish_and_leaves_the_rest_open(ledger_db)
         async with workers.acme(ledger_db, far, contract=contract) as acme:
             ids = [acme.ask(f"k{n}") for n in range(20)]
             late = acme.ask("stays")  # no slot is left for it
-            life = WorkerRun(grace_s=0.2, idle_max_s=0.02)
-            running = asyncio.ensure_future(acme.executor.run(life))
+            life = WorkerRun(grace_s=0.2, poll_s=0.02)
+            running = asyncio.ensure_future(workers.dispatch([acme.executor], life))
             await _until(lambda: len(far.requests) == 20)
             life.stop()
             await running
@@ -292,21 +293,21 @@ async def test_an_outcome_whose_commit_is_unknown_is_read_back_and_stored_once(
     from landed.effects import sending as attempt_module
 
     monkeypatch.setattr(attempt_module, "_END_PAUSE_S", 0.0)
-    real = WorkerContext.transact
+    real = WorkerDatabase.transact_by_key
     failures = [True]
 
-    async def transact(worker_context, work, *, is_durable=True):
+    async def transact(worker_context, work):
         is_end = "_write_alone" in work.__qualname__
         if is_end and failures:
             failures.clear()
             if is_kept:
-                await real(worker_context, work, is_durable=is_durable)
+                await real(worker_context, work)
             raise StorageError("the connection broke", is_outcome_known=False)
-        return await real(worker_context, work, is_durable=is_durable)
+        return await real(worker_context, work)
 
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
-            monkeypatch.setattr(WorkerContext, "transact", transact)
+            monkeypatch.setattr(WorkerDatabase, "transact_by_key", transact)
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             assert failures == []
@@ -319,10 +320,10 @@ async def test_an_outcome_whose_commit_is_unknown_is_read_back_and_stored_once(
 async def test_an_attempt_whose_start_commit_is_unknown_sends_nothing(ledger_db, monkeypatch):
     from landed._internal.errors import StorageError
 
-    real = WorkerContext.transact
+    real = WorkerDatabase.transact_by_key
 
-    async def transact(worker_context, work, *, is_durable=True):
-        made = await real(worker_context, work, is_durable=is_durable)
+    async def transact(worker_context, work):
+        made = await real(worker_context, work)
         if "Executor.take" in work.__qualname__:
             raise StorageError("the connection broke", is_outcome_known=False)
         return made
@@ -330,7 +331,7 @@ async def test_an_attempt_whose_start_commit_is_unknown_sends_nothing(ledger_db,
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
-            monkeypatch.setattr(WorkerContext, "transact", transact)
+            monkeypatch.setattr(WorkerDatabase, "transact_by_key", transact)
             with pytest.raises(StorageError):
                 await acme.executor.run_once()
             monkeypatch.undo()
@@ -415,13 +416,13 @@ async def test_a_recipient_that_hangs_keeps_no_other_queue_waiting(ledger_db, du
 
         other = Landed("other", sessionmaker(ledger_db.engine))
         workers.add_effect(other, quick, "collect", succeed).declare(registry)
-        life = WorkerRun(grace_s=0.0, idle_max_s=0.05)
+        life = WorkerRun(grace_s=0.0, poll_s=0.05)
         queues = [
             a
             for a in create_loops(acme.worker_context, queues=["effect"])
             if isinstance(a, Executor)
         ]
-        running = [asyncio.ensure_future(queue.run(life)) for queue in queues]
+        running = [asyncio.ensure_future(workers.dispatch(queues, life))]
         await _until(lambda: _sending(ledger_db) == 4)
         intent = structs.replace(worker_lives.intent("q", contract=contract), recipient="quick")
         effect_id = ledger_db.transact(

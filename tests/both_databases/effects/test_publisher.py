@@ -24,10 +24,11 @@ from landed.db.tables import queue as queue_rows
 from landed.outbox import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
 from landed.worker import queue as stopped_queues
 from landed.worker import tasks as outbox
-from landed.worker.loops import Loop, WorkerRun, run
+from landed.worker.loops import Loop, WorkerRun
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.webhooks.test_handlers import Killed, killing
+from tests.both_databases.workers import dispatch
 
 RETRIES = 4
 
@@ -461,10 +462,8 @@ def test_messages_are_found_though_every_wake_up_is_lost(ledger_db: LedgerDb):
             def answer(_message: OutgoingMessage) -> None:
                 taken.set()
 
-            life = WorkerRun(idle_max_s=0.05)
-            running = asyncio.ensure_future(
-                run(publisher(made, Bus(answer)), life, note=lambda _name, _fields: None)
-            )
+            life = WorkerRun(poll_s=0.05)
+            running = asyncio.ensure_future(dispatch([publisher(made, Bus(answer))], life))
             await asyncio.to_thread(publish, made, ("a", None))
             async with asyncio.timeout(60):
                 await taken.wait()

@@ -867,7 +867,11 @@ async def test_an_open_circuit_breaker_pauses_replays(ledger_db):
         def run():
             return ledger_db.transact(lambda conn: runs.load(conn, replay_id))
 
-        worker = Worker(create_loops(acme.worker_context), note=acme.worker_context.note)
+        worker = Worker(
+            create_loops(acme.worker_context),
+            acme.worker_context.database,
+            note=acme.worker_context.note,
+        )
         acme.ask_many(["k1"])
         await worker.run_until_idle(rounds_max=1)
         assert run()["state"] == "running", "one failure is no alarm"

@@ -117,7 +117,7 @@ async def run_worker(landed: Landed, *queues: str) -> int:
         worker_settings=_AT_ONCE,
     )
     return await Worker(
-        create_loops(context, queues=queues or None), note=runtime.note
+        create_loops(context, queues=queues or None), context.database, note=runtime.note
     ).run_until_idle()
 
 

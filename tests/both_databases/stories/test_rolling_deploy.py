@@ -23,6 +23,7 @@ from sqlalchemy.orm import Session
 from landed import ReceivedEvent, Result
 from landed.db.connection import open_engine
 from landed.db.tables import outbox
+from landed.worker.queue import ClaimRequest
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import note
 from tests.both_databases.webhooks.test_sources import Shop
@@ -265,8 +266,8 @@ MUTATIONS = {
         lambda _conn, moves: moves,
     ),
     "a worker claims the work of other releases": (
-        "landed.inbox.handlers.Slots.claimable",
-        lambda _self: None,
+        "landed.worker.slots.Slots.request",
+        lambda *_: ClaimRequest(limit=16, default_limit=16),
     ),
     "a worker ignores a new parameter": (
         "landed.worker.functions.Arguments.mismatch",

@@ -22,10 +22,10 @@ from landed.db import database as ledger_database
 from landed.db.connection import read
 from landed.db.tables import effect_causes, effects, queue
 from landed.inbox import runs
-from landed.inbox.tasks import HandlingSettings
 from landed.ops.incidents import IncidentList
 from landed.testing import no_sockets
 from landed.worker import incidents as reviews
+from landed.worker.failures import HandlingSettings
 from landed.worker.queue import QueueEntry, put
 from landed.worker.tasks import OUTBOX
 from landed.worker.transactions import origin_of
@@ -154,7 +154,9 @@ def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db
         made.receive("i1")
         with pytest.raises(Killed):
             work(made, note=killing("crash-8"))
-        again = QueueEntry("handle", OUTBOX, row_of(made).outbox_id)
+        again = QueueEntry(
+            "handle", OUTBOX, row_of(made).outbox_id, task_name=row_of(made).destination
+        )
         made.db.transact(lambda conn: put(made.app_context.on(conn), [again]))
         assert work(made) == 0
         with made.engine.connect() as conn:
@@ -591,7 +593,7 @@ def test_claims_that_might_end_before_their_handlers_do_are_given_back(ledger_db
     with shop(ledger_db) as made:
         for number in range(3):
             made.receive(f"i{number}")
-        agent = made.agent(settings=HandlingSettings(limit_s=0.0, concurrency=1))
+        agent = made.agent(settings=HandlingSettings(limit_s=0.0, concurrency=2))
         assert asyncio.run(agent.run_once()) == 3
         with made.engine.connect() as conn:
             held = conn.execute(select(queue).where(queue.c.lease_owner.is_not(None))).all()
@@ -675,7 +677,7 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
 
         # Nobody works yet, so whatever a second claim got would be worked on beside the first.
         held = await asyncio.gather(*(agent.take(16) for agent in agents))
-        ids = sorted(job.event.id for jobs in held for job in jobs)
+        ids = sorted(job.call.event.id for jobs in held for job in jobs)
         assert ids == ["a1", "b1"], "the head of each key, and nothing behind it"
         await asyncio.gather(
             *(agent.work(job) for agent, jobs in zip(agents, held, strict=True) for job in jobs)

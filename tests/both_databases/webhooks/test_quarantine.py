@@ -287,7 +287,7 @@ def test_only_undelivered_messages_can_be_discarded(ledger_db):
     assert ledger_db.transact(lambda conn: outbox.cancel(conn, [head], why="by phone")) == 1
     assert claimed(ledger_db) == ["k-2", "z-1"]
     assert ledger_db.transact(lambda conn: outbox.cancel(conn, [other], why="by phone")) == 1
-    ledger_db.transact(lambda conn: outbox.mark_done(ledger_db.on(conn), [second], proof="ack"))
+    ledger_db.transact(lambda conn: outbox.mark_delivered(ledger_db.on(conn), {second: "ack"}))
     assert ledger_db.transact(lambda conn: outbox.cancel(conn, [second], why="by phone")) == 0
 
 

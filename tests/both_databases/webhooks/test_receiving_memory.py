@@ -11,9 +11,10 @@ from sqlalchemy import func, select, update
 from landed.db.database import WorkerDatabase
 from landed.db.tables import incidents, receipts
 from landed.inbox import retention
-from landed.inbox.handlers import HandlerAgent
 from landed.ops import audit as actions
 from landed.ops.audit import Action
+from landed.ops.worker import LOADERS
+from landed.worker.handlers import HandlerRunner
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import TYPE, door
 
@@ -26,9 +27,10 @@ DAY_US = 24 * 3_600_000_000
 async def handle(at) -> int:
     """Let the handlers run; returns how many events they saw."""
     runtime = at.runtime
-    agent = HandlerAgent(
+    agent = HandlerRunner(
         WorkerDatabase(runtime.engine, runtime.app_context),
         runtime.registry,
+        LOADERS,
         owner="w1",
         rng=random.Random(1),
     )

@@ -21,7 +21,7 @@ from landed.inbox import receipts, runs
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import gaps
 from landed.worker import transactions as origins
-from landed.worker.transactions import Cause
+from landed.worker.transactions import Cause, pause_replay
 from tests.both_databases import worker_lives
 
 
@@ -163,7 +163,7 @@ def test_the_item_that_would_exceed_a_ceiling_is_not_taken(ledger_db, ceilings, 
     with ledger_db.engine.connect() as conn:
         assert worker_lives.counts(conn)["landed_receipts"] == taken_before
     assert ledger_db.transact(
-        lambda conn: runs.pause(ledger_db.on(conn), replay_id, because="ceiling")
+        lambda conn: pause_replay(ledger_db.on(conn), replay_id, because="ceiling")
     )
 
 
@@ -212,7 +212,7 @@ def test_the_bucket_is_shared_and_a_restart_does_not_refill_it(ledger_db):
     engines = [ledger_db.open() for _ in range(2)]
     both = worker_lives.together(*(lambda engine=engine: tokens(15, engine) for engine in engines))
     assert 20 <= sum(both) <= 25 + (SystemClock().monotonic_ms() - began_ms) * 20 / 1000
-    ledger_db.transact(lambda conn: runs.pause(ledger_db.on(conn), replay_id, because="x"))
+    ledger_db.transact(lambda conn: pause_replay(ledger_db.on(conn), replay_id, because="x"))
     passed(3600)
     assert tokens(5) == 0
     ledger_db.transact(lambda conn: runs.start(ledger_db.on(conn), replay_id))

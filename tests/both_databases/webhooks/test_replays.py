@@ -24,11 +24,12 @@ from landed.db.tables import effects as effect_rows
 from landed.db.tables import quarantine, queue, receipts
 from landed.effects.models import Ambiguous, Success
 from landed.inbox import retention, runs
-from landed.inbox.handlers import HandlerAgent
 from landed.inbox.source import Source
 from landed.ops.dry_run import preview
 from landed.ops.replay import DeliveryFile, ReceiptList, RunContext, run_replay, step
+from landed.ops.worker import LOADERS
 from landed.providers import StandardWebhooks
+from landed.worker.handlers import HandlerRunner
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.declarations import ACME
@@ -129,9 +130,10 @@ class Shop:
 
     def handle(self) -> list[str]:
         """Let the handlers run; returns the keys of all effects."""
-        agent = HandlerAgent(
+        agent = HandlerRunner(
             WorkerDatabase(self.landed.runtime.engine, self.landed.runtime.app_context),
             self.landed.runtime.registry,
+            LOADERS,
             owner="w1",
             rng=random.Random(1),
         )

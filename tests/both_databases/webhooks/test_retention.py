@@ -69,7 +69,7 @@ def handled_event(db, id="e", key="invoice/1", **more):
             select(outbox_rows.c.outbox_id).where(outbox_rows.c.cause_id == kept.receipt_id)
         )
         done = rows.scalars().all()
-        outbox.mark_done(db.on(conn), done)
+        outbox.mark_delivered(db.on(conn), dict.fromkeys(done, ""))
         conn.execute(delete(queue).where(queue.c.subject_id.in_(done)))
         return kept.receipt_id, asked.effect_id
 
@@ -397,9 +397,9 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
         rows = conn.execute(
             select(outbox_rows.c.outbox_id).where(outbox_rows.c.cause_id == receipt_id)
         )
-        outbox.mark_done(app_context.on(conn), rows.scalars().all())
+        outbox.mark_delivered(app_context.on(conn), dict.fromkeys(rows.scalars().all(), ""))
         alerts = conn.execute(select(outbox_rows.c.outbox_id).where(outbox_rows.c.kind == "alert"))
-        outbox.mark_done(app_context.on(conn), alerts.scalars().all())
+        outbox.mark_delivered(app_context.on(conn), dict.fromkeys(alerts.scalars().all(), ""))
 
     ledger_db.transact(finish)
     settle(ledger_db)

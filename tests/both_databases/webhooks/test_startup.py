@@ -26,7 +26,6 @@ from landed.effects.contracts import Contract, Tombstone
 from landed.inbox.classification import Invalid
 from landed.inbox.source import check_of
 from landed.outbox.sinks import LogSink
-from landed.worker import loops as agent
 from tests.both_databases.conftest import LEDGER, LedgerDb
 from tests.both_databases.declarations import ACME, Charge, shop
 from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare
@@ -236,11 +235,8 @@ def test_a_connection_in_use_at_the_close_is_closed_when_it_is_returned(ledger_d
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("by", ["webhook", "session"])
-async def test_a_commit_wakes_the_worker_of_its_process(
-    ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, by: str
-):
+async def test_a_commit_wakes_the_worker_of_its_process(ledger_db: LedgerDb, by: str):
     """The worker is idle and polls once an hour, so only the commit can wake it."""
-    monkeypatch.setattr(agent, "IDLE_MIN_S", 3600.0)
     app, sent = Program(ledger_db), asyncio.Event()
     effect = app.landed.effect(app.api)(collect)
     app.answers = lambda _request: sent.set() or httpx.Response(200)
@@ -251,9 +247,9 @@ async def test_a_commit_wakes_the_worker_of_its_process(
 
     async with app, asyncio.timeout(60):
         worker = app.landed.worker(queues=["handle", "effect"])
-        worker._worker_run.idle_max_s = 3600.0
+        worker.poll_s = 3600.0
         working = asyncio.ensure_future(worker.run())
-        while len(worker._worker_run.now._waiters) < len(worker.agents):
+        while not worker._worker_run.dispatcher.next._waiters:
             await asyncio.sleep(0.01)
         if by == "webhook":
             await app.deliver(TYPE, {})

@@ -10,13 +10,12 @@ import sys
 from collections import deque
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 from msgspec import structs
 from sqlalchemy import func, select
 
-from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import ignore_event
 from landed._internal.retention_periods import DAY_S, InstallationDelays, RetentionLimits
 from landed.db.tables import effects as effect_rows
@@ -29,16 +28,10 @@ from landed.inbox.retention import RetentionPolicy
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
 from landed.ops.housekeeping import Housekeeper
-from landed.ops.worker import Worker, create_loops, queue_of, select_loops
-from landed.worker import loops as workers_agent
+from landed.ops.worker import Worker, create_loops, select_loops
 from landed.worker import queue as schedule
 from landed.worker.loops import (
-    IdleBackoff,
-    QueueRunner,
-    Wakeup,
-    WorkerRun,
     report_failure,
-    run,
     shielded,
 )
 from landed.worker.registry import Registry
@@ -48,191 +41,10 @@ from tests.support import forked
 from tests.support.lines import next_line
 
 
-class Counting:
-    """An agent that finds work a number of times; a None among them is a failure."""
-
-    name = "counting"
-
-    def __init__(self, *rounds: int | None) -> None:
-        self.rounds = deque(rounds)
-        self.ran = 0
-
-    async def run_once(self) -> int:
-        self.ran += 1
-        found = self.rounds.popleft() if self.rounds else 0
-        if found is None:
-            raise StorageError("the database is away")
-        return found
-
-
 async def until(condition, within_s: float = 60.0) -> None:
     async with asyncio.timeout(within_s):
         while not condition():
             await asyncio.sleep(0.01)
-
-
-async def test_failing_loop_is_restarted_and_stops_no_other():
-    facts = []
-    failing, other = Counting(None, None, 1), Counting(1, 1)
-    worker = Worker([failing, other], note=lambda name, fields: facts.append((name, fields)))
-    running = asyncio.ensure_future(worker.run())
-    await until(lambda: failing.ran > 3 and other.ran > 2)
-    worker.stop()
-    await running
-    assert [name for name, _ in facts if name == "worker.storage_failed"] == [
-        "worker.storage_failed"
-    ] * 2
-    assert facts[-1][0] == "worker.stopped"
-
-
-async def test_a_wake_up_ends_a_rest_at_once_and_a_lost_one_costs_latency_only():
-    agent = Counting()
-    life = WorkerRun(idle_max_s=60.0)
-    rest = IdleBackoff(life)
-    for _ in range(20):
-        rest._idle_s = 60.0  # it has rested ever longer
-    resting = asyncio.ensure_future(rest.take())
-    await asyncio.sleep(0)
-    life.wake()
-    async with asyncio.timeout(30):
-        await resting
-    running = asyncio.ensure_future(run(agent, WorkerRun(idle_max_s=0.02), note=ignore_event))
-    await until(lambda: agent.ran > 3)
-    running.cancel()
-    await asyncio.gather(running, return_exceptions=True)
-
-
-@pytest.mark.parametrize("of_a_queue", [False, True])
-async def test_wakeup_during_a_poll_is_not_lost(monkeypatch: pytest.MonkeyPatch, of_a_queue: bool):
-    monkeypatch.setattr(workers_agent, "IDLE_MIN_S", 3600.0)
-    life = WorkerRun(idle_max_s=3600.0)
-    looks: list[int] = []
-
-    def look() -> None:
-        looks.append(1)
-        if len(looks) == 1:
-            life.wake()
-
-    class Looking(Counting):
-        async def run_once(self) -> int:
-            look()
-            return 0
-
-    class OfAQueue(QueueRunner[int]):
-        async def take(self, limit: int) -> list[int]:
-            look()
-            return []
-
-        async def work(self, piece: int) -> None: ...
-
-    agent = OfAQueue("of a queue", slots=1, note=ignore_event) if of_a_queue else Looking()
-    running = asyncio.ensure_future(run(agent, life, note=ignore_event))
-    await until(lambda: len(looks) == 2)
-    life.stop()
-    await running
-    assert len(looks) == 2
-
-
-async def test_wake_ups_wake_at_once_and_many_of_them_only_now_and_then():
-    wake_up, life, woken = Wakeup(), WorkerRun(), []
-    wake = life.wake
-    life.wake = lambda: (woken.append(1), wake())
-    with wake_up.heard(life.hurry):
-        wake_up.notify()
-        await until(lambda: len(woken) == 1)
-        for _ in range(100):
-            wake_up.notify()
-        await until(lambda: len(woken) > 1 and life._nudge is None)
-        few = len(woken)
-        assert few <= 3, "one at once if the machine was slow, and one for all others"
-        await asyncio.to_thread(wake_up.notify)
-        await until(lambda: len(woken) > few and life._nudge is None)
-    few = len(woken)
-    wake_up.notify()
-    for _ in range(3):
-        await asyncio.sleep(0)
-    assert len(woken) == few, "nothing hears it any more"
-
-
-async def test_a_wake_up_passes_over_a_loop_that_was_closed():
-    wake_up, heard = Wakeup(), asyncio.Event()
-
-    async def forgotten() -> None:
-        wake_up.heard(never.append).__enter__()
-
-    never: list[Any] = []
-    await asyncio.to_thread(asyncio.run, forgotten())
-    with wake_up.heard(heard.set):
-        wake_up.notify()
-        async with asyncio.timeout(60):
-            await heard.wait()
-
-
-async def test_finished_work_wakes_other_queues_but_not_timed_loops():
-    class Timed(Counting):
-        ignores_wakeups = True
-
-    busy, other, timed = Counting(0, 1), Counting(), Timed()
-    life = WorkerRun(idle_max_s=60.0)
-    # Their rests are long by now.
-    rests = [IdleBackoff(life), IdleBackoff(life, is_wakeful=False)]
-    for rest in rests:
-        rest._idle_s = 60.0
-    resting = [asyncio.ensure_future(rest.take()) for rest in rests]
-    running = [asyncio.ensure_future(run(a, life, note=ignore_event)) for a in (busy, other, timed)]
-    await until(resting[0].done)
-    assert not resting[1].done()
-    life.stop()
-    await asyncio.gather(*running, *resting)
-
-
-async def test_a_round_that_does_not_end_within_the_grace_is_cancelled():
-    class Hanging:
-        name = "hanging"
-
-        async def run_once(self) -> int:
-            await asyncio.Event().wait()
-            return 1
-
-    worker = Worker([Hanging()], note=ignore_event, grace_s=0.01)
-    running = asyncio.ensure_future(worker.run())
-    await asyncio.sleep(0)
-    worker.stop()
-    async with asyncio.timeout(60):
-        await running
-
-
-async def test_a_queue_claims_no_more_than_its_free_slots():
-    class Queue(QueueRunner[int]):
-        def __init__(self) -> None:
-            super().__init__("queue", slots=3, note=ignore_event)
-            self.asked: list[int] = []
-            self.open = 0
-            self.most = 0
-            self.let_go = asyncio.Semaphore(0)
-
-        async def take(self, limit: int) -> list[int]:
-            self.asked.append(limit)
-            return list(range(limit))
-
-        async def work(self, _piece: int) -> None:
-            self.open += 1
-            self.most = max(self.most, self.open)
-            await self.let_go.acquire()
-            self.open -= 1
-
-    queue = Queue()
-    life = WorkerRun(grace_s=5)
-    running = asyncio.ensure_future(queue.run(life))
-    await until(lambda: queue.open == 3)
-    queue.let_go.release()
-    await until(lambda: len(queue.asked) == 2 and queue.open == 3)
-    assert queue.asked == [3, 1]
-    life.stop()
-    for _ in range(3):
-        queue.let_go.release()
-    await running
-    assert (queue.open, queue.most) == (0, 3)
 
 
 async def test_shielded_work_is_finished_before_its_cancellation_is_passed_on():
@@ -265,7 +77,7 @@ def test_a_failure_is_noted_by_its_class_and_place_and_never_by_its_text():
 async def test_queues_are_chosen_by_name_or_by_kind(ledger_db):
     async with workers.acme(ledger_db) as acme:
         agents = create_loops(acme.worker_context)
-        assert [queue_of(agent) for agent in agents] == [
+        assert [agent.name for agent in agents] == [
             "handle",
             "alert",
             "effect:acme",
@@ -274,11 +86,11 @@ async def test_queues_are_chosen_by_name_or_by_kind(ledger_db):
             "replay",
             "housekeeping",
         ]
-        assert [queue_of(a) for a in select_loops(agents, ["effect", "housekeeping"])] == [
+        assert [a.name for a in select_loops(agents, ["effect", "housekeeping"])] == [
             "effect:acme",
             "housekeeping",
         ]
-        assert [queue_of(a) for a in select_loops(agents, ["reconcile:acme"])] == ["reconcile:acme"]
+        assert [a.name for a in select_loops(agents, ["reconcile:acme"])] == ["reconcile:acme"]
         with pytest.raises(ConfigurationError, match="There is no queue 'efect'"):
             select_loops(agents, ["efect"])
 
@@ -299,7 +111,11 @@ async def test_all_queues_together_complete_the_enqueued_work(ledger_db):
         contract = replace(worker_lives.REPLAYS, lookup=None)
         async with workers.acme(ledger_db, far, contract=contract) as acme:
             ids = acme.ask_many(f"k{n}" for n in range(20))
-            worker = Worker(create_loops(acme.worker_context), note=acme.worker_context.note)
+            worker = Worker(
+                create_loops(acme.worker_context),
+                acme.worker_context.database,
+                note=acme.worker_context.note,
+            )
             assert worker.health()["is_healthy"]
             running = asyncio.ensure_future(worker.run())
             await until(lambda: _settled(ledger_db) == len(ids), within_s=60)
@@ -318,7 +134,9 @@ async def test_a_schedule_lost_under_load_costs_no_effect(ledger_db):
         async with workers.acme(ledger_db, far, contract=contract) as acme:
             ids = acme.ask_many(f"k{n}" for n in range(30))
             worker = Worker(
-                [acme.executor, acme.reconciler, acme.rescuer], note=acme.worker_context.note
+                [acme.executor, acme.reconciler, acme.rescuer],
+                acme.worker_context.database,
+                note=acme.worker_context.note,
             )
             running = asyncio.ensure_future(worker.run())
             await until(lambda: far.effects >= 5)
@@ -335,7 +153,9 @@ async def test_work_is_done_until_nothing_is_due(ledger_db):
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             acme.ask_many(f"k{n}" for n in range(3))
-            worker = Worker([acme.executor, acme.reconciler], note=ignore_event)
+            worker = Worker(
+                [acme.executor, acme.reconciler], acme.worker_context.database, note=ignore_event
+            )
             assert await worker.run_until_idle() == 3
             assert far.effects == 3
 

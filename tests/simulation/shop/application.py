@@ -218,7 +218,9 @@ class Shop:
             rng=runtime.rng,
         )
         queues = ("handle", "effect", "reconcile", "rescue")
-        self.other_worker = Worker(create_loops(other, queues=queues, slots=1), note=ignore_event)
+        self.other_worker = Worker(
+            create_loops(other, queues=queues, slots=1), other.database, note=ignore_event
+        )
 
     async def close(self) -> None:
         """Close the application's and Landed's connections."""

@@ -21,8 +21,8 @@ from landed.db.tables import (
     reconciliations,
 )
 from landed.effects.models import EffectState, Finality
-from landed.inbox.tasks import TRIES_MAX
 from landed.ops.invariants import check
+from landed.worker.failures import TRIES_MAX
 from tests.simulation.shop.scenario import ASKED_FOR, INVOICE, Observations, bills
 
 ShopCheck = Callable[[Observations, Connection], Iterator[str]]

@@ -25,15 +25,15 @@ from landed.db.tables import effects, queue
 from landed.effects import effect as effect_module
 from landed.effects.completion import Delays
 from landed.effects.models import TERMINAL
-from landed.inbox import handlers as running
-from landed.inbox import tasks as settings
 from landed.log.testing.event_loop import SimLoop
 from landed.ops import effect_actions
 from landed.ops import invariants as rebuild
 from landed.ops.audit import Action, ActionResult
 from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.testing.boundaries import Crash, crash_at
-from landed.worker.loops import LEASE_S
+from landed.worker import failures as settings
+from landed.worker import handlers as running
+from landed.worker.dispatcher import LEASE_S
 from tests.simulation.fleet.explore import collect_if_due
 from tests.simulation.shop.application import Shop
 from tests.simulation.shop.checks import find_violations

@@ -1,35 +1,121 @@
-"""Finished work in one queue wakes the next queue without waiting for a timer."""
+"""Wake-ups and the loops of a worker, on simulated time and without a database."""
 
 from __future__ import annotations
 
 import asyncio
+from collections import deque
+from typing import Any
 
+import pytest
+
+from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
-from landed.worker.loops import QueueRunner, WorkerRun
+from landed.worker import loops
+from landed.worker.loops import DEBOUNCE_S, Signal, Trigger, Wakeup, WorkerRun, run_loop
 
 
-class Passing(QueueRunner[int]):
-    def __init__(self, name: str, source: list[int], hand_on) -> None:
-        super().__init__(name, slots=8, note=ignore_event)
-        self._source, self._hand_on = source, hand_on
+class Scripted:
+    """A loop that returns the given counts, and then 0. ``None`` is a failure."""
 
-    async def take(self, limit: int) -> list[int]:
-        return [self._source.pop()] if self._source else []
+    name = "scripted"
 
-    async def work(self, item: int) -> None:
-        self._hand_on(item)
+    def __init__(self, *counts: int | None) -> None:
+        self.counts = deque(counts)
+        self.rounds = 0
+
+    async def run_once(self) -> int:
+        self.rounds += 1
+        count = self.counts.popleft() if self.counts else 0
+        if count is None:
+            raise StorageError("the database is down")
+        return count
 
 
-async def test_a_lone_event_waits_for_no_timer_between_its_handler_and_its_effect():
-    loop, life, events, effects = asyncio.get_running_loop(), WorkerRun(), [], []
-    sent = loop.create_future()
-    async with asyncio.TaskGroup() as agents:
-        agents.create_task(Passing("effects", effects, sent.set_result).run(life))
-        agents.create_task(Passing("handling", events, effects.append).run(life))
-        await asyncio.sleep(10)  # of simulated time: both rest
-        received_at = loop.time()
-        events.append(1)
-        life.hurry()
-        await sent
-        life.stop()
-    assert loop.time() == received_at
+async def run_for(seconds: float, loop: Any, run: WorkerRun, **options: Any) -> None:
+    asyncio.get_running_loop().call_later(seconds, run.stop)
+    await run_loop(loop, run, **{"note": ignore_event, **options})
+
+
+async def test_a_failed_round_is_reported_and_the_loop_continues():
+    events: list[str] = []
+    loop = Scripted(None, None, 1)
+    await run_for(10, loop, WorkerRun(), note=lambda name, _: events.append(name))
+    assert events == ["worker.storage_failed"] * 2
+    assert 10 < loop.rounds < 25, "an idle loop backs off to the poll interval"
+
+
+@pytest.mark.parametrize(("ignores_wakeups", "rounds"), [(False, 2), (True, 1)])
+async def test_a_wakeup_during_a_round_is_not_lost(monkeypatch, ignores_wakeups, rounds):
+    monkeypatch.setattr(loops, "BACKOFF_MIN_S", 3600.0)
+    run = WorkerRun(poll_s=3600.0)
+
+    class Woken(Scripted):
+        async def run_once(self) -> int:
+            if not self.rounds:
+                run.wake()
+            return await super().run_once()
+
+    loop = Woken()
+    loop.ignores_wakeups = ignores_wakeups
+    await run_for(10, loop, run)
+    assert loop.rounds == rounds
+
+
+async def test_a_conditional_loop_waits_for_its_trigger():
+    run, loop = WorkerRun(), Scripted()
+    trigger = Trigger(run.create_signal(), interval_s=60)
+    call_later = asyncio.get_running_loop().call_later
+    call_later(10, lambda: trigger.update(is_set=True))
+    call_later(10.01, lambda: trigger.update(is_set=False))
+    await run_for(80, loop, run, trigger=trigger)
+    assert loop.rounds == 4, "at the start, twice while triggered, and after the interval"
+
+
+async def test_a_round_that_outlasts_the_grace_period_is_cancelled():
+    class Hanging(Scripted):
+        async def run_once(self) -> int:
+            await asyncio.Event().wait()
+            return 1
+
+    started_s = asyncio.get_running_loop().time()
+    await run_for(1, Hanging(), WorkerRun(grace_s=5))
+    assert asyncio.get_running_loop().time() - started_s == pytest.approx(6)
+
+
+async def test_the_first_wakeup_is_immediate_and_later_ones_are_combined():
+    signal = Signal()
+    first = signal.next
+    signal.wake_debounced()
+    assert first.is_set()
+    second, started_s = signal.next, asyncio.get_running_loop().time()
+    for _ in range(100):
+        signal.wake_debounced()
+    assert signal.next is second
+    await second.wait()
+    assert asyncio.get_running_loop().time() - started_s == pytest.approx(DEBOUNCE_S)
+
+
+@pytest.mark.parametrize(("serves_all_queues", "remote_count"), [(True, 0), (False, 1)])
+async def test_other_processes_are_notified_unless_this_one_serves_all_queues(
+    serves_all_queues, remote_count
+):
+    remote: list[None] = []
+    wakeup, woken = Wakeup(lambda: remote.append(None)), asyncio.Event()
+    with wakeup.subscribe(woken.set, serves_all_queues=serves_all_queues):
+        wakeup.notify()
+        await woken.wait()
+    assert len(remote) == remote_count
+
+
+@pytest.mark.real_loop
+async def test_a_wakeup_skips_a_closed_event_loop():
+    wakeup, woken = Wakeup(), asyncio.Event()
+    forgotten = wakeup.subscribe(pytest.fail)
+
+    async def subscribe() -> None:
+        forgotten.__enter__()
+
+    await asyncio.to_thread(asyncio.run, subscribe())
+    with wakeup.subscribe(woken.set):
+        wakeup.notify()
+        await woken.wait()

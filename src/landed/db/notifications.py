@@ -1,0 +1,216 @@
+"""PostgreSQL's ``LISTEN`` and ``NOTIFY``, which wake the workers of other processes.
+
+Notifications only reduce latency. Workers also poll, so every failure here is ignored.
+"""
+
+from __future__ import annotations
+
+import os
+import selectors
+import socket
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from typing import Any, Final
+
+from sqlalchemy import Engine
+from sqlalchemy.util import await_only
+
+from landed.db.drivers import BridgedConnection
+
+CHANNEL: Final = "landed"
+DEBOUNCE_S: Final = 0.01
+"""A process sends at most one notification in this time. The first one is not delayed."""
+RECONNECT_S: Final = 1.0
+_SENDER_IDLE_S: Final = 60.0
+_JOIN_S: Final = 1.0
+_DRIVERS: Final = ("psycopg", "psycopg2", "asyncpg")
+
+
+class Notifier:
+    """Sends notifications from a background thread, after the commits that they announce.
+
+    A ``NOTIFY`` inside the application's transaction would hold a server-wide lock until the commit is on
+    disk, and so serialize all transactions that enqueue tasks.
+    """
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._name = os.urandom(8).hex()
+        self._reset()
+
+    def _reset(self) -> None:
+        self._pid = os.getpid()
+        self._changed = threading.Condition()
+        self._is_pending = self._is_closing = False
+        self._thread: threading.Thread | None = None
+
+    @property
+    def sender(self) -> str:
+        """The payload of this process's notifications, by which its listener ignores them."""
+        return f"{self._name}/{os.getpid()}"
+
+    def notify(self) -> None:
+        """Request a notification. Does not block, and may be called from any thread."""
+        if self._pid != os.getpid():  # the thread did not survive a fork
+            self._reset()
+        with self._changed:
+            if self._is_pending:
+                return
+            self._is_pending = True
+            if self._thread is not None:
+                self._changed.notify()
+                return
+            thread = threading.Thread(target=self._run, name="landed notifier", daemon=True)
+            with suppress(RuntimeError):  # the interpreter is shutting down
+                thread.start()
+                self._thread = thread
+
+    def close(self) -> None:
+        """Send the pending notification and stop the thread. A later ``notify`` starts it again."""
+        if self._pid != os.getpid():
+            return
+        with self._changed:
+            thread, self._is_closing = self._thread, self._thread is not None
+            self._changed.notify()
+        if thread is not None:
+            thread.join(_JOIN_S)
+
+    def _run(self) -> None:
+        while self._take_request():
+            with suppress(Exception):
+                self._send()
+            with self._changed:
+                self._changed.wait_for(lambda: self._is_closing, DEBOUNCE_S)
+
+    def _take_request(self) -> bool:
+        with self._changed:
+            self._changed.wait_for(lambda: self._is_pending or self._is_closing, _SENDER_IDLE_S)
+            if not self._is_pending:
+                self._thread, self._is_closing = None, False
+                return False
+            self._is_pending = False
+            return True
+
+    def _send(self) -> None:
+        # A raw connection, so that the application's statement listeners do not run on this thread.
+        with closing(self._engine.raw_connection()) as pooled:
+            try:
+                _execute(pooled.dbapi_connection, f"NOTIFY {CHANNEL}, '{self.sender}'")
+            except Exception:
+                pooled.invalidate()
+                raise
+
+
+def _execute(connection: Any, statement: str) -> Any:
+    """Run one statement in autocommit mode, and return its first value."""
+
+    def run(connection: Any) -> Any:
+        connection.commit()  # a checkout listener may have begun a transaction
+        was_autocommit, connection.autocommit = connection.autocommit, True
+        with closing(connection.cursor()) as cursor:
+            cursor.execute(statement)
+            value = cursor.fetchone()[0] if cursor.description else None
+        connection.autocommit = was_autocommit
+        return value
+
+    if isinstance(connection, BridgedConnection):
+        return connection.call(run, connection.adapted)
+    return run(connection)
+
+
+@contextmanager
+def listen(engine: Engine, on_notification: Callable[[str], None]) -> Iterator[None]:
+    """Call a function with the payload of each notification within the block, from another thread.
+
+    It is also called, with an empty payload, whenever listening begins, since notifications before that are
+    lost. The listener uses one connection in addition to the pool's, and replaces it if it fails.
+    """
+    if engine.dialect.driver not in _DRIVERS:
+        yield
+        return
+    listener = _Listener(engine, on_notification)
+    threading.Thread(target=listener.run, name="landed listener", daemon=True).start()
+    try:
+        yield
+    finally:
+        listener.stop()
+
+
+class _Listener:
+    def __init__(self, engine: Engine, on_notification: Callable[[str], None]) -> None:
+        self._engine = engine
+        self._on_notification = on_notification
+        self._stopped = threading.Event()
+        self._interrupted, self._interrupter = socket.socketpair()
+
+    def stop(self) -> None:
+        self._stopped.set()
+        self._interrupt()
+
+    def _interrupt(self, *_: object) -> None:
+        with suppress(OSError):
+            self._interrupter.send(b"!")
+
+    def run(self) -> None:
+        with self._interrupted, self._interrupter:
+            while not self._stopped.is_set():
+                with suppress(Exception):
+                    if not self._listen():
+                        return
+                self._stopped.wait(RECONNECT_S)
+
+    def _listen(self) -> bool:
+        """Listen until the connection fails. Return ``False`` if there is no point in trying again."""
+        pooled = self._engine.raw_connection()
+        connection: Any = pooled.dbapi_connection
+        pooled.detach()
+        is_bridged = isinstance(connection, BridgedConnection)
+        try:
+            driver = connection.adapted.driver_connection if is_bridged else connection
+            is_asyncpg = self._engine.dialect.driver == "asyncpg"
+            reported_pid = driver.get_server_pid() if is_asyncpg else driver.info.backend_pid
+            if _execute(connection, "SELECT pg_catalog.pg_backend_pid()") != reported_pid:
+                # A pooler invents the process id. LISTEN would stay on a server connection that other
+                # clients use, and their drivers would collect the notifications without limit.
+                return False
+            if is_asyncpg:
+                self._listen_with_callbacks(connection, driver)
+            else:
+                _execute(connection, f"LISTEN {CHANNEL}")
+                self._listen_on_socket(driver)
+        finally:
+            (connection.terminate if is_bridged else connection.close)()
+        return True
+
+    def _listen_with_callbacks(self, connection: BridgedConnection, driver: Any) -> None:
+        def subscribe() -> None:
+            driver.add_termination_listener(self._interrupt)
+            await_only(driver.add_listener(CHANNEL, lambda *args: self._on_notification(args[-1])))
+
+        connection.call(subscribe)
+        self._on_notification("")
+        while not (self._stopped.is_set() or driver.is_closed()):
+            self._interrupted.recv(64)
+
+    def _listen_on_socket(self, driver: Any) -> None:
+        self._on_notification("")
+        with selectors.DefaultSelector() as selector:
+            selector.register(driver.fileno(), selectors.EVENT_READ)
+            selector.register(self._interrupted, selectors.EVENT_READ)
+            while not self._stopped.is_set():
+                selector.select()
+                for payload in _read_notifications(driver):
+                    self._on_notification(payload)
+
+
+def _read_notifications(driver: Any) -> Iterator[str]:
+    """Yield the payloads that have arrived. Raises the driver's error if the connection is lost."""
+    if hasattr(driver, "pgconn"):  # psycopg 3, synchronous or not
+        driver.pgconn.consume_input()
+        while (notification := driver.pgconn.notifies()) is not None:
+            yield notification.extra.decode(errors="replace")
+    else:
+        driver.poll()
+        while driver.notifies:
+            yield driver.notifies.pop(0).payload

@@ -1,0 +1,101 @@
+"""The PostgreSQL function that claims tasks.
+
+It is a stored function because only a function can fix its planner settings without an extra statement. The
+queue grows from empty to millions of rows faster than its statistics are updated, so every query here must use
+its index whatever the statistics say. PostgreSQL also caches the plans, even behind a connection pooler.
+
+``landed.worker.queue.claim_all`` documents the arguments, and has the equivalent for SQLite.
+"""
+
+from typing import Final
+
+CLAIM_FUNCTION: Final = """
+CREATE OR REPLACE FUNCTION landed.landed_claim(requests jsonb, owner text, token uuid, now_us bigint)
+RETURNS TABLE (
+  ready_at bigint, work_id uuid, queue text, kind text, subject_id uuid, claims bigint,
+  expired_leases bigint, task_name text
+)
+LANGUAGE plpgsql ROWS 10
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
+SET plan_cache_mode = force_generic_plan
+AS $$
+#variable_conflict use_column
+DECLARE
+  this_queue text := '';
+  this_name text := '';
+  request jsonb;
+  wanted bigint;
+  held bigint;
+  taken bigint;
+  due record;
+  next_us bigint;
+  ids uuid[];
+  queues text[];
+  ranks bigint[];
+  times bigint[];
+BEGIN
+  LOOP
+    -- One index probe for each function that has tasks.
+    SELECT q.queue, q.task_name INTO this_queue, this_name FROM landed.landed_queue q
+    WHERE (q.queue, q.task_name) > (this_queue, this_name) ORDER BY q.queue, q.task_name LIMIT 1;
+    EXIT WHEN NOT FOUND;
+    request := requests -> this_queue;
+    CONTINUE WHEN request IS NULL;
+    wanted := least(
+      (request ->> 'limit')::bigint,
+      coalesce(request -> 'limits' ->> this_name, request ->> 'default_limit')::bigint
+    );
+    CONTINUE WHEN wanted <= 0;
+    CONTINUE WHEN EXISTS (SELECT FROM landed.landed_stopped_queues s WHERE s.queue = this_queue);
+    held := coalesce((request -> 'held' ->> this_name)::bigint, 0);
+    taken := 0;
+    FOR due IN
+      SELECT q.work_id, q.ready_at FROM landed.landed_queue q
+      WHERE q.queue = this_queue AND q.task_name = this_name AND q.ready_at <= now_us
+        AND (q.lease_until IS NULL OR q.lease_until < now_us)
+        AND (q.group_key IS NULL OR (q.group_seq > (
+          SELECT head.group_seq FROM landed.landed_queue head
+          WHERE head.queue = q.queue AND head.group_key = q.group_key ORDER BY head.group_seq LIMIT 1
+        )) IS NOT TRUE)
+      ORDER BY q.ready_at LIMIT wanted FOR UPDATE OF q SKIP LOCKED
+    LOOP
+      taken := taken + 1;
+      ids := ids || due.work_id;
+      queues := queues || this_queue;
+      ranks := ranks || (held + taken);
+      times := times || due.ready_at;
+    END LOOP;
+    IF taken < wanted THEN
+      next_us := least(next_us, (
+        SELECT q.ready_at FROM landed.landed_queue q
+        WHERE q.queue = this_queue AND q.task_name = this_name AND q.ready_at > now_us
+        ORDER BY q.ready_at LIMIT 1
+      ));
+    END IF;
+  END LOOP;
+  IF ids IS NOT NULL THEN
+    ids := ARRAY(
+      SELECT id FROM (
+        SELECT id, name, row_number() OVER (PARTITION BY name ORDER BY rank, at) AS place
+        FROM unnest(ids, queues, ranks, times) AS candidate (id, name, rank, at)
+      ) ranked WHERE place <= (requests -> name ->> 'limit')::bigint
+    );
+    RETURN QUERY
+      UPDATE landed.landed_queue q SET
+        lease_owner = owner,
+        lease_token = token,
+        lease_until = now_us + (requests -> q.queue ->> 'lease_us')::bigint,
+        claims = q.claims + 1,
+        expired_leases = q.expired_leases + (q.lease_token IS NOT NULL)::int
+      WHERE q.work_id = ANY (ids)
+      RETURNING q.ready_at, q.work_id, q.queue, q.kind, q.subject_id, q.claims, q.expired_leases,
+        q.task_name;
+  END IF;
+  IF next_us IS NOT NULL THEN
+    -- A row without a work_id carries the time until the next task is due.
+    ready_at := next_us - now_us;
+    RETURN NEXT;
+  END IF;
+END
+$$"""

@@ -1,0 +1,35 @@
+"""Loads the completed effects that ``done`` functions receive."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from landed._internal.keys import readable
+from landed.db.connection import AppConnection
+from landed.effects.records import views
+from landed.worker.failures import Call
+from landed.worker.handlers import CallBuilder
+from landed.worker.registry import Handler, Registry
+from landed.worker.tasks import OutboxRow
+from landed.worker.transactions import Cause
+
+
+def load_results(db: AppConnection, _registry: Registry, rows: Sequence[OutboxRow]) -> CallBuilder:
+    """Read the effects of claimed ``done`` tasks. This is the worker's loader for them."""
+    ids = [row.cause_id for row in rows if row.cause_id is not None]
+    effects = {effect.effect_id: effect for effect in views(db.conn, ids)}
+
+    def build(row: OutboxRow, handler: Handler) -> Call:
+        assert row.cause_id is not None, "a done task refers to its effect"
+        effect = effects[row.cause_id]
+        for stored in (effect.result, effect.payload):
+            readable(stored)  # without the encryption key, the function waits instead of failing
+        subject = f"{effect.effect_type}/{effect.effect_key}"
+        return Call(
+            argument=effect,
+            cause=Cause(kind="settlement", id=str(row.cause_id), handler=handler.name),
+            subject=subject,
+            span={"key": subject, "effect": row.cause_id},
+        )
+
+    return build

@@ -1,0 +1,413 @@
+"""The dispatcher, which claims tasks for all queues of a process and passes them to their runners.
+
+Each queue has a ``QueueRunner`` that states its free capacity. One statement claims for all of them. Each
+runner then loads and runs its tasks on its own, so a slow or failing queue does not delay the others.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from itertools import takewhile
+from typing import Any, Final, Generic, TypeVar
+
+from msgspec.structs import replace
+from sqlalchemy import ColumnElement, select
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.db.connection import is_postgres
+from landed.db.database import WorkerDatabase
+from landed.db.statements import Prepared, StatementParts
+from landed.worker import queue
+from landed.worker.loops import Loop, Notify, Trigger, WorkerRun, report_failure, run_loop, silent
+from landed.worker.queue import Claim, Claimed, ClaimRequest
+
+T = TypeVar("T")
+
+LEASE_S: Final = 10.0
+"""The length of a lease, and so the time until another worker takes over the tasks of a killed one."""
+_RENEWALS: Final = 3
+"""Renewals per lease, so that one or two may fail."""
+_POLLS_PER_CHECK: Final = 2
+"""The conditions of all ``ConditionalLoop`` objects are checked at every second poll."""
+_SLOW_CLAIM_S: Final = 0.1
+"""An empty claim that takes longer has scanned many tasks that wait for their order key."""
+
+
+class ConditionalLoop(ABC):
+    """A loop that is idle unless an SQL condition holds. One statement checks the conditions of all loops."""
+
+    name: str
+    ignores_wakeups = True
+    interval_s = 3600.0
+    """The loop runs at least this often, even if its condition is false."""
+
+    @abstractmethod
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return a cheap expression that is true whenever ``run_once`` may have work."""
+
+    @abstractmethod
+    async def run_once(self) -> int:
+        """Do a bounded amount of work, and return the number of items."""
+
+
+class QueueRunner(ABC, Generic[T]):
+    """Runs the tasks of one queue.
+
+    Args:
+        name: The queue.
+        database: The worker's database.
+        owner: Identifies the worker in leases.
+        lease_s: The length of a lease. It is renewed while the task runs.
+        note: Receives failures.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        database: WorkerDatabase,
+        *,
+        owner: str,
+        lease_s: float = LEASE_S,
+        note: EventCallback,
+    ) -> None:
+        self.name = name
+        self.database = database
+        self.owner = owner
+        self.on_capacity: Notify = silent
+        """Call this when capacity has become free although no task has finished."""
+        self.held: Counter[str] = Counter()
+        """The tasks that are loaded and not finished, by ``task_name``."""
+        self._lease_s = lease_s
+        self._note = note
+        self._leases: set[Claim] = set()
+        self._abandoned: list[Claim] = []
+        self._is_loading = False
+        self._is_isolated = False
+        self._backlog: set[str] | None = set()
+        """The functions that may have more due tasks than the last claim took. ``None`` means any."""
+
+    # --- What a queue implements ------------------------------------------------------------------
+
+    @abstractmethod
+    def capacity(self) -> ClaimRequest | None:
+        """Return how many tasks may be claimed now, or ``None`` if none may."""
+
+    @abstractmethod
+    async def load(self, claims: Sequence[Claim]) -> Sequence[T]:
+        """Return the items to run. Claims that get no item must be finished, requeued or released."""
+
+    @abstractmethod
+    async def work(self, item: T) -> None:
+        """Run one item. If this raises, its tasks are claimed again."""
+
+    @abstractmethod
+    def claims_of(self, item: T) -> Sequence[Claim]:
+        """Return the claims that an item covers."""
+
+    def paused_for_s(self) -> float | None:
+        """Return the seconds until a pause or a rate limit ends, or ``None`` if there is none."""
+        return None
+
+    def extra_loops(self) -> Sequence[Loop]:
+        """Return loops that must run whenever this queue is served."""
+        return ()
+
+    # --- Running without a dispatcher, for ``--once`` and for tests -------------------------------
+
+    async def take(self, limit: int | None = None) -> Sequence[T]:
+        """Claim and load as many tasks as the capacity and ``limit`` allow."""
+        request = self._request()
+        if request is None:
+            return ()
+        if limit is not None:
+            request = replace(request, limit=min(limit, request.limit))
+        claimed = await _claim(self.database, {self.name: request}, self.owner)
+        return await self._load(await self._isolate(claimed.claims))
+
+    async def run_once(self) -> int:
+        """Claim and run one batch, and return the number of tasks."""
+        async with self._renewing():
+            items = await self.take()
+            await self._run_all(items, silent)
+        self._abandoned.clear()
+        return sum(len(self.claims_of(item)) for item in items)
+
+    def abandon(self, claims: Iterable[Claim]) -> None:
+        """End the leases of tasks whose outcome could not be stored, as soon as the database is back."""
+        self._abandoned += claims
+
+    # --- Internals, shared with the dispatcher ----------------------------------------------------
+
+    def _request(self) -> ClaimRequest | None:
+        if self._is_loading or (self._is_isolated and self.held):
+            return None
+        request = self.capacity()
+        if request is None or request.limit <= 0:
+            return None
+        return replace(request, held=dict(self.held), lease_us=int(self._lease_s * 1_000_000))
+
+    def _remember_backlog(self, request: ClaimRequest | None, claims: Sequence[Claim]) -> None:
+        if request is None or len(claims) >= request.limit:
+            self._backlog = None
+            return
+        counts = Counter(claim.task_name for claim in claims)
+        self._backlog = {name for name, limit in request.limits.items() if counts[name] >= limit}
+
+    def _can_refill(self) -> bool:
+        """Return whether there is capacity for tasks that the last claim left behind."""
+        if self._backlog == set() or (request := self._request()) is None:
+            return False
+        return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
+
+    async def _isolate(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Release claims so that a task whose lease expired runs alone, since it may kill the process."""
+        kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
+        self._is_isolated = bool(claims) and not kept and not self.held
+        if self._is_isolated:
+            kept = [claims[0]]
+        if released := claims[len(kept) :]:
+            await self.database.transact(
+                lambda db: queue.release(db.conn, released), is_durable=False
+            )
+        return kept
+
+    async def _load(self, claims: Sequence[Claim]) -> Sequence[T]:
+        if not claims:
+            return ()
+        self._leases.update(claims)
+        try:
+            items = await self.load(claims)
+        finally:
+            self._leases.difference_update(claims)
+        for item in items:
+            self._leases.update(self.claims_of(item))
+            self.held.update(claim.task_name for claim in self.claims_of(item))
+        return items
+
+    async def _run_all(self, items: Sequence[T], on_finished: Notify) -> None:
+        tasks = [asyncio.ensure_future(self._run(item, on_finished)) for item in items]
+        try:
+            await asyncio.gather(*tasks)
+        except asyncio.CancelledError:
+            await asyncio.wait(tasks)  # an effect still stores a response that it has received
+            raise
+
+    async def _run(self, item: T, on_finished: Notify) -> None:
+        claims = self.claims_of(item)
+        try:
+            await self.work(item)
+        except Exception as e:  # noqa: BLE001  # one task's failure must not stop the others
+            report_failure(self._note, self.name, e)
+            if isinstance(e, StorageError):
+                self.abandon(claims)
+        finally:
+            self._leases.difference_update(claims)
+            self.held -= Counter(claim.task_name for claim in claims)
+            on_finished()
+
+    @asynccontextmanager
+    async def _renewing(self) -> AsyncIterator[None]:
+        renewing = asyncio.create_task(self._renew_leases(), name="landed leases")
+        try:
+            yield
+        finally:
+            renewing.cancel()
+            await asyncio.gather(renewing, return_exceptions=True)
+
+    async def _renew_leases(self) -> None:
+        while True:
+            await asyncio.sleep(self._lease_s / _RENEWALS)
+            with suppress(StorageError):  # the next renewal follows, or another worker takes over
+                await self._set_leases(list(self._leases), self._lease_s)
+
+    async def _expire_abandoned(self) -> None:
+        count = len(self._abandoned)
+        await self._set_leases(self._abandoned[:count], -1.0)
+        del self._abandoned[:count]
+
+    async def _set_leases(self, claims: Sequence[Claim], seconds: float) -> None:
+        if claims:
+            renew = partial(queue.renew, claims=claims, lease_us=int(seconds * 1_000_000))
+            await self.database.transact(renew, is_durable=False)
+
+
+async def _claim(database: WorkerDatabase, requests: queue.ClaimRequests, owner: str) -> Claimed:
+    claim = partial(queue.claim_all, requests=requests, owner=owner)
+    if is_postgres(database.engine.dialect):
+        return await database.query(claim)
+    # An idle worker must not take SQLite's write lock.
+    has_due, next_due_s = await database.query(partial(queue.peek, requests=requests))
+    return await database.transact(claim, is_durable=False) if has_due else Claimed([], next_due_s)
+
+
+class Dispatcher:
+    """Runs the queues and loops of one worker until it stops.
+
+    Args:
+        loops: The queue runners, which share one database, and the other loops.
+        database: The database on which the conditions of loops are checked.
+        worker_run: The running worker.
+        note: Receives failures.
+        notify_remote: Wakes the workers of other processes, for which a task may have enqueued work.
+    """
+
+    def __init__(
+        self,
+        loops: Sequence[Loop],
+        database: WorkerDatabase,
+        worker_run: WorkerRun,
+        *,
+        note: EventCallback,
+        notify_remote: Notify = silent,
+    ) -> None:
+        self._runners: list[QueueRunner[Any]] = [x for x in loops if isinstance(x, QueueRunner)]
+        self._loops = [loop for loop in loops if not isinstance(loop, QueueRunner)]
+        self._loops += [loop for runner in self._runners for loop in runner.extra_loops()]
+        self._database = database
+        self._run = worker_run
+        self._note = note
+        self._notify_remote = notify_remote
+        self._batches: set[asyncio.Task[None]] = set()
+        self._expire_from_s = 0.0
+
+    async def run(self) -> None:
+        """Work until the worker stops, then wait for running tasks until the grace period ends."""
+        triggers = {
+            loop: Trigger(self._run.create_signal(), interval_s=loop.interval_s)
+            for loop in self._loops
+            if isinstance(loop, ConditionalLoop)
+        }
+        async with asyncio.TaskGroup() as group:
+            for loop in self._loops:
+                running = run_loop(
+                    loop,
+                    self._run,
+                    note=self._note,
+                    on_work=self._on_loop_work,
+                    trigger=triggers[loop] if isinstance(loop, ConditionalLoop) else None,
+                )
+                group.create_task(running, name=f"landed {loop.name}")
+            if triggers:
+                group.create_task(self._check_conditions(triggers), name="landed conditions")
+            if self._runners:
+                group.create_task(self._serve_queues(), name="landed dispatcher")
+
+    def _on_loop_work(self) -> None:
+        self._run.dispatcher.wake_debounced()
+        self._notify_remote()
+
+    async def _check_conditions(self, triggers: dict[ConditionalLoop, Trigger]) -> None:
+        statement = Prepared(lambda parts: select(*(loop.condition(parts) for loop in triggers)))
+        while True:
+            await self._run.sleep(self._run.poll_s * _POLLS_PER_CHECK)
+            if self._run.is_stopping:
+                return
+            try:
+                values = await self._database.query(lambda db: statement.execute(db).one())
+            except Exception as e:  # noqa: BLE001  # the next check follows
+                report_failure(self._note, "dispatcher", e)
+                continue
+            for trigger, value in zip(triggers.values(), values, strict=True):
+                trigger.update(is_set=bool(value))
+
+    async def _serve_queues(self) -> None:
+        async with AsyncExitStack() as stack:
+            for runner in self._runners:
+                runner.on_capacity = partial(self._refill, runner)
+                await stack.enter_async_context(runner._renewing())
+            stack.push_async_callback(self._cancel_batches)
+            while not self._run.is_stopping:
+                woken = self._run.dispatcher.next
+                await self._run.sleep(await self._dispatch(), until=woken)
+            if self._batches:
+                await asyncio.wait(self._batches, timeout=self._run.grace_s)
+
+    async def _cancel_batches(self) -> None:
+        """Cancel what is still running. An effect's attempt stays open, and its outcome becomes unknown."""
+        for runner in self._runners:
+            if runner.held:
+                self._note(
+                    "worker.loop_left_open", {"queue": runner.name, "count": runner.held.total()}
+                )
+        for batch in self._batches:
+            batch.cancel()
+        await asyncio.gather(*self._batches, return_exceptions=True)
+
+    async def _dispatch(self) -> float:
+        """Claim for all runners and start their batches. Return the seconds until the next claim."""
+        clock: Callable[[], float] = asyncio.get_running_loop().time
+        started_s = clock()
+        requests: dict[str, ClaimRequest] = {}
+        for runner in self._runners:
+            if (request := runner._request()) is not None:
+                requests[runner.name] = request
+            else:
+                runner._remember_backlog(None, ())
+        claimed = Claimed([], None)
+        try:
+            if started_s >= self._expire_from_s:
+                await self._expire_abandoned(started_s)
+            if requests:
+                claimed = await _claim(self._database, requests, self._runners[0].owner)
+        except Exception as e:  # noqa: BLE001  # the next poll follows
+            report_failure(self._note, "dispatcher", e)
+        by_queue: dict[str, list[Claim]] = defaultdict(list)
+        for claim in claimed.claims:
+            by_queue[claim.queue].append(claim)
+        waits = [self._run.poll_s, claimed.next_due_s]
+        for runner in self._runners:
+            if runner.name in requests:
+                runner._remember_backlog(requests[runner.name], by_queue.get(runner.name, ()))
+            if runner.name in by_queue:
+                runner._is_loading = True
+                batch = asyncio.create_task(self._run_batch(runner, by_queue[runner.name]))
+                self._batches.add(batch)
+                batch.add_done_callback(self._batches.discard)
+            elif runner._backlog != set():
+                waits.append(runner.paused_for_s())
+                self._refill(runner)  # tasks may have finished during the claim
+        if not by_queue and clock() - started_s > _SLOW_CLAIM_S:
+            await self._run.sleep(min(clock() - started_s, self._run.poll_s) / 2)
+        return min(wait_s for wait_s in waits if wait_s is not None)
+
+    async def _expire_abandoned(self, now_s: float) -> None:
+        for runner in self._runners:
+            if runner._abandoned:
+                await runner._expire_abandoned()
+                self._expire_from_s = now_s + self._run.poll_s  # a task may fail again at once
+
+    async def _run_batch(self, runner: QueueRunner[T], claims: Sequence[Claim]) -> None:
+        try:
+            claims = await runner._isolate(claims)
+            items = await runner._load(claims)
+        except Exception as e:  # noqa: BLE001  # one queue's failure must not stop the others
+            report_failure(self._note, runner.name, e)
+            runner.abandon(claims)
+            return
+        finally:
+            runner._is_loading = False
+        # Loading may have finished the head of an order key, or used up a rate limit.
+        if (claims and not items) or not runner.held or runner.paused_for_s() is not None:
+            self._run.dispatcher.wake_later()
+        if claims:
+            self._refill(runner)
+        await runner._run_all(items, partial(self._on_finished, runner))
+
+    def _refill(self, runner: QueueRunner[Any]) -> None:
+        if runner._can_refill():
+            self._run.dispatcher.wake()
+
+    def _on_finished(self, runner: QueueRunner[Any]) -> None:
+        # The task may have enqueued others. While more of its queue are running, one claim serves several.
+        if not runner.held or runner._can_refill():
+            self._run.dispatcher.wake()
+        else:
+            self._run.dispatcher.wake_later()
+        self._run.loops.wake_debounced()
+        self._notify_remote()

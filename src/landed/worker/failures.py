@@ -1,0 +1,269 @@
+"""A loaded handler task, and the retry or incident that follows its failure."""
+
+from __future__ import annotations
+
+import linecache
+import logging
+import random
+import sysconfig
+import traceback
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final, NamedTuple
+
+from msgspec import Struct
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback, SpanUpdater, span
+from landed._internal.task_errors import (
+    CeilingReachedError,
+    OrderConflictError,
+    PayloadMismatchError,
+    ScheduleMismatchError,
+)
+from landed.db.connection import AppConnection, jittered_us
+from landed.db.database import WorkerDatabase
+from landed.db.types import is_storable, storable
+from landed.worker import incidents, queue, tasks
+from landed.worker.dispatcher import LEASE_S
+from landed.worker.registry import Handler, ReceivedEvent
+from landed.worker.transactions import Cause, pause_replay, replay_id_of
+
+TRIES_MAX: Final = 10
+"""The failed attempts after which a task is parked and an incident is opened."""
+DEFER_US: Final = 60_000_000
+"""The delay of a task that cannot run until an operator or a deployment changes something."""
+_POISON: Final = "handler_poison"
+_LIBRARY_FOLDERS: Final = tuple(
+    {f"{Path(__file__).parents[1]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HandlingSettings:
+    """The worker's defaults for functions that set no limits of their own."""
+
+    concurrency: int = 8
+    """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
+    tries_max: int = TRIES_MAX
+    limit_s: float = 30.0
+    """The timeout of an attempt. On PostgreSQL it also limits each statement, and each pause between two."""
+    takeover_s: float = LEASE_S
+    """The length of a lease."""
+    backoff_us: int = 1_000_000
+    backoff_max_us: int = 600_000_000
+
+
+class Call(Struct, frozen=True, kw_only=True):
+    """The input of one handler run, as the feature that enqueued it has loaded it."""
+
+    argument: Any
+    cause: Cause
+    subject: str
+    """Names the event, effect or job in log messages."""
+    span: Mapping[str, Any]
+    """The attributes of its tracing span."""
+    event: ReceivedEvent[Any] | None = None
+    owner: str = "installation"
+    """The owner of an incident about it."""
+
+
+class LoadedTask(Struct, frozen=True):
+    """A claimed task with everything that is needed to run it."""
+
+    claim: queue.Claim
+    row: tasks.OutboxRow
+    handler: Handler
+    call: Call
+    claimed_ms: float
+    """On the monotonic clock."""
+
+    def traced(self) -> AbstractContextManager[SpanUpdater]:
+        """Return the span of one call of the function."""
+        return span("landed.handle", handler=self.handler.name, **self.call.span)
+
+
+class Failure(NamedTuple):
+    """A handler's failure, as it is shown to operators."""
+
+    error: str
+    """The exception's type and message."""
+    where: str | None
+    """The last line of the application's own code, such as ``paid, in shop.py line 31``."""
+    cause: str
+    """Groups failures by function, exception type and line. The message is left out, since it often has an id."""
+
+
+@dataclass(frozen=True, repr=False)
+class FailureLogEntry:
+    """A failure for the application's log. Its ``repr`` omits the message, which may contain a payload."""
+
+    about: str
+    error: str
+    cause: BaseException | None
+
+    def __repr__(self) -> str:
+        return self.error if self.cause is None else type(self.cause).__name__
+
+    def log(self, logger: logging.Logger, handler: object) -> None:
+        """Log the failure with its traceback."""
+        # A log handler may be unable to encode characters that no database stores.
+        shown = self.cause if is_storable(str(self.cause)) else None
+        logger.error("%s fails on %s: %s", handler, self.about, self.error, exc_info=shown)
+
+
+def describe_failure(error: BaseException, function: str) -> Failure:
+    """Return the message, location and group of an exception in one of the application's functions."""
+    kind = type(error).__name__
+    text = storable(f"{kind}: {error}")
+    frames = [one for one in traceback.walk_tb(error.__traceback__) if _is_application(one[0])]
+    if not frames:
+        return Failure(text, None, incidents.cause_digest(function, kind))
+    frame, number = frames[-1]
+    code = frame.f_code
+    # The text of the line, because another release changes its number.
+    line = linecache.getline(code.co_filename, number).strip() or str(number)
+    where = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
+    return Failure(text, where, incidents.cause_digest(function, kind, code.co_name, line))
+
+
+def _is_application(frame: FrameType) -> bool:
+    return not frame.f_code.co_filename.startswith((*_LIBRARY_FOLDERS, "<frozen"))
+
+
+class FailureRecorder:
+    """Schedules the retry of a failed task, or parks it. The methods return the outcome, for metrics."""
+
+    def __init__(
+        self,
+        database: WorkerDatabase,
+        *,
+        settings: HandlingSettings,
+        rng: random.Random,
+        note: EventCallback,
+        abandon: Callable[[list[queue.Claim]], None],
+    ) -> None:
+        self._database = database
+        self._settings = settings
+        self._rng = rng
+        self._note = note
+        self._abandon = abandon
+
+    def keeps_crashing(self, task: LoadedTask) -> bool:
+        """Return whether so many workers died with this task that it must not run again.
+
+        A low ``retries`` does not count here: a worker may die for another reason, or before the task starts.
+        """
+        attempts_max = max(self._attempts_max(task), self._settings.tries_max)
+        return task.claim.expired_leases > 0 and task.row.attempts >= attempts_max
+
+    async def record_crashes(self, task: LoadedTask) -> str:
+        """Park a task that kills its worker each time."""
+        return await self._park(task, _POISON, self._report_message(task, queue.WORKER_DIED))
+
+    async def record_timeout(self, task: LoadedTask, timeout_s: float) -> str:
+        """Record that a handler exceeded its timeout."""
+        await self._retry(
+            task,
+            self._report_message(task, f"The handler exceeded its timeout of {timeout_s:g} s."),
+        )
+        return "overdue"
+
+    async def record_error(self, task: LoadedTask, error: BaseException) -> str:
+        """Record an exception. One that a retry would only repeat parks the task at once."""
+        failure = describe_failure(error, task.handler.name)
+        self._report(task, failure.error, error)
+        match error:
+            case PayloadMismatchError():
+                return await self._park(task, "effect_payload_conflict", failure)
+            case ScheduleMismatchError():
+                return await self._park(task, _POISON, failure)
+            case OrderConflictError():
+                return await self._park(task, "order_conflict", failure)
+            case CeilingReachedError():
+                return await self._pause_replay(task, failure.error)
+            case _:
+                return await self._retry(task, failure)
+
+    async def defer(self, task: LoadedTask, error: str) -> str:
+        """Retry a task without counting an attempt, because the handler did not cause the failure."""
+
+        def write(db: AppConnection) -> None:
+            tasks.record_failure(db.conn, task.row.outbox_id, error, attempts=0)
+            queue.requeue(db, task.claim, delay_us=self._backoff_us(0))
+
+        await self._store(task, write)
+        return "deferred"
+
+    async def requeue(self, task: LoadedTask) -> None:
+        """Return a task that has not started to the queue."""
+        await self._store(task, lambda db: queue.requeue(db, task.claim, delay_us=0))
+
+    def _attempts_max(self, task: LoadedTask) -> int:
+        retries = task.handler.limits.retries
+        return self._settings.tries_max if retries is None else retries + 1
+
+    async def _retry(self, task: LoadedTask, failure: Failure) -> str:
+        attempts = task.row.attempts
+        if attempts + 1 >= self._attempts_max(task):
+            return await self._park(task, _POISON, failure)
+
+        def write(db: AppConnection) -> None:
+            tasks.record_failure(db.conn, task.row.outbox_id, failure.error, where=failure.where)
+            delay_us = task.handler.limits.retry_delay_us(attempts, self._rng)
+            if delay_us is None:
+                delay_us = self._backoff_us(attempts)
+            queue.requeue(db, task.claim, delay_us=delay_us)
+
+        await self._store(task, write)
+        return "failed"
+
+    async def _park(self, task: LoadedTask, kind: str, failure: Failure) -> str:
+        incident = incidents.NewIncident(
+            kind=kind,
+            subject_kind=tasks.OUTBOX,
+            subject_id=str(task.row.outbox_id),
+            severity="warning" if kind == _POISON else "critical",
+            owner=task.call.owner,
+            description=f"handler {task.handler.name}: {failure.error}",
+            cause=failure.cause,
+        )
+
+        def write(db: AppConnection) -> None:
+            if tasks.park(db, task.row.outbox_id, error=failure.error, where=failure.where):
+                incidents.open_incident(db, incident)
+
+        await self._store(task, write)
+        return kind
+
+    async def _pause_replay(self, task: LoadedTask, error: str) -> str:
+        def write(db: AppConnection) -> None:
+            if (replay_id := replay_id_of(task.row.origin)) is not None:
+                pause_replay(db, replay_id, because=error)
+            tasks.record_failure(db.conn, task.row.outbox_id, error, attempts=0)
+            queue.requeue(db, task.claim, delay_us=DEFER_US)
+
+        await self._store(task, write)
+        return "run_paused"
+
+    def _report_message(self, task: LoadedTask, error: str) -> Failure:
+        self._report(task, error)
+        return Failure(error, None, incidents.cause_digest(task.handler.name, error))
+
+    def _report(self, task: LoadedTask, error: str, cause: BaseException | None = None) -> None:
+        entry = FailureLogEntry(task.call.subject, error, cause)
+        self._note("handling.failed", {"handler": task.handler.name, "error": entry})
+
+    def _backoff_us(self, attempts: int) -> int:
+        settings = self._settings
+        return jittered_us(settings.backoff_us, attempts, settings.backoff_max_us, self._rng)
+
+    async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
+        try:
+            await self._database.transact(write)
+        except StorageError as e:
+            self._note("handling.unrecorded", {"why": str(e)})
+            self._abandon([task.claim])

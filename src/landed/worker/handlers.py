@@ -1,0 +1,563 @@
+"""Runs event handlers, jobs and ``done`` functions, each in a transaction of its own.
+
+A handler's changes, the tasks that it enqueues and its completion mark commit atomically (rule H21).
+failures.py decides what follows a failure.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import random
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, Final
+
+from sqlalchemy import (
+    Connection,
+    Select,
+    delete,
+    event,
+    exists,
+    false,
+    func,
+    literal_column,
+    select,
+    text,
+)
+from sqlalchemy.exc import DBAPIError, SQLAlchemyError
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
+from sqlalchemy.orm import Session
+from sqlalchemy.util import await_only
+
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.keys import PayloadUnreadableError, readable
+from landed._internal.process import on_thread
+from landed._internal.task_errors import RetryTransactionError
+from landed.db.connection import (
+    AppConnection,
+    AppContext,
+    as_retry,
+    failure_of,
+    is_postgres,
+    is_retryable,
+)
+from landed.db.database import WorkerDatabase
+from landed.db.sessions import CommitGuard
+from landed.db.statements import NUMBER, TEXT, Prepared, StatementParts
+from landed.db.tables import queue as queue_rows
+from landed.worker import incidents, queue, tasks
+from landed.worker.dispatcher import QueueRunner
+from landed.worker.failures import DEFER_US, Call, FailureRecorder, HandlingSettings, LoadedTask
+from landed.worker.registry import Handler, Registry
+from landed.worker.slots import Slots
+from landed.worker.transactions import (
+    AsyncHandler,
+    Cause,
+    OuterTransaction,
+    Tx,
+    attach_tx,
+    commit_session,
+    in_managed_transaction,
+)
+
+# --- Landed's statements in a handler's transaction
+
+_SETTINGS: Final = (
+    "pg_catalog.current_setting('role')",
+    "pg_catalog.current_setting('search_path')",
+    (
+        "pg_catalog.set_config('synchronous_commit', CASE"
+        " WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local') THEN 'on'"
+        " ELSE pg_catalog.current_setting('synchronous_commit') END, true)"
+    ),
+)
+"""Reads the role and the search path, and makes the commit durable."""
+_READ: Final = f"SELECT {', '.join(_SETTINGS)}"
+
+
+def _build_begin(parts: StatementParts, *timeouts: str) -> Select[Any]:
+    return select(
+        exists().select_from(tasks.build_mark_done(parts).cte("done")),
+        *map(literal_column, _SETTINGS),
+        *(
+            func.pg_catalog.set_config(literal_column(name), parts["ms"], literal_column("true"))
+            for name in timeouts
+        ),
+    )
+
+
+_BEGIN_IN_TEST: Final = Prepared(_build_begin, not_before=NUMBER)
+_BEGIN: Final = Prepared(
+    lambda parts: _build_begin(
+        parts, "'statement_timeout'", "'idle_in_transaction_session_timeout'"
+    ),
+    not_before=NUMBER,
+    ms=TEXT,
+)
+_WRITE: Final = text(
+    "SELECT pg_catalog.set_config('role', :role, :is_local),"
+    " pg_catalog.set_config('search_path', :search_path, :is_local)"
+)
+
+
+class HandlerTransaction:
+    """The bookkeeping that commits together with one handler's changes.
+
+    On PostgreSQL, a handler may change ``role`` and ``search_path``, with or without ``LOCAL``. Its values
+    apply until the commit, so deferred triggers see them. They apply neither to Landed's bookkeeping nor to
+    the next user of the connection.
+    """
+
+    def __init__(self, db: AppConnection, task: LoadedTask) -> None:
+        self._db = db
+        self._task = task
+        self._initial: dict[str, str] | None = None
+
+    def begin(self, timeout_s: float) -> bool:
+        """Mark the work as done. Return ``False`` if it is no longer due.
+
+        The mark comes first, so that a second worker waits for it instead of running the handler too.
+        """
+        db, row = self._db, self._task.row
+        if not is_postgres(db.conn.dialect):
+            return tasks.mark_done(db, row)
+        if (
+            db.conn.in_nested_transaction()
+        ):  # in a test's transaction, timeouts would outlast the handler
+            result = _BEGIN_IN_TEST.execute(db, **tasks.done_values(row))
+        else:
+            ms = str(max(1, int(timeout_s * 1000)))
+            result = _BEGIN.execute(db, ms=ms, **tasks.done_values(row))
+        is_marked, role, search_path, *_ = result.one()
+        self._initial = {"role": role, "search_path": search_path}
+        return bool(is_marked)
+
+    def finish(self) -> None:
+        """Remove the work from the queue. This fails if the handler left the transaction unusable."""
+        conn, task = self._db.conn, self._task
+        current = self._read_settings()
+        if current != self._initial and self._initial is not None:
+            conn.execute(_WRITE, {**self._initial, "is_local": False})
+        queue.finish(conn, [task.claim])
+        if task.row.last_error is not None:
+            incidents.close_subjects(self._db, [task.row.outbox_id])
+        if current != self._initial and current is not None:
+            conn.execute(_WRITE, {**current, "is_local": True})
+
+    def _read_settings(self) -> dict[str, str] | None:
+        if not is_postgres(self._db.conn.dialect):
+            return None
+        role, search_path, _ = self._db.conn.exec_driver_sql(_READ).one()
+        return {"role": role, "search_path": search_path}
+
+
+# --- Async handlers
+#
+# They run on the application's event loop and in its own sessions, because pooled async connections belong to
+# the loop that opened them. The completion mark is written through the same connection.
+
+
+class HandlerError(Exception):
+    """A wrapper for any exception that an application's handler raised."""
+
+    def __init__(self, cause: BaseException) -> None:
+        super().__init__(f"{type(cause).__name__}: {cause}")
+        self.cause = cause
+
+
+async def run_in_session(
+    task: LoadedTask,
+    app_context: AppContext,
+    *,
+    timeout_s: float,
+    note: EventCallback,
+) -> bool:
+    """Run one async handler and commit. The result and the errors are those of ``HandlerCaller.run``."""
+    handler: Any = task.handler.function
+    session: AsyncSession = handler.sessions()
+    is_committing = False
+    outer: OuterTransaction | None = None
+
+    def begin(sync: Session) -> tuple[OuterTransaction, HandlerTransaction, bool]:
+        nonlocal outer
+        outer = OuterTransaction(sync)
+        db = app_context.on(outer.conn)
+        transaction = HandlerTransaction(db, task)
+        is_new = transaction.begin(timeout_s)
+        attach_tx(sync, Tx(db, cause=task.call.cause, event=task.call.event, session=sync))
+        return outer, transaction, is_new
+
+    try:
+        async with asyncio.timeout(timeout_s):
+            begun, transaction, is_new = await session.run_sync(begin)
+            if is_new:
+                with task.traced() as update_span:
+                    await _call(handler, begun.conn, session, task.call.argument)
+                    update_span(outcome="returned")
+        await session.run_sync(lambda _: transaction.finish())
+        if is_new:
+            note("crash_point", {"point": "crash-7"})
+        is_committing = True
+        await session.run_sync(lambda _: begun.commit())
+    except DBAPIError as e:
+        raise (as_retry(e) or failure_of(e, is_committing=is_committing)) from e
+    finally:
+        # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
+        await asyncio.shield(asyncio.ensure_future(_close(session, lambda: outer)))
+    return is_new
+
+
+async def run_discarded(
+    sessions: async_sessionmaker[AsyncSession],
+    work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],
+) -> None:
+    """Run synchronous ``work`` in a transaction of the application's async sessions, and roll it back.
+
+    ``work`` gets the connection, and a function ``(handler, tx, argument)`` that runs an async handler on it.
+    """
+    session = sessions()
+    outer: OuterTransaction | None = None
+
+    def start(sync: Session) -> None:
+        nonlocal outer
+        outer = OuterTransaction(sync)
+        conn = outer.conn
+        # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
+        conn.execute(delete(queue_rows).where(false()))
+
+        def call(handler: AsyncHandler, tx: Tx, argument: Any) -> None:
+            attach_tx(sync, tx)
+            try:
+                await_only(_call(handler, conn, session, argument))
+            except HandlerError as e:
+                raise e.cause from None
+            finally:
+                sync.rollback()
+                sync.expunge_all()
+
+        work(conn, call)
+
+    try:
+        await session.run_sync(start)
+    finally:
+        await asyncio.shield(asyncio.ensure_future(_close(session, lambda: outer)))
+
+
+async def _call(
+    handler: AsyncHandler, conn: Connection, session: AsyncSession, argument: Any
+) -> None:
+    try:
+        with in_managed_transaction(), CommitGuard(conn):
+            await handler.function(session, argument)
+            await session.run_sync(commit_session, conn)
+    except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
+        raise
+    except (Exception, SystemExit) as e:
+        raise HandlerError(e) from e
+
+
+async def _close(session: AsyncSession, outer: Callable[[], OuterTransaction | None]) -> None:
+    found = outer()
+    if found is not None:
+        await session.run_sync(lambda _: found.end())
+    await session.close()
+
+
+# --- Synchronous handlers. Each gets a thread, which is abandoned on timeout
+
+_GRACE_S: Final = 1.0
+"""Lets PostgreSQL's own timeouts fire first, since their errors are more specific."""
+
+
+class HandlerCaller:
+    """Runs a handler and marks its work as done in the same transaction."""
+
+    def __init__(self, database: WorkerDatabase, *, note: EventCallback) -> None:
+        self._database = database
+        self._note = note
+
+    async def run(self, task: LoadedTask, *, timeout_s: float) -> bool:
+        """Run the handler and commit. Return ``False`` if an earlier commit had already done the work.
+
+        Raises:
+            TimeoutError: The handler exceeded ``timeout_s``. Its changes are rolled back.
+            HandlerError: The handler raised. Its changes are rolled back.
+            ConfigurationError: The handler tried to end the transaction and swallowed the error.
+            RetryTransactionError: The database asked for the transaction to be retried.
+            StorageError: The database failed. If that was during the commit, the outcome is unknown.
+        """
+        async with self._database.write_lock:
+            if isinstance(task.handler.function, AsyncHandler):
+                has_run = await run_in_session(
+                    task,
+                    self._database.context,
+                    timeout_s=timeout_s,
+                    note=self._note,
+                )
+            else:
+                has_run = await self._run_on_thread(task, timeout_s)
+        self._note("crash_point", {"point": "crash-8"})
+        return has_run
+
+    async def _run_on_thread(self, task: LoadedTask, timeout_s: float) -> bool:
+        cancellation = _Cancellation()
+        handle = functools.partial(self._handle, task, timeout_s, cancellation)
+        if self._database.runs_inline:
+            return self._database.transact_blocking(handle)
+        work = asyncio.ensure_future(
+            on_thread(
+                # HandlerTransaction makes the commit durable.
+                lambda: self._database.transact_blocking(handle, is_durable=False),
+                name=f"handler {task.handler.name}",
+            )
+        )
+        try:
+            async with asyncio.timeout(timeout_s + _GRACE_S):
+                return await asyncio.shield(work)
+        except TimeoutError:
+            work.add_done_callback(_discard_outcome)
+            await asyncio.to_thread(cancellation.cancel)
+            raise
+
+    def _handle(
+        self, task: LoadedTask, timeout_s: float, cancellation: _Cancellation, conn: Connection
+    ) -> bool:
+        db = self._database.context.on(conn)
+        transaction = HandlerTransaction(db, task)
+        with cancellation.covering(conn):
+            is_new = transaction.begin(timeout_s)
+            if is_new:
+                with CommitGuard(conn):
+                    _call_sync(task, Tx(db, cause=task.call.cause, event=task.call.event))
+            transaction.finish()
+        if is_new:
+            self._note("crash_point", {"point": "crash-7"})
+        return is_new
+
+
+class _Cancellation:
+    """Lets the event loop stop a handler's transaction. Python cannot stop its thread."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._sqlite: Any = None
+        self._is_cancelled = False
+
+    @contextmanager
+    def covering(self, conn: Connection) -> Iterator[None]:
+        """Within the block, ``cancel`` makes every further statement on the connection fail."""
+        with self._lock:
+            self._check()
+            if not is_postgres(conn.dialect):
+                self._sqlite = conn.connection.driver_connection
+        event.listen(conn, "before_cursor_execute", self._check)
+        try:
+            yield
+        finally:
+            event.remove(conn, "before_cursor_execute", self._check)
+            with self._lock:
+                self._sqlite = None
+
+    def cancel(self) -> None:
+        """Prevent the commit. On SQLite, also roll back at once, since the handler holds the write lock.
+
+        PostgreSQL's own timeouts end a transaction that is stuck in a statement or idle.
+        """
+        with self._lock:
+            self._is_cancelled = True
+            if self._sqlite is not None:
+                # A connection from the application's own creator or factory can only be interrupted.
+                getattr(self._sqlite, "cancel", self._sqlite.interrupt)()
+
+    def _check(self, *_statement: object) -> None:
+        if self._is_cancelled:
+            raise TimeoutError("The handler exceeded its timeout, so its changes are rolled back.")
+
+
+def _call_sync(task: LoadedTask, tx: Tx) -> None:
+    """Call the application's function, and wrap its exceptions in ``HandlerError``."""
+    try:
+        with task.traced() as update_span:
+            task.handler.function(tx, task.call.argument)
+            update_span(outcome="returned")
+    except (RetryTransactionError, SQLAlchemyError):
+        raise  # transact() decides which of these to retry
+    except BaseException as e:  # even SystemExit must not end the worker
+        raise HandlerError(e) from e
+
+
+def _discard_outcome(work: asyncio.Future[Any]) -> None:
+    if not work.cancelled():
+        work.exception()
+
+
+# --- The runner of the ``handle`` queue
+
+CallBuilder = Callable[[tasks.OutboxRow, Handler], Call]
+"""Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
+Loader = Callable[[AppConnection, Registry, Sequence[tasks.OutboxRow]], CallBuilder]
+"""Reads the inputs of several tasks of one kind. It must not write."""
+_Write = Callable[[AppConnection], object]
+
+
+def _load_jobs(*_: object) -> CallBuilder:
+    def build(row: tasks.OutboxRow, handler: Handler) -> Call:
+        arguments = readable(row.body)
+        if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
+            raise ConfigurationError(mismatch)
+        cause = Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
+        return Call(argument=arguments, cause=cause, subject=cause.id, span={"key": cause.id})
+
+    return build
+
+
+class HandlerRunner(QueueRunner[LoadedTask]):
+    """Loads the tasks of the ``handle`` queue, and runs each when its function has a free slot.
+
+    Args:
+        database: The worker's database.
+        registry: The application's functions.
+        loaders: By the kind of task, for all kinds except jobs.
+        owner: Identifies the worker in leases.
+        note: Receives log events.
+        rng: For the jitter of retries.
+        settings: The defaults of functions.
+    """
+
+    def __init__(
+        self,
+        database: WorkerDatabase,
+        registry: Registry,
+        loaders: Mapping[str, Loader],
+        *,
+        owner: str,
+        note: EventCallback = ignore_event,
+        rng: random.Random,
+        settings: HandlingSettings | None = None,
+    ) -> None:
+        self._settings = settings = settings or HandlingSettings()
+        super().__init__(
+            tasks.HANDLE_QUEUE, database, owner=owner, lease_s=settings.takeover_s, note=note
+        )
+        handlers = registry.all_handlers()
+        is_serial = not is_postgres(database.engine.dialect)
+        self._slots = Slots(handlers, settings.concurrency, is_serial=is_serial)
+        self._handlers = {name: handler for handler in handlers for name in handler.destinations}
+        self._registry = registry
+        self._loaders: Mapping[str, Loader] = {"job": _load_jobs, **loaders}
+        self._caller = HandlerCaller(database, note=note)
+        self._failures = FailureRecorder(
+            database, settings=settings, rng=rng, note=note, abandon=self.abandon
+        )
+
+    def capacity(self) -> queue.ClaimRequest:
+        """Return each function's share."""
+        return self._slots.request(self.held)
+
+    def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
+        """Return the claim of a task."""
+        return [item.claim]
+
+    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[LoadedTask]:
+        """Read the claimed tasks. Those that cannot run now are requeued, with the reason."""
+        if any(claim.expired_leases for claim in claims):
+            await self.database.transact(
+                lambda db: tasks.count_expired_leases(db.conn, claims), is_durable=False
+            )
+        loaded, writes = await self.database.query(partial(self._read, claims))
+        if writes:
+            await self.database.transact(
+                lambda db: [write(db) for write in writes], is_durable=False
+            )
+        return loaded
+
+    def _read(
+        self, claims: Sequence[queue.Claim], db: AppConnection
+    ) -> tuple[list[LoadedTask], list[_Write]]:
+        claimed_ms = self.database.monotonic_ms()
+        found = tasks.rows(db.conn, [claim.subject_id for claim in claims])
+        rows = {row.outbox_id: row for row in found if row.state == "queued"}
+        builders = {
+            kind: loader(db, self._registry, of_kind)
+            for kind, loader in self._loaders.items()
+            if (of_kind := [row for row in rows.values() if row.kind == kind])
+        }
+        now_us = db.now_us() if any(row.not_before for row in rows.values()) else 0
+        loaded: list[LoadedTask] = []
+        writes: list[_Write] = []
+        if finished := [claim for claim in claims if claim.subject_id not in rows]:
+            writes.append(lambda db: queue.finish(db.conn, finished))
+        for claim in claims:
+            if (row := rows.get(claim.subject_id)) is None:
+                continue
+            if (
+                row.not_before is not None and row.not_before > now_us
+            ):  # a rebuilt queue has no delays
+                writes.append(partial(queue.requeue, claim=claim, delay_us=row.not_before - now_us))
+                continue
+            handler = self._handlers[row.destination]
+            try:
+                call = builders[row.kind](row, handler)
+            except PayloadUnreadableError as e:
+                writes.append(partial(incidents.wait_for_key, claim=claim, why=e.why))
+            except ConfigurationError as e:
+                writes.append(partial(self._defer_unrunnable, claim, row, str(e)))
+            else:
+                loaded.append(LoadedTask(claim, row, handler, call, claimed_ms))
+        return loaded, writes
+
+    def _defer_unrunnable(
+        self, claim: queue.Claim, row: tasks.OutboxRow, error: str, db: AppConnection
+    ) -> None:
+        # During a rolling deploy another worker may be able to run it. Only a repeat opens an incident.
+        if row.last_error == error:
+            incidents.report_unrunnable(db, row.outbox_id, row.destination, error)
+        tasks.record_failure(db.conn, row.outbox_id, error, attempts=0)
+        queue.requeue(db, claim, delay_us=DEFER_US)
+        self._note("handling.deferred", {"row": str(row.outbox_id)})
+
+    async def work(self, item: LoadedTask) -> None:
+        """Wait for a slot, then run the task. After a long wait, leave it to another worker instead."""
+        async with self._slots.occupy(item.handler):
+            started_ms = self.database.monotonic_ms()
+            if (started_ms - item.claimed_ms) / 1000 > self._settings.limit_s:
+                await self._failures.requeue(item)
+                return
+            outcome = await self._attempt(item)
+        seconds = (self.database.monotonic_ms() - started_ms) / 1000
+        self._note(
+            "handling.ended", {"handler": item.handler.name, "outcome": outcome, "seconds": seconds}
+        )
+
+    async def _attempt(self, task: LoadedTask) -> str:
+        """Run the handler and record a failure. Return the outcome, for metrics."""
+        if self._failures.keeps_crashing(task):
+            return await self._failures.record_crashes(task)
+        timeout_s = task.handler.limits.timeout_s or self._settings.limit_s
+        try:
+            return "done" if await self._caller.run(task, timeout_s=timeout_s) else "done_before"
+        except TimeoutError:
+            return await self._failures.record_timeout(task, timeout_s)
+        except HandlerError as e:
+            return await self._failures.record_error(task, e.cause)
+        except RetryTransactionError as e:
+            return await self._failures.defer(
+                task, f"The database requested a retry of the transaction: {e}"
+            )
+        except StorageError as e:
+            return await self._record_storage_error(task, e)
+        except (SQLAlchemyError, ConfigurationError) as e:
+            return await self._failures.record_error(task, e)
+
+    async def _record_storage_error(self, task: LoadedTask, error: StorageError) -> str:
+        if not error.is_outcome_known:
+            # The next run either finds the done mark or runs the handler again (crash-8).
+            self.abandon([task.claim])
+            return "unknown"
+        if isinstance(error.__cause__, DBAPIError) and is_retryable(error.__cause__):
+            return await self._failures.defer(task, str(error))
+        return await self._failures.record_error(task, error)

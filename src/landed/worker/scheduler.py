@@ -1,0 +1,107 @@
+"""Enqueues the ticks of cron jobs.
+
+Every worker does this, without a leader. A tick is the job's key, so it is enqueued once.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from itertools import islice, takewhile
+from typing import Final
+
+from landed.db import migrations
+from landed.db.connection import (
+    AppConnection,
+)
+from landed.db.database import WorkerDatabase
+from landed.worker.jobs import enqueue_tick
+from landed.worker.registry import CronSchedule, Registry
+from landed.worker.transactions import (
+    Cause,
+    Tx,
+)
+
+_LOG: Final = logging.getLogger("landed")
+_CURSOR: Final = "cron/"
+_BATCH: Final = 100
+_CURSOR_EVERY: Final = timedelta(minutes=1)
+"""Between ticks the cursor advances too, so that a changed expression does not apply to the past."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Position:
+    done_until: datetime
+    next_check: datetime
+
+
+class Scheduler:
+    """The worker loop for cron jobs.
+
+    The database stores, for each job, the time up to which its ticks are enqueued. A worker reads that
+    cursor once and then follows its own position. During a rolling deploy, a worker with the old expression
+    therefore cannot move one with the new expression past a tick.
+    """
+
+    name = "cron"
+    ignores_wakeups = True
+
+    def __init__(self, database: WorkerDatabase, registry: Registry) -> None:
+        self._database = database
+        self._registry = registry
+        self._positions: dict[str, _Position] = {}
+        self.now: Callable[[], datetime] = lambda: datetime.fromtimestamp(
+            database.context.wall_us() / 1_000_000, UTC
+        )
+        """The host's clock. The test harness replaces it."""
+
+    async def run_once(self) -> int:
+        """Enqueue the ticks that are due, and return their number."""
+        count = 0
+        for name, cron in self._registry.schedules.items():
+            now, position = self.now(), self._positions.get(name)
+            if position is None or not position.done_until <= now < position.next_check:
+                advance = partial(self._advance, name, cron, position, now)
+                self._positions[name], enqueued = await self._database.transact(advance)
+                count += enqueued
+        return count
+
+    def _advance(
+        self,
+        name: str,
+        schedule: CronSchedule,
+        position: _Position | None,
+        now: datetime,
+        db: AppConnection,
+    ) -> tuple[_Position, int]:
+        if position is None:
+            stored = migrations.write_if_absent(db.conn, _CURSOR + name, now.isoformat())
+            start = datetime.fromisoformat(stored)
+        else:
+            start = position.done_until
+        # A start in the future, from a clock that was wrong, yields nothing and is overwritten.
+        due = takewhile(lambda tick: tick <= now, schedule.ticks_after(start))
+        if schedule.catch_up:
+            ticks = list(islice(due, _BATCH))
+        else:
+            ticks = list(deque(due, maxlen=2))
+            if len(ticks) > 1:
+                _LOG.warning(
+                    "Job %s missed several ticks since %s. Only the latest runs; "
+                    "set catch_up=True to run them all.",
+                    name,
+                    start.isoformat(timespec="seconds"),
+                )
+                del ticks[0]
+        until = ticks[-1] if len(ticks) == _BATCH else now
+        # The cursor's row lock comes first, so that workers cannot deadlock on the ticks.
+        migrations.write(db.conn, _CURSOR + name, until.isoformat())
+        tx = Tx(db, cause=Cause(kind="cron", id=name))
+        for tick in ticks:
+            enqueue_tick(tx, name, tick)
+        next_check = min([until + _CURSOR_EVERY, *islice(schedule.ticks_after(until), 1)])
+        return _Position(until, next_check), len(ticks)

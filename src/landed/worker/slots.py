@@ -1,0 +1,121 @@
+"""Concurrency limits and fair shares for the handlers, jobs and ``done`` functions of one process."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncIterator, Iterable, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from itertools import count
+from typing import Final
+
+from landed.worker.queue import ClaimRequest
+from landed.worker.registry import Handler
+
+_RESERVE_FROM: Final = 3
+"""With at least this many shared slots, one is reserved for functions that have nothing running."""
+
+
+@dataclass(eq=False)
+class _Function:
+    concurrency: int | None
+    """``None`` if the function uses the shared slots."""
+    task_names: list[str] = field(default_factory=list)
+    running: int = 0
+    last_start: int = 0
+    waiters: deque[asyncio.Future[None]] = field(default_factory=deque)
+
+
+class Slots:
+    """Decides how many tasks of each function are claimed, and which claimed task starts next.
+
+    A function with ``concurrency=`` has its own slots. The others share ``concurrency`` slots, and a free one
+    goes to the function with the fewest running tasks.
+
+    Args:
+        handlers: All functions of the ``handle`` queue.
+        concurrency: The number of shared slots.
+        is_serial: The database has a single writer, so only one task runs at a time.
+    """
+
+    def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool) -> None:
+        # A function has one Handler for each event type. They share one Limits object.
+        self._functions: dict[int, _Function] = {}
+        for handler in handlers:
+            function = _Function(handler.limits.concurrency)
+            function = self._functions.setdefault(id(handler.limits), function)
+            function.task_names += handler.destinations
+        sharing = sum(function.concurrency is None for function in self._functions.values())
+        self._concurrency = concurrency
+        self._reserved = int(sharing > 1 and concurrency >= _RESERVE_FROM)
+        self._is_serial = is_serial
+        self._running = self._running_shared = 0
+        self._waiting: dict[_Function, None] = {}
+        self._starts = count(1)
+
+    def request(self, held: Mapping[str, int]) -> ClaimRequest:
+        """Return the tasks that may be claimed in addition to ``held``, which counts them by task name.
+
+        Tasks of functions that only another release has are never claimed (rule H52).
+        """
+        counts = {
+            function: sum(held.get(name, 0) for name in function.task_names) if held else 0
+            for function in self._functions.values()
+        }
+        shared = [count for function, count in counts.items() if function.concurrency is None]
+        active = sum(map(bool, shared))
+        # Twice as many as can run, so that a free slot does not wait for a claim.
+        prefetch = 2 * self._concurrency
+        total = max(0, prefetch - sum(shared)) + min(len(shared), prefetch)
+        limits = {}
+        for function, count_ in counts.items():
+            if function.concurrency is not None:
+                room = max(0, function.concurrency - count_)
+                total += room
+            else:
+                share = max(2, prefetch // (active + (not count_)))
+                room = share - count_ if count_ <= share // 2 else 0  # refill in batches
+            limits |= dict.fromkeys(function.task_names, room)
+        return ClaimRequest(limit=total if any(limits.values()) else 0, limits=limits)
+
+    @asynccontextmanager
+    async def occupy(self, handler: Handler) -> AsyncIterator[None]:
+        """Wait for a slot, and hold it within the block."""
+        function = self._functions[id(handler.limits)]
+        granted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        function.waiters.append(granted)
+        self._waiting[function] = None
+        self._grant()
+        try:
+            await granted
+            yield
+        finally:
+            if not granted.cancelled():
+                self._count(function, -1)
+                self._grant()
+
+    def _grant(self) -> None:
+        while ready := [function for function in self._waiting if self._may_start(function)]:
+            function = min(ready, key=lambda one: (one.running, one.last_start))
+            granted = function.waiters.popleft()
+            if not function.waiters:
+                del self._waiting[function]
+            if not granted.cancelled():
+                granted.set_result(None)
+                function.last_start = next(self._starts)
+                self._count(function, 1)
+
+    def _may_start(self, function: _Function) -> bool:
+        if self._is_serial:
+            return not self._running
+        if function.concurrency is not None:
+            return function.running < function.concurrency
+        reserved = self._reserved if function.running else 0
+        return self._running_shared < self._concurrency - reserved
+
+    def _count(self, function: _Function, change: int) -> None:
+        function.running += change
+        self._running += change
+        if function.concurrency is None:
+            self._running_shared += change

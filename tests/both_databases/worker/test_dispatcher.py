@@ -1,0 +1,498 @@
+"""A running worker: its statement counts, query plans, fair shares and wake-ups."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import re
+from collections import Counter
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import httpx
+import pytest
+from sqlalchemy import create_engine, make_url, text
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, Landed, ReceivedEvent
+from landed.db import notifications
+from landed.providers import Stripe
+from landed.worker import queue
+from landed.worker.queue import ClaimRequest, QueueEntry
+from tests.both_databases.conftest import LedgerDb
+from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
+from tests.support.async_drivers import async_url
+from tests.support.counting_proxy import CountingProxy
+
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+on_postgres = pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+
+NEVER_S = 3600.0
+"""A poll interval with which only a wake-up can start a task."""
+DOCUMENTED = (Path(__file__).parents[3] / "docs/reference/statements.md").read_text()
+
+
+def documented(path: str) -> int:
+    return int(re.search(rf"^\| {path} \| (\d+) \|", DOCUMENTED, re.MULTILINE)[1])
+
+
+async def until(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.005)
+
+
+class App:
+    """One process of an application with a job ``record``."""
+
+    def __init__(self, url: str, driver: str = "asyncpg", **options: Any) -> None:
+        self.is_async = driver in ("asyncpg", "psycopg_async")
+        if url.startswith("sqlite"):
+            url = async_url(url, "sqlite+aiosqlite")
+        else:
+            url = async_url(url, f"postgresql+{driver}")
+        self.engine: Any = (create_async_engine if self.is_async else create_engine)(url, **options)
+        self.sessions: Any = (async_sessionmaker if self.is_async else sessionmaker)(self.engine)
+        self.landed = Landed("tests", self.sessions, caller="anonymous")
+        self.recorded: list[int] = []
+
+        async def record_async(db: AsyncSession, n: int) -> None:
+            await db.execute(text("SELECT 1"))
+            self.recorded.append(n)
+
+        def record_sync(db: Session, n: int) -> None:
+            self.recorded.append(n)
+
+        register = self.landed.job(name="record", backoff=0)
+        self.record = register(record_async if self.is_async else record_sync)
+
+    async def enqueue(self, task: Any, *numbers: int) -> None:
+        if self.is_async:
+            async with self.sessions.begin() as db:
+                for n in numbers:
+                    await task.later(db, n)
+        else:
+            with self.sessions.begin() as db:
+                for n in numbers:
+                    task.later(db, n)
+
+    @asynccontextmanager
+    async def started(self) -> AsyncIterator[App]:
+        await self.landed.start()
+        try:
+            yield self
+        finally:
+            await self.landed.close()
+            if (disposed := self.engine.dispose()) is not None:
+                await disposed
+
+    @asynccontextmanager
+    async def working(self, poll_s: float = NEVER_S, **options: Any) -> AsyncIterator[Any]:
+        worker = self.landed.worker(**options)
+        worker.poll_s = poll_s
+        running = asyncio.create_task(worker.run())
+        try:
+            yield worker
+        finally:
+            worker.stop()
+            await running
+
+
+class Shop(App):
+    """The README's checkout: a webhook, its handler, an effect, its ``done`` function and a second effect."""
+
+    def __init__(self, url: str, driver: str = "asyncpg") -> None:
+        super().__init__(url, driver)
+        landed, provider = self.landed, Api("bank", "https://bank.example")
+        provider.transport = httpx.MockTransport(lambda _: httpx.Response(200))
+        self.stripe = landed.webhooks(Stripe("whsec_of_the_tests_0123456789"))
+        self.thanked: list[int] = []
+
+        @self.stripe.on("paid")
+        async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
+            await read_and_update_order(db)
+            await capture.later(db, event.object["order"])
+
+        @landed.effect(provider)
+        async def capture(api: Any, order: int) -> Any:
+            return await api.post("/capture")
+
+        @capture.done
+        async def captured(result: Any, db: AsyncSession) -> None:
+            await read_and_update_order(db)
+            await thank.later(db, int(result.key))
+
+        @landed.effect(provider)
+        async def thank(api: Any, order: int) -> Any:
+            self.thanked.append(order)
+            return await api.post("/thank")
+
+    async def check_out(self, order: int) -> None:
+        headers, body = self.stripe.provider.sign("paid", {"order": order}, f"evt_{order}")
+        transport = httpx.ASGITransport(self.landed.asgi(only="webhooks"))
+        async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
+            assert (await client.post("/stripe", content=body, headers=headers)).is_success
+        await until(lambda: order in self.thanked)
+
+
+async def read_and_update_order(db: AsyncSession) -> None:
+    await db.execute(text("SELECT 1"))
+    await db.execute(text("SELECT 2"))
+
+
+def scalar(db: LedgerDb, query: str) -> Any:
+    return db.transact(lambda conn: conn.exec_driver_sql(query).scalar())
+
+
+async def drained(db: LedgerDb, worker: Any) -> None:
+    """Wait until the queue is empty and the dispatcher has found that out."""
+    signal = worker._worker_run.dispatcher
+    await until(lambda: not any(getattr(loop, "held", None) for loop in worker.agents))
+    await until(lambda: scalar(db, "SELECT count(*) FROM landed.landed_queue") == 0)
+    await until(lambda: signal._timer is None and signal.next._waiters)
+
+
+def listeners(db: LedgerDb) -> int:
+    return scalar(db, f"SELECT count(*) {_LISTENERS}")
+
+
+_LISTENERS = (
+    "FROM pg_stat_activity WHERE datname = current_database() AND starts_with(query, 'LISTEN')"
+    " AND state = 'idle'"
+)
+
+
+# --- Statement counts, as PostgreSQL sees them
+
+
+@on_postgres
+async def test_statements_of_a_checkout_a_job_and_an_enqueue(ledger_db: LedgerDb):
+    counts: dict[str, list[int]] = {"checkout": [], "job": []}
+    with CountingProxy(ledger_db.url) as proxy:
+        async with Shop(proxy.url).started() as shop:
+            await shop.enqueue(shop.record, -1)
+            before = len(proxy.completed)
+            await shop.enqueue(shop.record, -2)
+            assert proxy.completed[before:].count("SELECT") == 1
+            async with shop.working() as worker:
+                # The minimum leaves out the statements that open connections and start the worker.
+                for n in range(4):
+                    await drained(ledger_db, worker)
+                    before = len(proxy.completed)
+                    await shop.check_out(n)
+                    await drained(ledger_db, worker)
+                    counts["checkout"].append(len(proxy.completed) - before)
+                    before = len(proxy.completed)
+                    await shop.enqueue(shop.record, n)
+                    await drained(ledger_db, worker)
+                    counts["job"].append(len(proxy.completed) - before)
+    assert min(counts["checkout"]) == documented("One checkout") <= 60
+    assert min(counts["job"]) == documented("One job")
+
+
+@on_postgres
+@pytest.mark.parametrize("functions", [0, 50])
+async def test_an_idle_worker_runs_at_most_three_statements_per_poll(ledger_db, functions):
+    """The default poll interval is one second, and gauges are reported every 15 seconds."""
+    with CountingProxy(ledger_db.url) as proxy:
+        app = App(proxy.url)
+
+        async def unused(api: Any, n: int) -> None: ...
+
+        for n in range(functions):
+            app.landed.effect(Api(f"api{n}", "https://api.example"), name=f"unused{n}")(unused)
+        gauges: list[int] = []
+        polls = 15
+
+        def note(name: str, _fields: object) -> None:
+            if name == "landed.alert.age.max":
+                gauges.append(len(proxy.completed))
+
+        async with app.started():
+            app.landed.runtime.note = note
+            worker = app.landed.worker()
+            worker.poll_s = 0.03
+            housekeeper = worker.agents[-1]
+            housekeeper.interval_s = polls * worker.poll_s
+            housekeeper._is_due = lambda _last, every_s: every_s == polls
+            running = asyncio.create_task(worker.run())
+            await until(lambda: len(gauges) == 3)
+            worker.stop()
+            await running
+    assert 5 < gauges[2] - gauges[1] <= 3 * polls
+
+
+# --- Query plans
+
+
+_FILL = {
+    "tasks": """
+        WITH task AS (
+          INSERT INTO landed.landed_outbox
+            (outbox_id, kind, destination, message_id, cause_kind, type, body, created_at, state)
+          SELECT gen_random_uuid(), 'job', 'handler:record', 'filler' || n, 'local', 'record',
+            '{{"n": -1}}', 1, CASE WHEN n <= {finished} THEN 'done' ELSE 'queued' END
+          FROM generate_series(1, {finished} + 2 * {open}) n RETURNING outbox_id, state
+        )
+        INSERT INTO landed.landed_queue (work_id, queue, task_name, kind, subject_id, ready_at)
+        SELECT gen_random_uuid(), 'handle', 'handler:record', 'outbox', outbox_id,
+          CASE WHEN row_number() OVER () <= {open} THEN 1 ELSE 9e18 END
+        FROM task WHERE state = 'queued'""",
+    "effects": """
+        INSERT INTO landed.landed_effects (
+          effect_id, recipient, effect_type, payload_form, fingerprint, idempotency_key, contract_digest,
+          is_behind_head, state, is_absence_final, has_late_success, is_contradicted,
+          is_cancel_requested, created_at
+        ) SELECT gen_random_uuid(), 'bank', 'capture', '', '', gen_random_uuid(), '', false, 'confirmed',
+          false, false, false, false, 1 FROM generate_series(1, {open})""",
+}
+_ROWS_READ = """
+    SELECT json_object_agg(name, count) FROM (
+      SELECT relname, seq_tup_read FROM pg_stat_user_tables
+      UNION ALL SELECT indexrelname, idx_tup_read FROM pg_stat_user_indexes
+    ) AS reads (name, count)"""
+
+
+@on_postgres
+@pytest.mark.parametrize(
+    ("driver", "is_analyzed", "open", "finished"),
+    [
+        ("asyncpg", False, 10_000, 10_000),
+        pytest.param("psycopg_async", False, 200_000, 1_000_000, marks=pytest.mark.long),
+        pytest.param("asyncpg", True, 200_000, 1_000_000, marks=pytest.mark.long),
+    ],
+)
+async def test_no_statement_scans_a_table_that_has_grown_since_its_plan_was_cached(
+    ledger_db: LedgerDb, driver: str, is_analyzed: bool, open: int, finished: int
+):
+    def execute(*statements: str) -> None:
+        ledger_db.transact(lambda conn: [conn.exec_driver_sql(one) for one in statements])
+
+    tables = ("queue", "outbox", "effects")
+    execute(*(f"ALTER TABLE landed.landed_{t} SET (autovacuum_enabled = off)" for t in tables))
+    execute("ANALYZE")
+    queues = ["handle", "effect"]
+    async with Shop(ledger_db.url, driver).started() as shop:
+        async with shop.working(queues=queues):
+            for n in range(14):  # PostgreSQL caches a plan after five executions
+                await shop.check_out(n)
+        execute(*(fill.format(open=open, finished=finished) for fill in _FILL.values()))
+        if is_analyzed:
+            execute("ANALYZE")
+        async with shop.working(queues=queues, concurrency=3):
+            await shop.check_out(100)
+            await until(lambda: len(shop.recorded) >= 20)
+    ledger_db.engine.dispose()
+    others = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
+    await until(lambda: scalar(ledger_db, others) == 1)  # a session reports when it ends
+    reads = scalar(ledger_db, _ROWS_READ)
+    assert reads["landed_queue_due"] > 20
+    assert {name: count for name, count in reads.items() if count > 5000} == {}
+    assert len(shop.recorded) < 150, "the checkout did not wait for the backlog"
+
+
+# --- Claims and fair shares
+
+
+def test_claims_match_a_model(ledger_db: LedgerDb):
+    """Guards against differences between the PostgreSQL function and its equivalent for SQLite."""
+    for seed in range(25):
+        rng = random.Random(seed)
+        entries = [
+            QueueEntry(
+                rng.choice("ab"),
+                "test",
+                ledger_db.app_context.new_id(),
+                *rng.choice([(None, None), (None, None), ("group", n)]),
+                delay_us=rng.choice([None, 10**9, *[-(10**8) + n * 10**6] * 4]),
+                task_name=rng.choice("xyz"),
+            )
+            for n in rng.sample(range(30), 30)
+        ]
+        requests = {
+            name: ClaimRequest(
+                limit=rng.randint(1, 8),
+                limits={"x": rng.randint(0, 3)},
+                default_limit=rng.randint(0, 5),
+                held={"y": rng.randint(0, 3)},
+            )
+            for name in rng.choice(["a", "ab"])
+        }
+        with ledger_db.engine.connect() as conn:
+            queue.put(ledger_db.on(conn), entries)
+            has_due, _ = queue.peek(ledger_db.on(conn), requests)
+            claims = queue.claim_all(ledger_db.on(conn), requests, owner="w").claims
+        expected = {id for name in requests for id in _expected(entries, name, requests[name])}
+        assert {claim.subject_id for claim in claims} == expected, seed
+        assert has_due == bool(expected)
+
+
+def _expected(entries: list[QueueEntry], name: str, request: ClaimRequest) -> list[Any]:
+    entries = [entry for entry in entries if entry.queue == name]
+    head = min((entry.group_seq for entry in entries if entry.group_key), default=None)
+    due = [e for e in entries if (e.delay_us or 0) < 0 and e.group_seq in (None, head)]
+    taken: Counter[str] = Counter()
+    ranked = []
+    for entry in sorted(due, key=lambda entry: entry.delay_us):
+        taken[entry.task_name] += 1
+        if taken[entry.task_name] <= request.limits.get(entry.task_name, request.default_limit):
+            rank = taken[entry.task_name] + request.held.get(entry.task_name, 0)
+            ranked.append((rank, entry.delay_us, entry.subject_id))
+    return [id for *_, id in sorted(ranked)[: request.limit]]
+
+
+@on_postgres
+async def test_a_quick_job_starts_while_slow_ones_fill_their_slots(ledger_db: LedgerDb):
+    app, release, started = App(ledger_db.url), asyncio.Event(), []
+
+    @app.landed.job
+    async def slow(db: AsyncSession, n: int) -> None:
+        started.append(n)
+        await release.wait()
+
+    async with app.started(), app.working(concurrency=4):
+        await app.enqueue(slow, *range(30))
+        await until(lambda: len(started) == 3)
+        await app.enqueue(app.record, 1)
+        await until(lambda: app.recorded)
+        assert len(started) == 3
+        release.set()
+
+
+@pytest.mark.parametrize("kind", ["job", "effect"])
+async def test_a_task_overtakes_the_backlog_of_another_function(ledger_db: LedgerDb, kind: str):
+    app, order = App(ledger_db.url), []
+    provider = Api("acme", "https://acme.example", concurrency=2)
+    provider.transport = httpx.MockTransport(lambda _: httpx.Response(200))
+
+    def register(name: str) -> Any:
+        async def job(db: AsyncSession, n: int) -> None:
+            order.append(name)
+
+        async def effect(api: Any, n: int) -> Any:
+            order.append(name)
+            return await api.post("/")
+
+        if kind == "job":
+            return app.landed.job(name=name)(job)
+        return app.landed.effect(provider, name=name)(effect)
+
+    bulk, urgent = register("bulk"), register("urgent")
+    async with app.started():
+        await app.enqueue(bulk, *range(30))
+        await app.enqueue(urgent, 1)
+        async with app.working(concurrency=2):
+            await until(lambda: "urgent" in order)
+    assert order.index("urgent") < 4
+
+
+# --- Wake-ups
+
+
+async def test_delays_and_rate_limits_end_without_a_poll(ledger_db: LedgerDb):
+    app, sent = App(ledger_db.url), []
+    provider = Api("acme", "https://acme.example", rate_limit=10)
+    provider.transport = httpx.MockTransport(lambda _: sent.append(1) or httpx.Response(200))
+
+    @app.landed.effect(provider)
+    async def limited(api: Any, n: int) -> Any:
+        return await api.post("/")
+
+    @app.landed.job(backoff=0.1)
+    async def flaky(db: AsyncSession, n: int) -> None:
+        app.recorded.append(n)
+        assert len(app.recorded) > 1
+
+    async with app.started(), app.working():
+        await app.enqueue(flaky, 1)
+        await until(lambda: len(app.recorded) == 2)
+        await app.enqueue(limited, *range(13))
+        await until(lambda: len(sent) == 13)
+
+
+@on_postgres
+@pytest.mark.parametrize("driver", ["asyncpg", "psycopg_async", "psycopg", "psycopg2"])
+async def test_another_process_wakes_the_worker_even_after_its_listener_was_dropped(
+    ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, driver: str
+):
+    monkeypatch.setattr(notifications, "RECONNECT_S", 0.1)
+    web, app = App(ledger_db.url, driver), App(ledger_db.url, driver)
+    async with web.started(), app.started():
+        async with app.working(queues=["handle"]) as worker:
+            for n in (0, 2):
+                await until(lambda: listeners(ledger_db) == 1)
+                await drained(ledger_db, worker)
+                await web.enqueue(web.record, n)
+                await until(lambda n=n: n in app.recorded)
+                await drained(ledger_db, worker)
+                scalar(ledger_db, f"SELECT pg_terminate_backend(pid, 5000) {_LISTENERS}")
+                await web.enqueue(web.record, n + 1)  # nothing hears this notification
+                await until(lambda n=n: n + 1 in app.recorded)
+        await until(lambda: listeners(ledger_db) == 0)
+    assert app.recorded == [0, 1, 2, 3]
+
+
+async def test_a_commit_after_a_savepoint_wakes_the_worker(ledger_db: LedgerDb):
+    async with App(ledger_db.url).started() as app:
+        woken: list[None] = []
+        app.landed.runtime.notify = lambda: woken.append(None)
+        async with app.sessions.begin() as db:
+            async with db.begin_nested():
+                await app.record.later(db, 1)
+            assert not woken
+        assert len(woken) == 1
+
+
+@on_postgres
+@pytest.mark.skipif(PGBOUNCER is None, reason="pgbouncer is not installed")
+async def test_behind_pgbouncer_the_worker_polls_and_does_not_listen(
+    ledger_db: LedgerDb, postgres_cluster: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+):
+    ended: list[bool] = []
+    listen = notifications._Listener._listen
+    monkeypatch.setattr(notifications._Listener, "_listen", lambda it: ended.append(listen(it)))
+    url = make_url(ledger_db.url)
+    place = SimpleNamespace(cluster=postgres_cluster)
+    with pooler(place, url.username, tmp_path, url.database) as port:
+        pooled = url.set(host="127.0.0.1", port=port, query={}).render_as_string()
+        web, app = (App(pooled, "psycopg2") for _ in range(2))
+        async with web.started(), app.started(), app.working(poll_s=0.05):
+            await until(lambda: ended)
+            await web.enqueue(web.record, *range(10))
+            await until(lambda: len(app.recorded) == 10)
+    assert ended == [False]
+    assert sorted(app.recorded) == list(range(10))
+
+
+@on_postgres
+@pytest.mark.parametrize("driver", ["asyncpg", "psycopg_async"])
+async def test_a_failover_loses_no_task_and_waits_for_no_lease(
+    ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, driver: str
+):
+    """All connections break while a job runs, and the database is unreachable until its failure is lost."""
+    monkeypatch.setattr(notifications, "RECONNECT_S", 0.05)
+    with CountingProxy(ledger_db.url) as proxy:
+        web, app = App(ledger_db.url), App(proxy.url, driver)
+        events: list[str] = []
+
+        @app.landed.job(backoff=0)
+        async def interrupted(db: AsyncSession, n: int) -> None:
+            if "handling.unrecorded" not in events:
+                proxy.switch_to(None)
+
+        async with web.started(), app.started():
+            app.landed.runtime.note = lambda name, _: events.append(name)
+            async with app.working(poll_s=0.05, queues=["handle"]) as worker:
+                worker.agents[0]._lease_s = NEVER_S
+                await app.enqueue(interrupted, 1)
+                await until(lambda: "handling.unrecorded" in events)
+                await web.enqueue(web.record, 1)
+                proxy.switch_to(ledger_db.url)
+                await until(lambda: app.recorded == [1] and listeners(ledger_db) == 1)
+                await drained(ledger_db, worker)
+    done = "SELECT count(*) FROM landed.landed_outbox WHERE state = 'done'"
+    assert scalar(ledger_db, done) == 2
