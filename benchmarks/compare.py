@@ -305,7 +305,7 @@ class Order:
         answers = {self.act(http, name).content for _ in range(2)}
         other = self.act(http, name, item="another").status_code
         return (
-            f"orders: {rows(name)}, answers: {len(answers)}, another order under its key: {other}"
+            f"orders: {rows(name)}, responses: {len(answers)}, another order under its key: {other}"
         )
 
 
