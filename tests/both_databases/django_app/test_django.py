@@ -13,17 +13,20 @@ from tests.support import forked
 
 PROJECT = Path(__file__).with_name("project")
 PYTHON = os.environ.get("LANDED_TEST_DJANGO_PYTHON", sys.executable)
-PSYCOPG2 = "leads_to or current_transaction or foreign_key or deadlock or 503 or HarnessIn"
-SLOW = "savepoints_never or timeout or asgi or async_effect or killed_in_atomic or dry_run"
+# `make long` runs every case with every driver.
+BASICS = "leads_to or current_transaction or foreign_key or left_as"
+SQLITE = f"{BASICS} or rollback_of or before_commit or flush or timeout"
+PSYCOPG = "not (timeout or async_effect or dry_run or development or kill_in or killed_in or using)"
+PSYCOPG2 = f"{BASICS} or deadlock or 503"
 
 
 @pytest.mark.parametrize(
     ("driver", "arguments"),
     [
         pytest.param("memory", ["cases_rolled_back.py", "--nomigrations"], id="sqlite-memory"),
-        pytest.param("sqlite", ["cases_committed.py", "-k", f"not ({SLOW})"], id="sqlite"),
-        pytest.param("psycopg", ["cases_committed.py"], id="postgres"),
-        pytest.param("psycopg2", ["-k", PSYCOPG2], id="postgres-psycopg2"),
+        pytest.param("sqlite", ["cases_committed.py", "-k", SQLITE], id="sqlite"),
+        pytest.param("psycopg", ["cases_committed.py", "-k", PSYCOPG], id="postgres"),
+        pytest.param("psycopg2", ["cases_committed.py", "-k", PSYCOPG2], id="postgres-psycopg2"),
         pytest.param("sqlite", [], id="sqlite-all", marks=pytest.mark.long),
         pytest.param("psycopg", [], id="postgres-all", marks=pytest.mark.long),
         pytest.param("psycopg2", [], id="postgres-psycopg2-all", marks=pytest.mark.long),

@@ -255,7 +255,8 @@ def test_a_deadlock_does_not_use_up_a_retry():
 
 
 @pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
-def test_a_lost_connection_gives_a_503_and_is_replaced(client):
+def test_a_lost_connection_gives_a_503_and_is_replaced(client, monkeypatch):
+    monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: None)  # it might notice first
     deliver("trial", how="fine", order=new_order())
     with connection.cursor() as cursor:
         cursor.execute(

@@ -97,7 +97,8 @@ def test_a_webhook_from_the_test_client_is_rolled_back_with_the_test(db, client,
 
 
 @pytest.mark.django_db(databases="__all__")
-def test_the_project_has_no_missing_migration_and_can_be_dumped():
+def test_the_project_has_no_missing_migration_and_can_be_dumped(settings):
+    settings.MIGRATION_MODULES = {}  # despite --nomigrations
     call_command("makemigrations", "landed", check=True, dry_run=True, verbosity=0)
     call_command("dumpdata", "landed", "--all", stdout=(out := io.StringIO()))
     assert out.getvalue().strip() == "[]"
