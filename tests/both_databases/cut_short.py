@@ -16,6 +16,7 @@ from landed.db import migrations
 from landed.db.connection import AppContext, open_engine, transact
 from landed.inbox import retention
 from landed.inbox.classification import EventType, SourceConfig
+from landed.inbox.registry import add_source
 from landed.ops import audit as actions
 from landed.ops.replay import DeliveryFile, RunContext, run_replay
 from landed.testing import crash_at
@@ -106,7 +107,7 @@ def backfill(
 ) -> object:
     """A run takes its items, until it is killed with a batch taken and not counted (crash-27)."""
     registry = Registry()
-    registry.add_source(SHOP)
+    add_source(registry, SHOP)
     registry.add_handler(Handler(name="bill", function=release, namespace="shop", event_type=TYPE))
     run_context = RunContext(
         engine=engine,

@@ -19,6 +19,8 @@ from landed.effects.attempts import outcome_of
 from landed.effects.models import Certainty, EffectState, TombstoneWritten
 from landed.effects.reconciler import Reconciler
 from landed.effects.records import moved
+from landed.effects.registry import effects_of
+from landed.inbox.registry import sources_of
 from landed.inbox.retention import RetentionPolicy
 from landed.ops import effect_actions, housekeeping
 from tests.mutations.hunt_in_shops import SHOP
@@ -164,8 +166,8 @@ def erased_early(swap: Swap) -> None:
     def at_once(registry: Any) -> RetentionPolicy:
         return RetentionPolicy(
             payload_us=_MINUTE_US,
-            receipts_us=dict.fromkeys(registry.sources, _MINUTE_US),
-            effects_us=dict.fromkeys(registry.recipients, _MINUTE_US),
+            receipts_us=dict.fromkeys(sources_of(registry), _MINUTE_US),
+            effects_us=dict.fromkeys(effects_of(registry).recipients, _MINUTE_US),
         )
 
     swap(housekeeping, "policy_of", at_once)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from landed.cli.operator import CommandResult, OpenedDatabase, opened, when, with_options
+from landed.effects.registry import effects_of
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -116,7 +117,7 @@ def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
         registry = db.registry
         contracts = {
             f"{effect.recipient}.{effect.name}": effect.contract.describe()
-            for effect in registry.effect_types.values()
+            for effect in effects_of(registry).effect_types.values()
         }
         remarks = list(registry.warnings)
         stranded = db.read(lambda conn: _stranded(conn, registry))
@@ -182,7 +183,7 @@ def _stranded(conn: Connection, registry: Registry) -> list[str]:
         .where(outbox.c.state == "queued", outbox.c.kind.in_(["handle", "settled"]))
         .distinct()
     ).scalars()
-    settled = registry.done_handlers()
+    settled = registry.done_handlers
     names = {name.removeprefix("handler:") for name in waiting}
     return sorted(
         name for name in names if name not in settled and registry.handler_named(name) is None

@@ -27,6 +27,7 @@ from landed.cli.operator import (
     digest_in,
     when,
 )
+from landed.inbox.registry import sources_of
 
 if TYPE_CHECKING:
     from sqlalchemy import RowMapping
@@ -236,7 +237,7 @@ def create(
         is_stale_approved=stale,
         is_sensitive=sensitive,
     )
-    if namespace not in db.registry.sources:
+    if namespace not in sources_of(db.registry):
         raise ConfigurationError(f"The application has no webhook source {namespace}.")
     if dry:
         if again:
@@ -382,7 +383,7 @@ def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
     from landed.ops.replay import run_replay
 
     row = db.read(lambda conn: runs.load(conn, id))
-    if row["namespace"] not in db.registry.sources:
+    if row["namespace"] not in sources_of(db.registry):
         raise ActionRejectedError(
             f"The application no longer has the webhook source {row['namespace']}."
         )

@@ -118,7 +118,8 @@ class StatementParts:
         self._columns: dict[str, ColumnElement[Any]] = {
             name: bindparam(f"its_{name}{suffix}", type_=kind) for name, kind in types.items()
         }
-        if is_each and is_postgres:
+        self._is_json = is_each and is_postgres
+        if self._is_json:
             rows = func.json_to_recordset(cast(bindparam(_ROWS + suffix, type_=TEXT), JSON))
             columns = (column(name, kind) for name, kind in types.items())
             table = rows.table_valued(*columns, name="each").render_derived(with_types=True)
@@ -129,6 +130,20 @@ class StatementParts:
     def __getitem__(self, name: str) -> Any:
         """Return the SQL expression for a named parameter."""
         return self._columns[name]
+
+    def has_id(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
+        """Return a condition that ``element`` equals each row's id ``name``, and is found through its index."""
+        is_equal: ColumnElement[bool] = element == self[name]
+        if not self._is_json:
+            return is_equal
+        # If the table was small when the plan was cached, it is the outer side of the join.
+        rows = func.json_to_recordset(cast(bindparam(_ROWS + self._suffix, type_=TEXT), JSON))
+        ids = rows.table_valued(column(name, ID)).render_derived(name="ids", with_types=True)
+        return and_(is_equal, element == any_(func.array(select(ids).scalar_subquery())))
+
+    def with_fresh_plan(self, name: str) -> ColumnElement[bool]:
+        """Return a true condition that has PostgreSQL plan each execution. Parameter ``name`` must not be null."""
+        return case((self[name].is_not(None), true()), else_=_EXPENSIVE)
 
     def among(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
         """Return a condition that ``element`` is in the list of ids passed as parameter ``name``."""

@@ -277,7 +277,7 @@ def _opening(each: StatementParts) -> Update:
     return (
         update(effects)
         .where(
-            effects.c.effect_id == each["effect_id"],
+            each.has_id(effects.c.effect_id, "effect_id"),
             effects.c.state == each["state"],
             effects.c.attempt_no == each["attempt_no"],
             effects.c.held_by.is_(None),
@@ -567,7 +567,7 @@ def _closing(each: StatementParts) -> Update:
     return (
         update(attempts)
         .where(
-            attempts.c.effect_id == each["effect_id"],
+            each.has_id(attempts.c.effect_id, "effect_id"),
             attempts.c.attempt_no == each["attempt_no"],
             attempts.c.ended_at.is_(None),
         )
@@ -677,7 +677,7 @@ def _moving(each: StatementParts) -> Update:
     return (
         update(effects)
         .where(
-            effects.c.effect_id == each["effect_id"],
+            each.has_id(effects.c.effect_id, "effect_id"),
             effects.c.state == EffectState.SENDING.value,
             effects.c.attempt_no == each["attempt_no"],
             effects.c.has_late_success == each["has_late_success"],

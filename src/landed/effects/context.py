@@ -16,6 +16,7 @@ from landed.effects import completion, records
 from landed.effects.contracts import Contract
 from landed.effects.models import WorkerSettings
 from landed.effects.records import EffectView
+from landed.effects.registry import effects_of
 from landed.worker.registry import Registry
 
 if TYPE_CHECKING:
@@ -52,20 +53,20 @@ class WorkerContext:
 
     def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
         """Return an effect's contract, or ``None`` if this release cannot read it."""
-        known = self.registry.contracts.get(effect.contract_digest)
+        known = effects_of(self.registry).contracts.get(effect.contract_digest)
         if known is None:
             try:
                 known = records.load(conn, effect.contract_digest)
             except ValueError:
                 return None
             if known is not None:
-                self.registry.contracts[effect.contract_digest] = known
+                effects_of(self.registry).contracts[effect.contract_digest] = known
         effect_type = self.effect_type(effect)
         return known if known is None or effect_type is None else effect_type.adjust(known)
 
     def effect_type(self, effect: EffectView) -> Effect[Any] | None:
         """Return the registered effect for a row, or ``None`` if this release does not have it."""
-        return self.registry.effect_types.get((effect.recipient, effect.effect_type))
+        return effects_of(self.registry).effect_types.get((effect.recipient, effect.effect_type))
 
     def delays(self, effect: EffectView) -> completion.Delays:
         """Return the delays for the next retry and lookup, using capped backoff with jitter."""

@@ -56,6 +56,7 @@ from landed.effects.models import (
 )
 from landed.effects.rate_limit import Slot
 from landed.effects.records import EffectView, effect_queue, view_by_key
+from landed.effects.registry import add_effect_type, effects_of
 from landed.effects.sdk_errors import RESULT_BYTES_MAX, classify_error
 from landed.effects.transitions import OrderPolicy
 from landed.worker.functions import (
@@ -67,7 +68,7 @@ from landed.worker.functions import (
     uses_parameter,
 )
 from landed.worker.jobs import Enqueued, Task
-from landed.worker.registry import Registry
+from landed.worker.registry import Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tasks import Subscription, effect_topic
 from landed.worker.transactions import Tx, is_open
@@ -505,8 +506,10 @@ class Effect(Task[Result], Generic[P]):
         self._digest = contract.digest()
         shared = replace(self._provider.contract, concurrency=contract.concurrency)
         warnings = check_contract(self.adjust(contract), recipient=self.recipient)
-        self._check_options(contract, registry.recipients.setdefault(self.recipient, shared))
-        registry.add_effect_type(self, warnings)
+        self._check_options(
+            contract, effects_of(registry).recipients.setdefault(self.recipient, shared)
+        )
+        add_effect_type(registry, self, warnings)
         self.done_handlers = {}
         registry.key_subjects[self.name] = self.about
         for function in self.handlers:
@@ -516,6 +519,7 @@ class Effect(Task[Result], Generic[P]):
                     f"@{self.name}.done has two functions named {function.name}. Rename one"
                 )
             self.done_handlers[name] = self._runtime.wrap_handler(function, call)
+            registry.done_handlers[name] = Handler(name=name, function=self.done_handlers[name])
             registry.subscriptions.append(Subscription(effect_topic(self.name), name, name))
 
     def _call_done(self, function: FunctionSpec, session: object, ended: EffectView) -> Any:

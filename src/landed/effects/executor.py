@@ -22,6 +22,7 @@ from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL, EffectState
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.records import EffectView, effect_queue, reconcile_queue, view, views
+from landed.effects.registry import effects_of
 from landed.effects.sending import Attempts
 from landed.effects.transitions import OrderPolicy
 from landed.worker import incidents, queue
@@ -84,7 +85,7 @@ class RecipientAgent(QueueRunner[W]):
         *,
         slots: int | None = None,
     ) -> None:
-        declared = worker_context.registry.recipients[recipient]
+        declared = effects_of(worker_context.registry).recipients[recipient]
         super().__init__(
             type(self).queue_of(recipient),
             worker_context.database,

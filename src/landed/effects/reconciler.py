@@ -40,6 +40,7 @@ from landed.effects.models import (
 )
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.records import EFFECT, EffectView, effect_queue, reconcile_queue, view
+from landed.effects.registry import effects_of
 from landed.effects.transitions import certainty_of, final_absence, may_resend
 from landed.worker import queue
 from landed.worker.dispatcher import ConditionalLoop
@@ -123,7 +124,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         slots: int | None = None,
     ) -> None:
         super().__init__(worker_context, recipient, rate_limiter, slots=slots)
-        declared = worker_context.registry.recipients[recipient]
+        declared = effects_of(worker_context.registry).recipients[recipient]
         proving = tuple({event.type for event in declared.evidence_events})
         self._watchers = [EvidenceWatcher(worker_context, recipient, proving)] if proving else []
 

@@ -53,6 +53,7 @@ from landed.db.tables import contracts, effect_causes, effects, order_heads, ord
 from landed.db.types import PAYLOAD
 from landed.effects.contracts import Contract, contract_of, idempotency_key, key_after
 from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
+from landed.effects.registry import effects_of
 from landed.effects.transitions import AttemptHistory, OrderPolicy, SameVersion, classify_version
 from landed.worker import queue, transactions
 from landed.worker.registry import Registry
@@ -587,11 +588,13 @@ def load_all(conn: Connection) -> dict[bytes, Contract]:
 
 def register_all(db: AppConnection, registry: Registry) -> None:
     """Store the application's contracts, and load the earlier ones that open effects are bound to."""
-    own = [(effect.recipient, effect.contract) for effect in registry.effect_types.values()]
-    for recipient, contract in dict.fromkeys([*registry.recipients.items(), *own]):
+    own = [
+        (effect.recipient, effect.contract) for effect in effects_of(registry).effect_types.values()
+    ]
+    for recipient, contract in dict.fromkeys([*effects_of(registry).recipients.items(), *own]):
         register(db, recipient, contract)
     try:
-        registry.contracts.update(load_all(db.conn))
+        effects_of(registry).contracts.update(load_all(db.conn))
     except ValueError as e:
         raise ConfigurationError(
             f"A stored contract was written by a newer version of Landed ({e}). Upgrade Landed."

@@ -16,6 +16,7 @@ from sqlalchemy import Connection, Engine, select
 from landed.db.connection import insert_into, transact
 from landed.db.tables import fingerprint_schemes
 from landed.db.types import is_storable, storable
+from landed.effects.registry import effects_of
 from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
     TYPE_IGNORED,
@@ -29,6 +30,7 @@ from landed.inbox.classification import (
 from landed.inbox.events import QUERY, DeliveredEvent, IdentityRule, RejectedDelivery, Verified
 from landed.inbox.provider import Provider, ProviderEvent, unparseable
 from landed.inbox.receipts import NewReceipt, new_receipt
+from landed.inbox.registry import routes_of, sources_of
 from landed.worker.registry import Registry
 from landed.worker.transactions import LIVE
 
@@ -98,7 +100,7 @@ def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
     """Store the current fingerprint schemes, and return all schemes ever used, by name."""
     declared = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
-        for source_config in registry.sources.values()
+        for source_config in sources_of(registry).values()
         if source_config.excluded_paths
     }
 
@@ -216,7 +218,7 @@ class DeliveryVerifier:
         if is_beyond_floor(event, source_config.age_floor_us(self.now_us())):
             return beyond_retention(source_config.namespace)
         event = replace(event, headers=headers_to_store(delivery.headers, source_config))
-        routes = self.registry.routes(source_config.namespace)
+        routes = routes_of(self.registry, source_config.namespace)
         arrival = new_receipt(event, source_config, verified, routes, self.forms)
         disposition = arrival.disposition
         if isinstance(disposition, QuarantinedEvent):
@@ -236,10 +238,10 @@ class DeliveryVerifier:
     ) -> tuple[SourceConfig, Verified] | UnadmittedDelivery:
         verified = self._verify(delivery, namespace)
         if isinstance(verified, Verified):
-            return self.registry.sources[namespace], verified
+            return sources_of(self.registry)[namespace], verified
         if verified.reason == "timestamp_out_of_range":
             return UnadmittedDelivery(verified, namespace)
-        for other in sorted(self.registry.sources.keys() - {namespace})[:OTHERS_MAX]:
+        for other in sorted(sources_of(self.registry).keys() - {namespace})[:OTHERS_MAX]:
             if isinstance(self._verify(delivery, other), Verified):
                 return UnadmittedDelivery(
                     RejectedDelivery(
@@ -252,7 +254,7 @@ class DeliveryVerifier:
         return UnadmittedDelivery(verified, namespace)
 
     def _verify(self, delivery: Delivery, namespace: str) -> Verified | RejectedDelivery:
-        authentication = self.registry.sources[namespace].authentication
+        authentication = sources_of(self.registry)[namespace].authentication
         if authentication is None:
             return RejectedDelivery(
                 status=403, reason="no_endpoint", detail="This source accepts no HTTP requests."
@@ -266,7 +268,7 @@ class DeliveryVerifier:
 
     def _is_evidence(self, event: DeliveredEvent, source_config: SourceConfig) -> bool:
         """Return whether the API with the source's name uses this event type to confirm effects."""
-        contract = self.registry.recipients.get(source_config.namespace)
+        contract = effects_of(self.registry).recipients.get(source_config.namespace)
         proving = () if contract is None else contract.evidence_events
         return any(event.type == one.type for one in proving)
 

@@ -22,6 +22,7 @@ from landed.inbox.admission import Headers
 from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.provider import Provider
 from landed.inbox.receiver import Acknowledged, DeliveryResponse, Receiver, disposition_name
+from landed.inbox.registry import sources_of
 from landed.inbox.retention import periods_of, replay_floor
 from landed.worker.registry import Registry
 
@@ -89,7 +90,7 @@ def describe(
     detected or rejected as too old. ``retention_s`` is the minimum time for which a completed
     event's readable identity is retained, or null for no limit.
     """
-    source_config = registry.sources.get(name)
+    source_config = sources_of(registry).get(name)
     if source_config is None:
         return None
 
@@ -189,7 +190,7 @@ class WebhookApp:
         if method == "OPTIONS":
             return self._handshake(path, scope)
         if method != "POST":
-            is_endpoint = path in self.intake.registry.sources
+            is_endpoint = path in sources_of(self.intake.registry)
             return problem(RejectedDelivery(status=405 if is_endpoint else 404, reason="no_route"))
         if not path or "/" in path:
             return problem(RejectedDelivery(status=404, reason="no_route"))
@@ -201,7 +202,7 @@ class WebhookApp:
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.reject(headers))
-        if endpoint not in self.intake.registry.sources:
+        if endpoint not in sources_of(self.intake.registry):
             return problem(
                 self.intake.reject(
                     RejectedDelivery(
@@ -235,7 +236,7 @@ class WebhookApp:
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.reject(headers))
-        limit = self.intake.registry.sources[endpoint].body_bytes_max
+        limit = sources_of(self.intake.registry)[endpoint].body_bytes_max
         body = b""
         while len(body) <= limit and (chunk := read(limit + 1 - len(body))):
             body += chunk
@@ -266,7 +267,7 @@ class WebhookApp:
         self, endpoint: str, headers: dict[str, list[str]], receive: Receive
     ) -> bytes | RejectedDelivery:
         """Read the request body, and stop as soon as it exceeds the source's limit."""
-        limit = self.intake.registry.sources[endpoint].body_bytes_max
+        limit = sources_of(self.intake.registry)[endpoint].body_bytes_max
         too_large = _too_large(limit)
         stated = headers.get("content-length", [""])[0]
         if stated.isdecimal() and (len(stated) > 18 or int(stated) > limit):
@@ -297,7 +298,7 @@ class WebhookApp:
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.reject(headers))
         origins = headers.get("webhook-request-origin", ())
-        source_config = self.intake.registry.sources.get(endpoint)
+        source_config = sources_of(self.intake.registry).get(endpoint)
         if (
             source_config is not None
             and len(origins) == 1
@@ -382,7 +383,7 @@ def respond(intake: Receiver, endpoint: str, response: DeliveryResponse) -> Http
 
 
 def _provider_at(intake: Receiver, endpoint: str) -> Provider | None:
-    sender = intake.registry.sources[endpoint].authentication
+    sender = sources_of(intake.registry)[endpoint].authentication
     return sender if isinstance(sender, Provider) else None
 
 

@@ -29,6 +29,7 @@ from landed.inbox.events import DeliveredEvent, IdentityRule, RejectedDelivery, 
 from landed.inbox.provider import Headers, Provider
 from landed.inbox.reader import Message, Reader, ReaderLoop
 from landed.inbox.receipts import NewReceipt, new_receipt
+from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.source import Intake, OrderBy, Source, check_sync_function, value_at
 from landed.worker.registry import ReceivedEvent, Registry
 
@@ -117,8 +118,8 @@ class Inbox(Source):
     def declare(self, registry: Registry) -> None:
         """Add the source, its handlers and its worker loop to the registry."""
         super().declare(registry)
-        config = registry.sources[self.name] = replace(
-            registry.sources[self.name], parse=self._parse_again, order_by=self._key_of
+        config = sources_of(registry)[self.name] = replace(
+            sources_of(registry)[self.name], parse=self._parse_again, order_by=self._key_of
         )
         to_receipts = partial(self._to_receipts, registry, config)
         registry.agent_factories.append(
@@ -139,7 +140,7 @@ class Inbox(Source):
         verified = Verified(namespace=self.name, key_id="", method="broker")
         receipts = []
         for event in self._parse(message):
-            receipt = new_receipt(event, config, verified, registry.routes(self.name))
+            receipt = new_receipt(event, config, verified, routes_of(registry, self.name))
             if event.parse_error is not None:
                 with suppress(Exception):  # an unreadable message holds its key, if it has one
                     receipt = replace(receipt, order_key=self._key_of(_salvage(message, event)))

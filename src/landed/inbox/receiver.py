@@ -54,6 +54,7 @@ from landed.inbox.receipts import (
     StoredReceipt,
     store_receipts,
 )
+from landed.inbox.registry import sources_of
 from landed.inbox.retention import replay_floor
 from landed.worker.loops import Notify, silent
 from landed.worker.registry import Registry
@@ -583,7 +584,7 @@ class Receiver:
         self, endpoint: str, headers: Headers, body: bytes, update_span: SpanUpdater
     ) -> DeliveryResponse:
         self._start_maintenance()
-        if endpoint not in self.registry.sources:
+        if endpoint not in sources_of(self.registry):
             return self.reject(
                 RejectedDelivery(
                     status=403, reason="no_endpoint", detail="No webhook source has this name."

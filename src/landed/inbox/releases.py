@@ -19,6 +19,7 @@ from landed.db.tables import incidents as incident_rows
 from landed.db.tables import meta, queue
 from landed.effects.executor import MISMATCH, report_undeclared
 from landed.effects.records import effect_queue, views
+from landed.effects.registry import effects_of
 from landed.inbox.receipts import HANDLE_QUEUE
 from landed.worker import incidents, tasks
 from landed.worker.incidents import UNREADABLE, report_unrunnable
@@ -51,9 +52,9 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
         ConfigurationError: A function seems to have been renamed.
     """
     conn = db.conn
-    handlers = (*registry.handlers, *registry.done_handlers())
+    handlers = (*registry.handlers, *registry.done_handlers)
     declared = {
-        *(f"effect {kind.name}" for kind in registry.effect_types.values()),
+        *(f"effect {kind.name}" for kind in effects_of(registry).effect_types.values()),
         *(f"job {name}" for name in registry.jobs),
         *(f"outbox {name}" for name in registry.destinations),
         # Without the event type: a function that now handles another type was not renamed.

@@ -60,7 +60,9 @@ from landed.db.tables import (
 )
 from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL
+from landed.effects.registry import effects_of
 from landed.inbox.classification import SourceConfig
+from landed.inbox.registry import sources_of
 from landed.worker.incidents import IS_OPEN
 from landed.worker.registry import Registry
 
@@ -528,12 +530,14 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
     Any source is assumed to cause effects at any recipient, because that is known only when
     handlers run.
     """
-    sources = {name: spans_of(source_config) for name, source_config in registry.sources.items()}
+    sources = {
+        name: spans_of(source_config) for name, source_config in sources_of(registry).items()
+    }
     return RetentionPeriods(
         receipts={name: receipt_retention(spans, installation) for name, spans in sources.items()},
         effects={
             name: effect_retention(memory_of(contract), sources.values(), installation)
-            for name, contract in registry.recipients.items()
+            for name, contract in effects_of(registry).recipients.items()
         },
     )
 
@@ -603,7 +607,7 @@ def unsafe(
             continue
         for name, period in sorted(found.items()):
             yield from _below(f"{kind} {name}", limit, period)
-    for name, source_config in sorted(registry.sources.items()):
+    for name, source_config in sorted(sources_of(registry).items()):
         if None not in (limits.receipts_s, source_config.retry_s) and (
             source_config.retry_s > limits.receipts_s  # type: ignore[operator]  # neither is None here
         ):
@@ -617,7 +621,7 @@ def unsafe(
             f"payloads would be erased after {days(limits.payloads_s)}, but an operator may "
             f"need them for {days(operator_s)}"
         )
-    for name, contract in sorted(registry.recipients.items()):
+    for name, contract in sorted(effects_of(registry).recipients.items()):
         retention_s = None if contract.key is None else contract.key.retention_s
         if retention_s is not None and contract.retry_window_s > retention_s:
             yield (

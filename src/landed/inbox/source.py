@@ -41,6 +41,7 @@ from landed.inbox.classification import (
 from landed.inbox.events import DeliveredEvent, split_query
 from landed.inbox.provider import Provider
 from landed.inbox.receiver import Receiver, unavailable
+from landed.inbox.registry import add_source
 from landed.worker.functions import FunctionSpec, LimitOptions, inspect_function
 from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
@@ -350,7 +351,7 @@ class Source:
             max_age_s=self._max_age_s,
             retry_s=self._max_age_s,  # no later retry is accepted
         )
-        registry.add_source(source_config)
+        add_source(registry, source_config)
         registry.subscriptions += self._subscriptions()
         for handler in self._handlers:
             registry.add_handler(

@@ -16,6 +16,7 @@ from landed.db.tables import payloads, receipts
 from landed.inbox.classification import Invalid
 from landed.inbox.events import split_query
 from landed.inbox.receipts import stored_headers
+from landed.inbox.registry import sources_of
 from landed.worker import tasks
 from landed.worker.failures import Call
 from landed.worker.handlers import CallBuilder
@@ -72,7 +73,7 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         ConfigurationError: The source is no longer registered, or the payload does not fit the
             model.
     """
-    if row.namespace not in registry.sources:
+    if row.namespace not in sources_of(registry):
         raise ConfigurationError(f"The webhook source {row.namespace} is no longer registered.")
     headers, query = split_query(stored_headers(row.headers))
     event: ReceivedEvent[Any] = ReceivedEvent(
@@ -114,7 +115,7 @@ def load_events(
             subject=f"{event.id or event.receipt_id}"
             + (f" ({event.subject})" if event.subject else ""),
             span={"event": event.id, "key": event.subject, "receipt": row.cause_id},
-            owner=registry.sources[event.namespace].owner,
+            owner=sources_of(registry)[event.namespace].owner,
         )
 
     return build

@@ -21,7 +21,9 @@ from landed.effects.context import WorkerContext
 from landed.effects.models import EffectReason, EffectState
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.records import EffectView, view, views
+from landed.effects.registry import effects_of
 from landed.inbox import receipts, releases, retention, runs
+from landed.inbox.registry import sources_of
 from landed.inbox.retention import policy_of
 from landed.worker import incidents
 from landed.worker.dispatcher import ConditionalLoop
@@ -42,7 +44,7 @@ class Housekeeper(ConditionalLoop):
         self.interval_s = worker_context.worker_settings.gauge_every_s
         self._rate_limiters = tuple(rate_limiters)
         self._policy = policy_of(worker_context.registry)
-        self._has_sources = bool(worker_context.registry.sources)
+        self._has_sources = bool(sources_of(worker_context.registry))
         handlers = worker_context.registry.all_handlers()
         self._destinations = [name for handler in handlers for name in handler.destinations]
         self._erased_ms: float | None = None
@@ -74,7 +76,7 @@ class Housekeeper(ConditionalLoop):
         return changed
 
     def _report_unclaimed(self, db: AppConnection) -> int:
-        providers = self._worker_context.registry.recipients
+        providers = effects_of(self._worker_context.registry).recipients
         handlers = releases.report_unclaimed(db, self._destinations, limit=10 * BATCH)
         return handlers + releases.report_unclaimed_effects(db, providers, limit=BATCH)
 
@@ -184,7 +186,7 @@ class Housekeeper(ConditionalLoop):
         self.alert_age_s = alert_us / 1_000_000
         worker_context.note("landed.alert.age.max", {"seconds": self.alert_age_s})
         found = {age.recipient: age for age in ages}
-        for recipient in sorted({*worker_context.registry.recipients, *found}):
+        for recipient in sorted({*effects_of(worker_context.registry).recipients, *found}):
             age = found.get(recipient)
             worker_context.note(
                 "landed.unknown.age.max",

@@ -53,6 +53,7 @@ from landed.inbox.receipts import (
     take_positions,
 )
 from landed.inbox.receiver import store_deliveries
+from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.releases import function_name
 from landed.worker import tasks
 from landed.worker.dispatcher import ConditionalLoop
@@ -248,10 +249,10 @@ def queue_again(
     if not handlers:
         return DuplicateReceipt(receipt_id, "no_handler")
     accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
-    source_config, position = registry.sources[namespace], None
+    source_config, position = sources_of(registry)[namespace], None
     if source_config.order_by is not None and isinstance(row["body"], bytes):
         arrival = reclassify(
-            row, stored_event(row, row["body"]), source_config, registry.routes(namespace)
+            row, stored_event(row, row["body"]), source_config, routes_of(registry, namespace)
         )
         position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
     origin = origin_of(run["kind"], run["replay_id"])
@@ -336,7 +337,7 @@ async def run_replay(
     verifier = await asyncio.to_thread(run_context.verifier)
     if isinstance(source, DeliveryFile):
         run = await asyncio.to_thread(_load, run_context, replay_id)
-        source_config = run_context.registry.sources.get(run["namespace"])
+        source_config = sources_of(run_context.registry).get(run["namespace"])
         if source_config is not None and isinstance(source_config.authentication, Provider):
             source_config.authentication.load(
                 os.environ
@@ -450,7 +451,7 @@ def _release(
     run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
     """Release a quarantined event if the current handlers accept it."""
-    source_config = run_context.registry.sources[run["namespace"]]
+    source_config = sources_of(run_context.registry)[run["namespace"]]
     try:
         released = quarantined_events.release(
             db,
@@ -458,7 +459,7 @@ def _release(
             by=run["approved_by"],
             why=f"replay {run['replay_id']}: {run['reason']}",
             source_config=source_config,
-            routes=run_context.registry.routes(source_config.namespace),
+            routes=routes_of(run_context.registry, source_config.namespace),
             replay_id=run["replay_id"],
         )
     except TooOldError as e:
@@ -592,12 +593,12 @@ class ReplayAgent(ConditionalLoop):
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return whether there is a replay for a worker to run."""
         del parts
-        return exists().where(runs.is_for_workers(list(self._run_context.registry.sources)))
+        return exists().where(runs.is_for_workers(list(sources_of(self._run_context.registry))))
 
     async def run_once(self) -> int:
         """Process one batch of each replay, and return how many were not throttled."""
         context = self._run_context
-        query = partial(runs.for_workers, namespaces=list(context.registry.sources))
+        query = partial(runs.for_workers, namespaces=list(sources_of(context.registry)))
         rows = await asyncio.to_thread(read, context.engine, query)
         ids = {row["replay_id"] for row in rows}
         self._started = {id: started for id, started in self._started.items() if id in ids}

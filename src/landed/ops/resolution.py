@@ -25,9 +25,11 @@ from landed.effects import records
 from landed.effects.completion import Delays
 from landed.effects.models import EffectState
 from landed.effects.records import EffectView, view
+from landed.effects.registry import effects_of
 from landed.inbox import quarantine, runs
 from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import Routes
+from landed.inbox.registry import routes_of, sources_of
 from landed.ops import effect_actions
 from landed.ops.audit import (
     Action,
@@ -331,7 +333,9 @@ class _Resolver:
                 "This resolution needs your application, to run the effect's done "
                 "functions. Pass --app MODULE:APP."
             )
-        declared = self._registry.effect_types.get((effect.recipient, effect.effect_type))
+        declared = effects_of(self._registry).effect_types.get(
+            (effect.recipient, effect.effect_type)
+        )
         listening = () if declared is None else tuple(sorted(declared.done_handlers))
         return EffectToChange(effect.effect_id, contract, Delays(done_handlers=listening))
 
@@ -366,13 +370,15 @@ class _Resolver:
         namespace = self._db.conn.execute(
             select(receipts.c.namespace).where(receipts.c.receipt_id == receipt_id)
         ).scalar_one()
-        source_config = None if self._registry is None else self._registry.sources.get(namespace)
+        source_config = (
+            None if self._registry is None else sources_of(self._registry).get(namespace)
+        )
         if source_config is None or self._registry is None:
             raise ActionRejectedError(
                 f"This resolution needs the application that handles {namespace}. Pass --app "
                 "MODULE:APP."
             )
-        return source_config, self._registry.routes(namespace)
+        return source_config, routes_of(self._registry, namespace)
 
     def _replay(self, replay_id: UUID, do: str) -> None:
         run = runs.load(self._db.conn, replay_id)

@@ -21,6 +21,7 @@ from landed.effects.done import load_results
 from landed.effects.executor import Executor
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.reconciler import AttemptRecovery, Reconciler
+from landed.effects.registry import effects_of
 from landed.inbox.reader import ReaderLoop
 from landed.inbox.retention import check_retention
 from landed.inbox.tasks import load_events
@@ -106,17 +107,17 @@ def create_loops(
         agents.insert(0, Scheduler(worker_context.database, worker_context.registry))
     agents[:0] = [build(worker_context) for build in worker_context.registry.agent_factories]
     rate_limiters: list[RateLimiter] = []
-    for recipient in sorted(worker_context.registry.recipients):
+    for recipient in sorted(effects_of(worker_context.registry).recipients):
         rate_limiter = RateLimiter(
             recipient,
-            worker_context.registry.recipients[recipient],
+            effects_of(worker_context.registry).recipients[recipient],
             clock=worker_context.app_context.clock,
             rng=worker_context.rng,
             worker_settings=worker_context.worker_settings,
             note=worker_context.note,
             type_limits={
                 kind.name: kind.limits.concurrency
-                for kind in worker_context.registry.effect_types_of(recipient)
+                for kind in effects_of(worker_context.registry).effect_types_of(recipient)
                 if kind.limits.concurrency is not None
             },
         )

@@ -34,6 +34,7 @@ from landed._internal.instrumentation import EventCallback
 from landed.app import Landed
 from landed.db.connection import AppConnection
 from landed.db.tables import outbox
+from landed.effects.registry import effects_of
 from landed.ops.invariants import check as broken_invariants
 from landed.testing.app_harness import is_time_passing, settle
 from landed.testing.checks import is_database_port, watch_network
@@ -389,7 +390,7 @@ async def _verify(run: _AppRun, boundary: Boundary | None, of: int, check: Step[
 def _instrument(landed: Landed) -> None:
     """Make the application's effects and sinks pass boundaries where they await."""
     registry = landed.runtime.registry
-    for effect in registry.effect_types.values():
+    for effect in effects_of(registry).effect_types.values():
         for method in ("attempt", "run_lookup", "run_tombstone"):
             vars(effect).pop(method, None)  # the wrapper of an earlier run
             setattr(effect, method, _stepping(getattr(effect, method), effect.name))

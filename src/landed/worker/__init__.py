@@ -1,6 +1,6 @@
 """The task queue, leases, the dispatcher, jobs and schedules.
 
-Start with jobs.py for the API, and queue.py for how tasks are claimed.
+Start with jobs.py for the API, and dispatcher.py for how tasks are claimed and run.
 """
 
 from landed.worker.jobs import Enqueued, Job

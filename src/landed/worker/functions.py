@@ -1,7 +1,7 @@
 """Inspects the signature of an application's function, and validates its arguments and limits.
 
-Its arguments are kept as JSON from the moment it is asked for until it is called, perhaps by another
-release, and come back as the types that its annotations name.
+Arguments are stored as JSON until a worker calls the function, possibly in another release. They are then
+converted back to their annotated types.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json
 from landed._internal.json_values import accepts_field_names, is_model, to_plain
 
-# --- Conversion of one argument of an effect or job to JSON and back, without changing its value.
+# --- Converting one argument to JSON and back
 
 
 class Encoded(NamedTuple):
@@ -209,7 +209,7 @@ def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
     return any(_mentions_pydantic(one, seen) for one in inner)
 
 
-# --- The ``retries``, ``backoff``, ``timeout`` and ``concurrency`` options of handlers, jobs and effects.
+# --- Limits
 
 Duration: TypeAlias = timedelta | float
 """A ``timedelta``, or a number of seconds."""
@@ -305,10 +305,10 @@ def _parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool)
     return float(seconds)
 
 
-# --- What a function of the program takes: read when it is declared, so that a mistake stops the start.
+# --- Signatures. They are checked at registration, so that a mistake fails at startup
 
-RESERVED = {"after": "how long it waits first", "wait": "how long its answer is waited for"}
-"""The keywords that ``later`` and ``now`` take for themselves."""
+RESERVED = {"after": "the delay", "wait": "the time to wait for the result"}
+"""The keywords of ``later`` and ``now``, which a function cannot use as parameter names."""
 _SESSIONS = (Session, AsyncSession, scoped_session, async_scoped_session)
 _UNSET = "$unset"
 """The member of a stored document that lists the unset fields of its Pydantic models."""
@@ -316,20 +316,20 @@ _UNSET = "$unset"
 
 @dataclass(frozen=True)
 class FunctionSpec:
-    """A function and its parameters: the session apart, which we open."""
+    """A registered function, its parameters and its limits."""
 
     function: Callable[..., Any]
     name: str
     is_async: bool
     session: str | None
     parameters: tuple[inspect.Parameter, ...]
-    """All others, with resolved annotations."""
+    """All parameters except the session, with resolved annotations."""
     limits: Limits
     session_class: type | None = None
     """The class that the session parameter is annotated with."""
 
     def call(self, session: object, *first: Any, **given: Any) -> Any:
-        """Call it; ``first`` are its first parameters besides the session."""
+        """Call the function. ``first`` holds its leading arguments, not counting the session."""
         names = (parameter.name for parameter in self.parameters)
         arguments = {**dict(zip(names, first, strict=False)), **given}
         if self.session is not None:
@@ -363,8 +363,8 @@ def inspect_function(
     for session in sessions:
         if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
             raise ConfigurationError(
-                f"{function.__name__} is {'an `async def`' if is_async else 'a plain `def`'}, so its "
-                f"session is `{session.name}: {'AsyncSession' if is_async else 'Session'}`"
+                f"{function.__name__} is {'async' if is_async else 'synchronous'}, so its session must be too. "
+                f"Write `{session.name}: {'AsyncSession' if is_async else 'Session'}`."
             )
     return FunctionSpec(
         function=function,
@@ -387,15 +387,15 @@ def uses_parameter(function: Callable[..., Any], name: str) -> bool:
 
 
 class Arguments:
-    """The arguments that a function is asked for with, and the key among them.
+    """Converts a task's arguments to a stored document and back, and derives its key.
 
     Args:
-        name: of the function, for messages.
-        parameters: what it is asked for with.
-        key: how the key is made of them, as ``{order}/{part}``; None: it is the first one.
+        name: The function's name, for error messages.
+        parameters: Its parameters, without the session.
+        key: A template such as ``{order}/{part}``. ``None`` means the first argument.
 
     Raises:
-        ConfigurationError: they cannot be kept as they are declared.
+        ConfigurationError: The parameters cannot be stored, or the template is invalid.
     """
 
     def __init__(
@@ -406,15 +406,15 @@ class Arguments:
         variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
         if not parameters or any(p.kind in variable for p in parameters):
             raise ConfigurationError(
-                f"{name} must name what it is about, and everything it needs: `{name}(…, order: int)`; "
-                "the first is its key"
+                f"{name} needs at least one named parameter, and no *args or **kwargs. The first is its "
+                f"key, as in `{name}(…, order: int)`."
             )
         for reserved in self._types.keys() & RESERVED:
             raise ConfigurationError(
-                f"{name}: `{reserved}` says {RESERVED[reserved]}; give the parameter another name"
+                f"{name}: `{reserved}` is reserved for {RESERVED[reserved]}. Rename the parameter."
             )
         self.about = parameters[0].name
-        """What its key is about, for people: ``order`` in ``order/77``."""
+        """The subject of the key, as shown to operators: ``order`` in ``order/77``."""
         self._key = f"{{{parameters[0].name}}}" if key is None else key
         self._signature = inspect.Signature(parameters)
         self._in_key = self.parse_template("key", self._key)
@@ -436,12 +436,12 @@ class Arguments:
             template.format(**dict.fromkeys(self._types, ""))
         except (KeyError, IndexError, AttributeError, ValueError):
             raise ConfigurationError(
-                f'{self._name}: {option}="{template}" names what is no parameter of it; there are {names}'
+                f'{self._name}: {option}="{template}" names an unknown parameter. The parameters are: {names}.'
             ) from None
         return [name for _, name, _, _ in Formatter().parse(template) if name]
 
     def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
-        """Return a function that fills in a template from a document that ``kept`` has returned."""
+        """Return a function that fills in a template from a document that ``encode`` has returned."""
         names = self.parse_template(option, template)
         self._always_stored += names
 
@@ -460,8 +460,10 @@ class Arguments:
         try:
             bound = self._signature.bind(*args, **given).arguments
         except TypeError as e:
-            asked = f"{self._name}({', '.join(self._types)})"
-            raise TypeError(f"{asked}: {e}; `later` takes the session before these") from None
+            signature = f"{self._name}({', '.join(self._types)})"
+            raise TypeError(
+                f"{signature}: {e}. Pass the session first, then these arguments."
+            ) from None
         for name in self._always_stored:  # another release may change its default
             bound.setdefault(name, self._signature.parameters[name].default)
         document: dict[str, Json] = {}
@@ -477,7 +479,7 @@ class Arguments:
         return self._key.format(**named), document
 
     def in_key(self, document: Mapping[str, Json]) -> dict[str, str]:
-        """The arguments that the key is made of: together no other key has them."""
+        """Return the arguments from which the key is built, as strings."""
         return {name: str(document[name]) for name in self._in_key}
 
     def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
@@ -511,22 +513,24 @@ class Arguments:
 
 
 def pop_delay(given: MutableMapping[str, Any]) -> timedelta | None:
-    """Take ``after`` out of what ``later`` was given.
+    """Remove ``after`` from the keyword arguments of ``later``, and return it.
 
     Raises:
-        TypeError: it is no length of time.
+        TypeError: It is not a ``timedelta``.
     """
     after = given.pop("after", None)
     if after is None or isinstance(after, timedelta):
         return after
-    raise TypeError(f"after={after!r} is no length of time: write after=timedelta(minutes=10)")
+    raise TypeError(f"after={after!r} is not a timedelta. Write after=timedelta(minutes=10).")
 
 
 class _NoKey:
-    """What would be another text in another process."""
+    """Stands for a value whose string form may differ between processes."""
 
     def __format__(self, _: str) -> str:
-        raise TypeError("a key is made of texts, numbers, ids and dates")
+        raise TypeError(
+            "A key can contain only strings, integers, decimals, UUIDs, enums and dates."
+        )
 
 
 def _in_key(value: object) -> object:

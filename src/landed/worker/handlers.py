@@ -404,15 +404,12 @@ Loader = Callable[[AppConnection, Registry, Sequence[tasks.OutboxRow]], CallBuil
 _Write = Callable[[AppConnection], object]
 
 
-def _load_jobs(*_: object) -> CallBuilder:
-    def build(row: tasks.OutboxRow, handler: Handler) -> Call:
-        arguments = readable(row.body)
-        if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
-            raise ConfigurationError(mismatch)
-        cause = Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
-        return Call(argument=arguments, cause=cause, subject=cause.id, span={"key": cause.id})
-
-    return build
+def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
+    arguments = readable(row.body)
+    if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
+        raise ConfigurationError(mismatch)
+    cause = Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
+    return Call(argument=arguments, cause=cause, subject=cause.id, span={"key": cause.id})
 
 
 class HandlerRunner(QueueRunner[LoadedTask]):
@@ -448,7 +445,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         self._slots = Slots(handlers, settings.concurrency, is_serial=is_serial)
         self._handlers = {name: handler for handler in handlers for name in handler.destinations}
         self._registry = registry
-        self._loaders: Mapping[str, Loader] = {"job": _load_jobs, **loaders}
+        self._loaders = loaders
         self._caller = HandlerCaller(database, note=note)
         self._failures = FailureRecorder(
             database, settings=settings, rng=rng, note=note, abandon=self.abandon
@@ -468,25 +465,45 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             await self.database.transact(
                 lambda db: tasks.count_expired_leases(db.conn, claims), is_durable=False
             )
-        loaded, writes = await self.database.query(partial(self._read, claims))
+        rows = tasks.rows_in(claims)
+        if rows is not None and all(map(self._is_self_contained, rows)):
+            loaded, writes = self._build(claims, rows, {"job": _build_job}, now_us=0)
+        else:
+            loaded, writes = await self.database.query(partial(self._read, claims, rows))
         if writes:
             await self.database.transact(
                 lambda db: [write(db) for write in writes], is_durable=False
             )
         return loaded
 
+    def _is_self_contained(self, row: tasks.OutboxRow) -> bool:
+        """Return whether a task needs no further read, and its validators may run on the event loop."""
+        is_async = isinstance(self._handlers[row.destination].function, AsyncHandler)
+        return is_async and row.kind == "job" and row.not_before is None
+
     def _read(
-        self, claims: Sequence[queue.Claim], db: AppConnection
+        self, claims: Sequence[queue.Claim], rows: list[tasks.OutboxRow] | None, db: AppConnection
     ) -> tuple[list[LoadedTask], list[_Write]]:
+        if rows is None:
+            rows = tasks.rows(db.conn, [claim.subject_id for claim in claims])
+        builders: dict[str, CallBuilder] = {"job": _build_job}
+        for kind, loader in self._loaders.items():
+            if of_kind := [row for row in rows if row.kind == kind]:
+                builders[kind] = loader(db, self._registry, of_kind)
+        now_us = db.now_us() if any(row.not_before for row in rows) else 0
+        return self._build(claims, rows, builders, now_us=now_us)
+
+    def _build(
+        self,
+        claims: Sequence[queue.Claim],
+        found: Sequence[tasks.OutboxRow],
+        builders: Mapping[str, CallBuilder],
+        *,
+        now_us: int,
+    ) -> tuple[list[LoadedTask], list[_Write]]:
+        """Return the tasks that can run, and the writes that finish or requeue the others."""
         claimed_ms = self.database.monotonic_ms()
-        found = tasks.rows(db.conn, [claim.subject_id for claim in claims])
         rows = {row.outbox_id: row for row in found if row.state == "queued"}
-        builders = {
-            kind: loader(db, self._registry, of_kind)
-            for kind, loader in self._loaders.items()
-            if (of_kind := [row for row in rows.values() if row.kind == kind])
-        }
-        now_us = db.now_us() if any(row.not_before for row in rows.values()) else 0
         loaded: list[LoadedTask] = []
         writes: list[_Write] = []
         if finished := [claim for claim in claims if claim.subject_id not in rows]:

@@ -1,7 +1,6 @@
 """Opens and closes incidents, in the transaction that causes them.
 
-A row ends when its subject needs nobody any more, however that came about: not when a
-person pressed a button.
+An incident closes when its subject no longer needs attention, whether or not an operator acted.
 """
 
 from __future__ import annotations
@@ -28,18 +27,16 @@ from landed.db.tables import alerts, incidents
 from landed.db.types import storable
 from landed.worker import queue, tasks
 
-# --- What needs a person, one row a subject, and the alert that tells of it; both commit with their cause.
-
 ALERT_QUEUE = "alert"
 IS_OPEN: Final[ColumnElement[bool]] = incidents.c.state != literal_column("'closed'")
-"""In the words of the indexes, or SQLite does not use them."""
+"""Written as in the partial indexes, because SQLite does not use them otherwise."""
 _PAGE: Final = 500
 _QUIET_US: Final = 3_600_000_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewIncident:
-    """Something that needs a person. One may be open per kind and subject."""
+    """An incident to open. A subject has at most one open incident of each kind."""
 
     kind: str
     subject_kind: str
@@ -49,36 +46,37 @@ class NewIncident:
     description: str
     owner: str = "installation"
     cause: str = ""
-    """What it has in common with others that one decision ends (``cause_digest``); empty: it stands alone."""
+    """A ``cause_digest``. Incidents that share it are listed and resolved together."""
     is_known: bool = False
-    """A person is at it already: no alert."""
+    """An operator is already working on it, so no alert is sent."""
 
 
 def cause_digest(*parts: str) -> str:
-    """Name what many subjects have in common, such as a function and the line where it fails."""
+    """Return an id for a common cause of incidents, such as a function and the line where it fails."""
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:12]
 
 
-def open_incident(db: AppConnection, review: NewIncident) -> bool:
-    """Ask for a person and raise the alert, unless the subject has one already.
+def open_incident(db: AppConnection, incident: NewIncident) -> bool:
+    """Open an incident and enqueue its alert, unless the subject already has an open one of this
+    kind.
 
-    Repeats of one cause join one alert, raised again at 1, 10, 100, ....
-
-    Returns whether it is news: new, or the work was done again and failed again.
+    Incidents with one cause share an alert, which is repeated at the 1st, 10th, 100th incident and
+    so on.
+    Returns ``True`` if the incident is new, or if it was reopened because a retry failed.
     """
-    if review.subject_kind == tasks.OUTBOX:  # work waits for one reason at a time
-        id, why = review.subject_id, f"now: {review.description}"[:2000]
-        close_subjects(db, [id], note=storable(why), but=review.kind)
+    if incident.subject_kind == tasks.OUTBOX:  # a task waits for one reason at a time
+        id, why = incident.subject_id, f"now: {incident.description}"[:2000]
+        close_subjects(db, [id], note=storable(why), but=incident.kind)
     at = db.now
     statement = insert_into(db.conn, incidents).values(
         incident_id=db.new_id(),
-        kind=review.kind,
-        subject_kind=review.subject_kind,
-        subject_id=review.subject_id,
-        cause=review.cause or review.subject_id,
-        severity=review.severity,
-        owner=review.owner,
-        description=storable(review.description[:2000]),
+        kind=incident.kind,
+        subject_kind=incident.subject_kind,
+        subject_id=incident.subject_id,
+        cause=incident.cause or incident.subject_id,
+        severity=incident.severity,
+        owner=incident.owner,
+        description=storable(incident.description[:2000]),
         opened_at=at,
     )
     opened = db.conn.execute(
@@ -95,13 +93,13 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
     ).first()
     if opened is None:
         return False
-    if not review.is_known:
-        _enqueue_alert(db, review)
+    if not incident.is_known:
+        _enqueue_alert(db, incident)
     return True
 
 
 def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
-    """Whether a person is asked about this already."""
+    """Return whether the subject has an open incident of this kind."""
     found = conn.execute(
         select(incidents.c.incident_id).where(
             IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == subject_id
@@ -111,7 +109,10 @@ def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
 
 
 def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
-    """A person had the work of these subjects done again: it is over when the work is."""
+    """Record that an operator has retried these subjects.
+
+    Their incidents close when the work succeeds.
+    """
     for page in _pages(subject_ids):
         conn.execute(
             update(incidents)
@@ -121,7 +122,7 @@ def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: 
 
 
 def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None:
-    """List the open reviews of these subjects under one cause."""
+    """List the open incidents of these subjects under one cause."""
     for page in _pages(subject_ids):
         conn.execute(
             update(incidents).where(IS_OPEN, incidents.c.subject_id.in_(page)).values(cause=cause)
@@ -129,7 +130,9 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
 
 
 def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
-    """Likewise, where the work is another subject's now: what becomes of that one ends it."""
+    """Move a subject's open incidents to the subject that retries its work, and mark them as
+    retrying.
+    """
     conn.execute(
         update(incidents)
         .where(IS_OPEN, incidents.c.subject_id == str(subject_id))
@@ -140,7 +143,7 @@ def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) ->
 def close_subject(
     db: AppConnection, *, subject_id: UUID | str, by: str = "", note: str = ""
 ) -> int:
-    """A subject needs nobody any more; see ``close_subjects``."""
+    """Close the open incidents of one subject. See ``close_subjects``."""
     return close_subjects(db, [subject_id], by=by, note=note)
 
 
@@ -153,15 +156,15 @@ def close_subjects(
     but: str = "",
     only: str | None = None,
 ) -> int:
-    """These subjects need nobody any more; returns how many reviews that ends.
+    """Close the open incidents of several subjects, and return their number.
 
     Args:
-        db: inside the transaction that brings it about.
-        subject_ids: theirs.
-        by: the person who decided it; empty: it came about by itself.
-        note: why.
-        but: a kind that stays open.
-        only: the one kind to close; ``None`` closes all.
+        db: The transaction that resolves them.
+        subject_ids: The subjects.
+        by: The operator. Empty if the application resolved them.
+        note: The reason.
+        but: A kind that stays open.
+        only: The one kind to close. ``None`` closes all.
     """
     is_chosen = incidents.c.kind != but if only is None else incidents.c.kind == only
     return sum(
@@ -170,9 +173,9 @@ def close_subjects(
             .where(IS_OPEN, incidents.c.subject_id.in_(page), is_chosen)
             .values(
                 state="closed",
-                closed_by=by or "the program",
+                closed_by=by or "the application",
                 closed_at=db.now,
-                resolution_note=note or "it is over",
+                resolution_note=note or "resolved",
             )
         ).rowcount
         for page in _pages(subject_ids)
@@ -184,29 +187,30 @@ def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
     return [texts[start : start + _PAGE] for start in range(0, len(texts), _PAGE)]
 
 
-def _enqueue_alert(db: AppConnection, review: NewIncident) -> None:
+def _enqueue_alert(db: AppConnection, incident: NewIncident) -> None:
     at = db.now
-    key = f"{review.kind}/{review.owner}/{review.cause}"
-    # "critical" sorts before "warning": a joined alert keeps the worse of the two.
-    is_worse = alerts.c.severity > review.severity
-    is_news = is_worse | (alerts.c.last_at < at - _QUIET_US)
+    key = f"{incident.kind}/{incident.owner}/{incident.cause}"
+    # "critical" sorts before "warning". A shared alert keeps the higher severity.
+    is_worse = alerts.c.severity > incident.severity
+    is_restarted = is_worse | (alerts.c.last_at < at - _QUIET_US)
     count, severity = db.conn.execute(
         insert_into(db.conn, alerts)
-        .values(dedupe_key=key, severity=review.severity, first_at=at, last_at=at, count=1)
+        .values(dedupe_key=key, severity=incident.severity, first_at=at, last_at=at, count=1)
         .on_conflict_do_update(
             index_elements=["dedupe_key"],
             set_={
                 "last_at": at,
-                # Worse than before, or after a quiet time: it is raised anew, with a count from 1.
-                "count": case((is_news, 1), else_=alerts.c.count + 1),
-                "severity": case((is_worse, review.severity), else_=alerts.c.severity),
+                # After an escalation or a quiet period, the count restarts, so the alert is sent
+                # again.
+                "count": case((is_restarted, 1), else_=alerts.c.count + 1),
+                "severity": case((is_worse, incident.severity), else_=alerts.c.severity),
             },
         )
         .returning(alerts.c.count, alerts.c.severity)
     ).one()
     if str(count).rstrip("0") != "1":
         return
-    # Alerts leave the installation, so this one names and counts: the review's note may quote a payload.
+    # Alerts leave the system, so they omit the description, which may quote a payload.
     tasks.add(
         db,
         [
@@ -216,13 +220,13 @@ def _enqueue_alert(db: AppConnection, review: NewIncident) -> None:
                 message_id=f"{key}/{count}/{db.new_id()}",
                 cause_kind="review",
                 cause_id=None,
-                type=review.kind,
+                type=incident.kind,
                 body=json.dumps(
                     {
-                        "kind": review.kind,
+                        "kind": incident.kind,
                         "severity": severity,
-                        "owner": review.owner,
-                        "subject": f"{review.subject_kind}/{review.subject_id}",
+                        "owner": incident.owner,
+                        "subject": f"{incident.subject_kind}/{incident.subject_id}",
                         "count": count,
                     },
                     ensure_ascii=False,
@@ -233,16 +237,19 @@ def _enqueue_alert(db: AppConnection, review: NewIncident) -> None:
     )
 
 
-# --- Work whose payload cannot be read: it waits for the key, and a person is asked for it.
+# --- Tasks that cannot run in this process
 
 NO_KEY: Final = "no_key"
-"""The kind of its review."""
+"""The kind of the incident about a missing encryption key."""
 _LATER_US: Final = 60_000_000
-"""How long until it is looked at again."""
+"""The delay until the next check for the key."""
 
 
 def wait_for_key(db: AppConnection, claim: queue.Claim, why: str) -> None:
-    """Put claimed work off; it goes on by itself once the program has the key."""
+    """Defer a task whose payload cannot be decrypted, and open an incident.
+
+    It runs once the key is set.
+    """
     if claim.kind == tasks.OUTBOX:
         tasks.record_failure(db.conn, claim.subject_id, why, attempts=0)
     queue.requeue(db, claim, delay_us=_LATER_US)

@@ -387,7 +387,7 @@ def _cancel(tx: Tx, job: str, key: str) -> bool:
         return False
     if found.state != "cancelled":
         ids = [found.outbox_id]
-        if not tasks.cancel(tx.conn, ids, why="cancelled by the program"):
+        if not tasks.cancel(tx.conn, ids, why="cancelled by the application"):
             return False
         incidents.close_subjects(tx.db, ids)
     return True

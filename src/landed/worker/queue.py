@@ -40,6 +40,8 @@ from landed.db.tables import effects, outbox, stopped_queues
 from landed.db.tables import queue as queue_rows
 
 _PAGE: Final = 500
+HANDLE_QUEUE: Final = "handle"
+"""The queue of handlers, jobs and ``done`` functions."""
 LEASE_US: Final = 30_000_000
 """The lease of a claim that specifies none, in microseconds."""
 WORKER_DIED: Final = "the worker process died while running it"
@@ -78,6 +80,11 @@ class Claim(Struct, frozen=True, gc=False):
     expired_leases: int = 0
     """The consecutive leases that expired. The task may have killed its worker each time."""
     task_name: str = ""
+    task: Any = None
+    """The columns of a handler's outbox row, if the claim has read them."""
+
+    def __hash__(self) -> int:
+        return hash(self.work_id)
 
 
 class ClaimRequest(Struct, frozen=True, kw_only=True):
@@ -176,12 +183,13 @@ def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Clai
         rows = [row for row in rows if row[1] is not None]
     else:
         rows, next_due_s = _claim_on_sqlite(db, requests, owner, token)
-    claims = [
-        Claim(work_id, queue, kind, subject_id, count, token, expired_leases, task_name)
-        for _, work_id, queue, kind, subject_id, count, expired_leases, task_name, *_ in sorted(
-            rows, key=itemgetter(0)
+    claims = []
+    for row in sorted(rows, key=itemgetter(0)):
+        _, work_id, queue, kind, subject_id, count, expired_leases, name, *task = row
+        loaded = task if task and task[0] is not None else None
+        claims.append(
+            Claim(work_id, queue, kind, subject_id, count, token, expired_leases, name, loaded)
         )
-    ]
     return Claimed(claims, next_due_s)
 
 
@@ -208,9 +216,13 @@ _CLAIMED: Final = (
 def _build_claim(parts: StatementParts) -> Select[Any]:
     arguments = cast(parts["requests"], JSONB), parts["owner"], parts["token"], parts.at
     columns = (column(name, queue_rows.c[name].type) for name in _CLAIMED)
-    return select(
-        func.landed.landed_claim(*arguments).table_valued(*columns),
-        literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)"),
+    claimed = func.landed.landed_claim(*arguments).table_valued(*columns)
+    is_task = and_(outbox.c.outbox_id == claimed.c.subject_id, claimed.c.queue == HANDLE_QUEUE)
+    skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)")
+    return (
+        select(claimed, outbox, skip_flush)
+        .select_from(claimed.outerjoin(outbox, is_task))
+        .where(parts.with_fresh_plan("owner"))
     )
 
 

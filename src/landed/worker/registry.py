@@ -1,6 +1,6 @@
 """The registry: an application's sources, handlers, jobs, effects and outboxes, by name.
 
-The features above this module add their entries. Their types are imported only for annotations.
+Features above this package keep their own entries in a ``section``.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, tzinfo
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -17,14 +17,9 @@ from landed._internal.retention_periods import InstallationDelays, RetentionLimi
 from landed.worker.functions import Limits
 from landed.worker.tasks import Subscription
 
-if TYPE_CHECKING:
-    from landed.effects.contracts import Contract
-    from landed.effects.effect import Effect
-    from landed.inbox.classification import SourceConfig
-    from landed.inbox.events import DeliveredEvent as Delivered
+S = TypeVar("S")
 
-
-# --- A cron expression in a time zone.
+# --- Cron schedules
 
 _FIELDS: Final = 5
 
@@ -90,15 +85,13 @@ def _parse_timezone(job: str, timezone: str | tzinfo | None) -> tzinfo:
         ) from None
 
 
-# --- An event as a handler sees it.
+# --- Received events
 
 if TYPE_CHECKING:  # whose default makes `event: ReceivedEvent` enough for type checkers
-    from typing_extensions import TypeVar
+    import typing_extensions
 
-    T = TypeVar("T", default=Any)
+    T = typing_extensions.TypeVar("T", default=Any)
 else:
-    from typing import TypeVar
-
     T = TypeVar("T")
 
 
@@ -159,7 +152,7 @@ class ReceivedEvent(Generic[T]):
     query: Mapping[str, str] = field(default_factory=dict)
 
 
-# --- The registry: an application's sources, handlers, jobs, effects and outboxes, by name.
+# --- The registry
 
 _NO_LIMITS: Final = Limits()
 
@@ -209,10 +202,11 @@ class Destination:
 class Registry:
     """Everything that one application has registered."""
 
-    sources: dict[str, SourceConfig] = field(default_factory=dict)
     handlers: dict[str, Handler] = field(default_factory=dict)
     jobs: dict[str, Handler] = field(default_factory=dict)
     """By job name."""
+    done_handlers: dict[str, Handler] = field(default_factory=dict)
+    """The ``done`` functions of all effects, by name."""
     schedules: dict[str, CronSchedule] = field(default_factory=dict)
     """The schedules of cron jobs, by job name."""
     agent_factories: list[Callable[[Any], Any]] = field(default_factory=list)
@@ -225,24 +219,20 @@ class Registry:
     """The handlers, in the form in which other releases learn of them."""
     key_subjects: dict[str, str] = field(default_factory=dict)
     """The subject of each effect's and job's key, such as ``order``, by function name."""
-    recipients: dict[str, Contract] = field(default_factory=dict)
-    """The contract of each provider that effects write to."""
-    effect_types: dict[tuple[str, str], Effect[Any]] = field(default_factory=dict)
-    """By (recipient, name)."""
     destinations: dict[str, Destination] = field(default_factory=dict)
     alert_sinks: list[object] = field(default_factory=list)
     """The sinks that receive alerts. Without any, alerts are logged."""
     warnings: list[str] = field(default_factory=list)
-    contracts: dict[bytes, Contract] = field(default_factory=dict)
-    """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
+    on_freeze: list[Callable[[], None]] = field(default_factory=list)
+    """Checks that need all registrations."""
+    _sections: dict[type, Any] = field(default_factory=dict, init=False)
 
-    def add_source(self, source_config: SourceConfig) -> None:
-        """Add a source."""
-        if source_config.namespace in self.sources:
-            raise ConfigurationError(
-                f"Source {source_config.namespace} is declared twice. Rename one of them."
-            )
-        self.sources[source_config.namespace] = source_config
+    def section(self, kind: type[S]) -> S:
+        """Return the registry's one instance of a feature's class. It is created at the first call."""
+        if kind not in self._sections:
+            self._sections[kind] = kind()
+        found: S = self._sections[kind]
+        return found
 
     def add_handler(self, handler: Handler) -> None:
         """Add an event handler."""
@@ -273,46 +263,11 @@ class Registry:
         handlers = self.handlers_of(namespace, event_type)
         return [handler for handler in handlers if handler.schema_version in (None, version)]
 
-    def routes(self, namespace: str) -> Callable[[Delivered], tuple[str, ...]]:
-        """Return a function that names this process's handlers for an event of one source."""
-
-        def _routes(event: Delivered) -> tuple[str, ...]:
-            handlers = self.handlers_for(namespace, event.type, event.schema_version)
-            return tuple(handler.name for handler in handlers)
-
-        return _routes
-
     def all_handlers(self) -> list[Handler]:
         """Return the event handlers, jobs and ``done`` functions."""
-        return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers().values()]
-
-    def done_handlers(self) -> Mapping[str, Handler]:
-        """Return the ``done`` functions of all effects, by name."""
-        return {
-            name: Handler(name=name, function=function)
-            for effect_type in self.effect_types.values()
-            for name, function in effect_type.done_handlers.items()
-        }
-
-    def add_effect_type(self, effect_type: Effect[Any], warnings: tuple[str, ...]) -> None:
-        name = (effect_type.recipient, effect_type.name)
-        if name in self.effect_types:
-            raise ConfigurationError(f"effect {'.'.join(name)} is declared twice")
-        self.effect_types[name] = effect_type
-        self.warnings += [f"{effect_type.recipient}: {warning}" for warning in warnings]
-
-    def effect_types_of(self, recipient: str) -> list[Effect[Any]]:
-        """Return the effect types of one recipient."""
-        return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
+        return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers.values()]
 
     def freeze(self) -> None:
-        """Validate the entries, and index the contracts by digest."""
-        for recipient, contract in self.recipients.items():
-            for event in contract.evidence_events:
-                if (recipient, event.proves) not in self.effect_types:
-                    raise ConfigurationError(
-                        f"Api {recipient}: its event {event.type} proves {event.proves!r}, but it has no "
-                        "such effect. Set proves= to the name of one"
-                    )
-        for effect in self.effect_types.values():
-            self.contracts[effect.contract.digest()] = effect.contract
+        """Validate the entries, once all are registered."""
+        for check in self.on_freeze:
+            check()

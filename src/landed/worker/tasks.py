@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
@@ -33,8 +34,7 @@ from landed.worker import queue as task_queue
 _PAGE: Final = 500
 OUTBOX: Final = "outbox"
 """The subject kind of a task row, in the queue and in incidents."""
-HANDLE_QUEUE: Final = "handle"
-"""The queue of handlers, jobs and ``done`` functions."""
+HANDLE_QUEUE: Final = task_queue.HANDLE_QUEUE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -147,6 +147,15 @@ def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
     return [OutboxRow(*row) for row in found]
 
 
+def rows_in(claims: Sequence[task_queue.Claim]) -> list[OutboxRow] | None:
+    """Return the tasks that were read together with their claims, or ``None`` if some must be read."""
+    # Counting an expired lease changes the row.
+    if any(claim.task is None or claim.expired_leases for claim in claims):
+        return None
+    return [OutboxRow(*_PICK_FIELDS(claim.task)) for claim in claims]
+
+
+_PICK_FIELDS: Final = itemgetter(*map(outbox.c.keys().index, OutboxRow.__struct_fields__))
 _MESSAGE_COLUMNS: Final[Mapping[str, Any]] = {
     "kind": TEXT,
     "destination": TEXT,
@@ -290,7 +299,7 @@ def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
 _MARK_DELIVERED: Final = Each(
     lambda each: (
         update(outbox)
-        .where(outbox.c.outbox_id == each["outbox_id"], _IS_QUEUED)
+        .where(each.has_id(outbox.c.outbox_id, "outbox_id"), _IS_QUEUED)
         .values(state="done", done_at=each.at, proof=each["proof"], last_error=None)
     ),
     outbox_id=ID,

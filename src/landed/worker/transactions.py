@@ -1,8 +1,8 @@
-"""A transaction of ours that a session of the program writes in.
+"""The transactions in which tasks are enqueued and handlers run.
 
-The session is put onto a connection whose commit comes last, so the program's own ``commit()`` and
-``rollback()`` end a savepoint there and work as written. Async code reaches all this through
-``AsyncSession.run_sync``.
+A handler's session is bound to a connection that Landed commits last. The application's own
+``commit()`` and
+``rollback()`` end a savepoint on it. Async code uses this module through ``AsyncSession.run_sync``.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ from landed.db.tables import replays
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.registry import ReceivedEvent
 
-# --- Where a row comes from: ``live``, or one run, which is counted and bounded.
+# --- The origin of a row: live traffic or a replay
 
 LIVE: Final = "live"
 
 
 def origin_of(kind: str, replay_id: UUID) -> str:
-    """The label of everything that a run causes."""
+    """Return the origin of the rows that a replay causes."""
     return f"{kind}:{replay_id}"
 
 
 def replay_id_of(origin: str) -> UUID | None:
-    """The run behind a label; None for live traffic."""
+    """Return the replay that an origin names, or ``None`` for live traffic."""
     _, colon, run = origin.partition(":")
     return UUID(run) if colon else None
 
@@ -57,10 +57,10 @@ def pause_replay(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
 
 
 def count_effect(conn: Connection, origin: str) -> None:
-    """Count one new effect of a run, in the transaction that creates it.
+    """Count a new effect against its replay's limit, in the transaction that creates it.
 
     Raises:
-        CeilingReachedError: it would be one too many; the caller's transaction must roll back.
+        CeilingReachedError: The limit is reached. The caller's transaction must roll back.
     """
     replay_id = replay_id_of(origin)
     if replay_id is None:
@@ -74,10 +74,10 @@ def count_effect(conn: Connection, origin: str) -> None:
         .values(new_effects=replays.c.new_effects + 1)
     )
     if counted.rowcount != 1:
-        raise CeilingReachedError(f"run {replay_id} may cause no more new effects")
+        raise CeilingReachedError(f"Replay {replay_id} has reached its limit of new effects.")
 
 
-# --- A transaction that effects, jobs and outbox messages are enqueued in. It is never committed here.
+# --- The transaction in which tasks are enqueued
 
 R = TypeVar("R")
 
@@ -109,16 +109,20 @@ class Tx:
         self.event = event
 
     def run(self, work: Callable[[], R]) -> R:
-        """Run statements of Landed's. A deadlock or serialization failure raises ``RetryTransactionError``."""
+        """Run Landed's own statements.
+
+        A deadlock or serialization failure raises ``RetryTransactionError``.
+        """
         try:
             if self._session is not None and self._session.in_nested_transaction():
-                self._session.connection()  # only now it sets the savepoint that is to undo this
+                # emits the pending SAVEPOINT, which must cover this write
+                self._session.connection()
             return work()
         except DBAPIError as e:
             raise (as_retry(e) or e) from e.__cause__
 
 
-# --- A transaction of ours that a session of the program writes in.
+# --- A handler's transaction and session
 
 Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
 """The application's session factory."""
@@ -128,12 +132,13 @@ _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", defaul
 
 
 class OuterTransaction:
-    """One transaction: begun here, kept by ``commit``, and over with ``end``.
+    """A transaction around a session, in which the session's own transactions are savepoints.
 
-    On a session that is bound to a connection, as in a test that will undo everything, it is a savepoint.
+    If the session is bound to a connection that is in a transaction, as in a test, this is a
+    savepoint too.
 
     Args:
-        session: with no transaction open.
+        session: A session with no open transaction.
     """
 
     def __init__(self, session: Session) -> None:
@@ -148,15 +153,15 @@ class OuterTransaction:
         pin_connection(session, self.conn, bind)
 
     def commit(self) -> None:
-        """Keep everything."""
+        """Commit the outer transaction."""
         self._transaction.commit()
 
     def end(self) -> None:
-        """Undo what was not committed, also what the session has committed; the session is as it was."""
+        """Roll back unless ``commit`` was called, and restore the session's binding."""
         has_failed = self.conn.get_transaction() is not None and not self.conn.in_transaction()
         try:
             if has_failed and (savepoint := self._session.get_transaction()) is not None:
-                savepoint.close()  # a commit that failed took it along: there is nothing to roll back
+                savepoint.close()  # the failed commit has already rolled it back
             self._session.rollback()
         finally:
             self._session.bind, self._session.join_transaction_mode = self._own
@@ -193,7 +198,7 @@ def _combined_class(own: Any, kind: Any) -> Any:
 
 @contextmanager
 def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
-    """A plain session of the program in a handler's transaction, committed with the end of the block."""
+    """Open a synchronous session in a handler's transaction, and commit it at the end of the block."""
     with sessions(bind=tx.conn, join_transaction_mode="create_savepoint") as session:
         pin_connection(session, tx.conn, sessions.kw["bind"])
         attach_tx(session, tx)
@@ -214,7 +219,9 @@ def commit_session(session: Session, conn: Connection) -> None:
 
 
 def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
-    """Give a session this connection for its ``own`` engine, also if its class ignores ``bind``."""
+    """Make a session use ``conn`` instead of its ``own`` engine, even if its class ignores
+    ``bind``.
+    """
     chosen = session.get_bind
 
     def get_bind(*given: Any, **named: Any) -> Connection:
@@ -229,13 +236,13 @@ def pin_connection(session: Session, conn: Connection, own: Engine | Connection)
 
 
 def is_open() -> bool:
-    """Say whether this code was called within a transaction of ours."""
+    """Return whether the caller runs in a transaction that Landed manages."""
     return _OPEN.get()
 
 
 @contextmanager
 def in_managed_transaction() -> Iterator[None]:
-    """The program's code within the block is called within a transaction of ours."""
+    """Make ``is_open`` return ``True`` within the block."""
     before = _OPEN.set(True)
     try:
         yield
@@ -244,26 +251,29 @@ def in_managed_transaction() -> Iterator[None]:
 
 
 def attach_tx(session: Session, tx: Tx) -> None:
-    """Let effects that are asked for through this session say what they were asked for by."""
+    """Attach a handler's transaction to its session, so that enqueued tasks record their cause."""
     session.info[_TX] = tx
 
 
 def attached_tx(session: Session) -> Tx | None:
-    """The transaction that the session was given; None for a session of the program's own."""
+    """Return the handler's transaction of a session, or ``None`` if the application opened the
+    session.
+    """
     found = session.info.get(_TX)
     return found if isinstance(found, Tx) else None
 
 
 @dataclass(frozen=True)
 class AsyncHandler:
-    """An async handler of (session, argument)."""
+    """An async function of a session and an argument, with its session factory and limits."""
 
     function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
     sessions: async_sessionmaker[AsyncSession]
     limits: Limits
 
     def __call__(self, *_: object) -> None:
-        raise AssertionError("run_in_session runs it")
+        """Fail, because ``run_in_session`` calls ``function`` instead."""
+        raise AssertionError("run_in_session runs an async handler")
 
 
 def in_transaction(
@@ -277,7 +287,7 @@ def in_transaction(
     sessions = session_factory(sessions, function.session_class)
     if isinstance(sessions, async_sessionmaker):
         if not function.is_async:
-            raise _other_kind(function, "async", "async def")
+            raise _mismatch_error(function, "an async", "async def")
 
         async def run_async(session: AsyncSession, argument: Any) -> None:
             returned = call(session, argument)
@@ -287,7 +297,7 @@ def in_transaction(
 
         return AsyncHandler(run_async, sessions, function.limits)
     if function.is_async:
-        raise _other_kind(function, "plain", "def")
+        raise _mismatch_error(function, "a synchronous", "def")
     return _SyncHandler(call, sessions, function.limits)
 
 
@@ -319,8 +329,8 @@ def check_finished(returned: object) -> None:
         )
 
 
-def _other_kind(function: FunctionSpec, kind: str, write: str) -> ConfigurationError:
+def _mismatch_error(function: FunctionSpec, kind: str, keyword: str) -> ConfigurationError:
     return ConfigurationError(
-        f"{function.name}: Landed was given {'an' if kind == 'async' else 'a'} {kind} sessionmaker, so "
-        f"write `{write} {function.name}`"
+        f"{function.name} does not match Landed's sessions, which come from {kind} sessionmaker. "
+        f"Write `{keyword} {function.name}`."
     )

@@ -203,7 +203,9 @@ def _attempt(c):
 def test_an_effect_makes_three_versions_of_its_row_in_an_ordinary_course(ledger_db):
     with worker_lives.statements(ledger_db.engine) as ran:
         ledger_db.transact(lambda conn: worker_lives.confirmed(ledger_db.on(conn), "k"))
-    writes = [s for s in ran if re.match(r"(INSERT INTO|UPDATE) (landed|main)\.landed_effects ", s)]
+    writes = [
+        s for s in ran if re.search(r"(INSERT INTO|UPDATE) (landed|main)\.landed_effects ", s)
+    ]
     assert len(writes) == 3
 
 
@@ -247,7 +249,7 @@ _MANY = {
         "{id}, 'r', 'd', 'o', n, 'rejected'",
     ),
     "landed_incidents": (
-        "incident_id, kind, cause, subject_kind, subject_id, severity, owner, note, opened_at, state",
+        "incident_id, kind, cause, subject_kind, subject_id, severity, owner, description, opened_at, state",
         "{id}, 'k', 'c', 'receipt', 's' || n, 'warning', 'o', '', n, 'closed'",
     ),
     "landed_queue": (

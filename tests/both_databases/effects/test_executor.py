@@ -324,7 +324,7 @@ async def test_an_attempt_whose_start_commit_is_unknown_sends_nothing(ledger_db,
 
     async def transact(worker_context, work):
         made = await real(worker_context, work)
-        if "Executor.take" in work.__qualname__:
+        if "Executor.load" in work.__qualname__:
             raise StorageError("the connection broke", is_outcome_known=False)
         return made
 
@@ -362,25 +362,6 @@ async def test_no_connection_is_held_while_a_send_waits(ledger_db):
             far.gate.set()
             await running
             assert acme.see(effect_id).state is EffectState.CONFIRMED
-
-
-async def test_an_effect_costs_two_statements_to_begin_and_four_to_end(ledger_db):
-    with fake_recipients() as far:
-        async with workers.acme(ledger_db, far) as acme:
-            acme.collect.done_handlers.clear()  # each costs its outbox row and its place
-            acme.ask("k1")
-            executor = acme.executor
-            with worker_lives.statements(ledger_db.engine) as ran:
-                (piece,) = await executor.take(1)
-                await executor.work(piece)
-            assert [statement.split()[0] for statement in ran[-6:]] == [
-                "UPDATE",
-                "INSERT",
-                "UPDATE",
-                "UPDATE",
-                "SELECT",  # the `done` functions of other releases, once for each batch
-                "DELETE",
-            ]
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)

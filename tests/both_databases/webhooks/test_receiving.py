@@ -25,6 +25,7 @@ from landed.db.tables import (
 from landed.inbox import retention
 from landed.inbox.asgi import STATUSES
 from landed.inbox.receiver import ReceiverLimits, disposition_name
+from landed.inbox.registry import sources_of
 from landed.inbox.signatures import StandardScheme
 from landed.providers import StandardWebhooks, Stripe
 from tests.both_databases.conftest import LedgerDb
@@ -360,7 +361,7 @@ async def test_event_older_than_the_replay_floor_is_rejected(ledger_db: LedgerDb
         assert (await at.post(at.cloudevent("e1", time=old))).status_code == 200
         ledger_db.transact(
             lambda conn: retention.raise_floor(
-                conn, at.runtime.registry.sources["shop"], now_us - DAY_US
+                conn, sources_of(at.runtime.registry)["shop"], now_us - DAY_US
             )
         )
         refused = await at.post(at.cloudevent("e2", time=old))

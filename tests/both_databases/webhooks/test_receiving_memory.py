@@ -11,6 +11,7 @@ from sqlalchemy import func, select, update
 from landed.db.database import WorkerDatabase
 from landed.db.tables import incidents, receipts
 from landed.inbox import retention
+from landed.inbox.registry import routes_of, sources_of
 from landed.ops import audit as actions
 from landed.ops.audit import Action
 from landed.ops.worker import LOADERS
@@ -108,7 +109,7 @@ async def test_quarantined_event_is_retained_until_it_is_resolved(ledger_db: Led
         erase(ledger_db, policy)
         assert levels(ledger_db) == {0: 1, 2: 1}, "the parked one is not touched at any age"
     async with door(ledger_db, types=[TYPE, "later"]) as at:
-        source_config = at.runtime.registry.sources["shop"]
+        source_config = sources_of(at.runtime.registry)["shop"]
         receipt_id = parked.headers["landed-receipt"]
 
         def release(conn):
@@ -119,7 +120,7 @@ async def test_quarantined_event_is_retained_until_it_is_resolved(ledger_db: Led
                 ),
                 UUID(receipt_id),
                 source_config=source_config,
-                routes=at.runtime.registry.routes("shop"),
+                routes=routes_of(at.runtime.registry, "shop"),
             )
 
         ledger_db.transact(release)

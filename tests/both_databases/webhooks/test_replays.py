@@ -24,6 +24,7 @@ from landed.db.tables import effects as effect_rows
 from landed.db.tables import quarantine, queue, receipts
 from landed.effects.models import Ambiguous, Success
 from landed.inbox import retention, runs
+from landed.inbox.registry import sources_of
 from landed.inbox.source import Source
 from landed.ops.dry_run import preview
 from landed.ops.replay import DeliveryFile, ReceiptList, RunContext, run_replay, step
@@ -376,7 +377,7 @@ def test_replay_yields_to_waiting_live_events(shop: Shop):
 
 
 def test_replay_rejects_events_older_than_the_replay_floor(shop: Shop):
-    producer = shop.landed.runtime.registry.sources["shop"]
+    producer = sources_of(shop.landed.runtime.registry)["shop"]
     now_us = shop.landed.runtime.app_context.now_us()
     shop.db.transact(lambda conn: retention.raise_floor(conn, producer, now_us - DAY_US))
     body = json.dumps(

@@ -23,6 +23,7 @@ from landed._internal.fingerprint import canonical_json
 from landed._internal.task_errors import PayloadMismatchError
 from landed.db.tables import contracts, effects
 from landed.effects.contracts import Contract, Tombstone
+from landed.effects.registry import effects_of
 from landed.inbox.classification import Invalid
 from landed.inbox.source import check_of
 from landed.outbox.sinks import LogSink
@@ -119,7 +120,7 @@ async def test_contracts_are_remembered_and_old_ones_found_again(ledger_db: Ledg
         known.append(api.contract)
         await landed.start()
         await landed.close()
-    assert landed.runtime.registry.contracts == {one.digest(): one for one in known}
+    assert effects_of(landed.runtime.registry).contracts == {one.digest(): one for one in known}
     with ledger_db.engine.connect() as conn:
         assert len(conn.execute(select(contracts)).all()) == 2
 

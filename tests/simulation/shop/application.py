@@ -29,6 +29,7 @@ from landed import (
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.db.connection import AppContext
 from landed.effects.context import WorkerContext
+from landed.inbox.registry import sources_of
 from landed.ops.worker import Worker, create_loops
 from landed.outbox import OutgoingMessage, SendResult
 from landed.providers import CloudEvents
@@ -202,8 +203,8 @@ class Shop:
         # Hours instead of weeks, so that erasure happens within a run.
         registry = runtime.registry
         registry.installation = INSTALLATION
-        for name, producer in registry.sources.items():
-            registry.sources[name] = replace(
+        for name, producer in sources_of(registry).items():
+            sources_of(registry)[name] = replace(
                 producer, retry_s=PRODUCER_RETRY_S, transit_s=PRODUCER_TRANSIT_S
             )
         self.landed.runtime.load_secrets({})

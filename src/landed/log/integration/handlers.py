@@ -26,6 +26,7 @@ from landed.inbox import receipts
 from landed.inbox.classification import AcceptedEvent, EventType, Invalid, SchemaCheck, SourceConfig
 from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
 from landed.inbox.receipts import NewReceipt, new_receipt, store_receipts
+from landed.inbox.registry import add_source, routes_of, sources_of
 from landed.inbox.source import check_of, check_strings
 from landed.log.aggregates.base import (
     Aggregate,
@@ -188,12 +189,13 @@ class AggregateHandlers:
     def _declare(self, registry: Registry) -> None:
         """Add the source, its handlers and the feed follower to a registry."""
         types = {one.event_type for one in self._handlers}
-        registry.add_source(
+        add_source(
+            registry,
             SourceConfig(
                 namespace=SOURCE,
                 types={name: EventType(name=name, validate=self._validate) for name in types},
                 order_by=lambda event: event.subject,
-            )
+            ),
         )
         for one in self._handlers:
             call = self._runtime.wrap_handler(one.function, one.function.call)
@@ -358,9 +360,9 @@ class _FeedFollower:
         kinds = {self._names.aggregate(kind, "").type: kind for kind in prefixes}
         build = partial(
             new_receipt,
-            source_config=self._registry.sources[SOURCE],
+            source_config=sources_of(self._registry)[SOURCE],
             verified=Verified(namespace=SOURCE, key_id=f"log:{info.log_id}", method="log"),
-            routes=self._registry.routes(SOURCE),
+            routes=routes_of(self._registry, SOURCE),
         )
         for entry in entries:
             for event in _read_events(entry, kinds.get(entry.key.type)):

@@ -1,0 +1,57 @@
+"""The effects' section of the registry."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from landed._internal.errors import ConfigurationError
+from landed.effects.contracts import Contract
+from landed.worker.registry import Registry
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
+
+
+@dataclass(slots=True)
+class EffectRegistry:
+    """An application's effects, their providers and their contracts."""
+
+    recipients: dict[str, Contract] = field(default_factory=dict)
+    """The contract of each provider that effects write to."""
+    effect_types: dict[tuple[str, str], Effect[Any]] = field(default_factory=dict)
+    """By (recipient, name)."""
+    contracts: dict[bytes, Contract] = field(default_factory=dict)
+    """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
+
+    def effect_types_of(self, recipient: str) -> list[Effect[Any]]:
+        """Return the effects of one recipient."""
+        return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
+
+    def freeze(self) -> None:
+        """Validate the contracts, and index them by digest."""
+        for recipient, contract in self.recipients.items():
+            for event in contract.evidence_events:
+                if (recipient, event.proves) not in self.effect_types:
+                    raise ConfigurationError(
+                        f"Api {recipient}: its event {event.type} proves {event.proves!r}, but it has no "
+                        "such effect. Set proves= to the name of one"
+                    )
+        for effect in self.effect_types.values():
+            self.contracts[effect.contract.digest()] = effect.contract
+
+
+def effects_of(registry: Registry) -> EffectRegistry:
+    """Return the effects' section of a registry."""
+    return registry.section(EffectRegistry)
+
+
+def add_effect_type(registry: Registry, effect: Effect[Any], warnings: tuple[str, ...]) -> None:
+    """Register an effect, with the warnings about its contract."""
+    section, name = effects_of(registry), (effect.recipient, effect.name)
+    if name in section.effect_types:
+        raise ConfigurationError(f"Effect {'.'.join(name)} is declared twice. Rename one of them.")
+    if not section.effect_types:
+        registry.on_freeze.append(section.freeze)
+    section.effect_types[name] = effect
+    registry.warnings += [f"{effect.recipient}: {warning}" for warning in warnings]

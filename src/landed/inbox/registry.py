@@ -1,0 +1,39 @@
+"""The inbox's section of the registry."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from landed._internal.errors import ConfigurationError
+from landed.inbox.classification import SourceConfig
+from landed.inbox.events import DeliveredEvent
+from landed.worker.registry import Registry
+
+
+class _Sources(dict[str, SourceConfig]):
+    pass
+
+
+def sources_of(registry: Registry) -> dict[str, SourceConfig]:
+    """Return the registered sources, by name."""
+    return registry.section(_Sources)
+
+
+def add_source(registry: Registry, source_config: SourceConfig) -> None:
+    """Register a source."""
+    sources = sources_of(registry)
+    if source_config.namespace in sources:
+        raise ConfigurationError(
+            f"Source {source_config.namespace} is declared twice. Rename one of them."
+        )
+    sources[source_config.namespace] = source_config
+
+
+def routes_of(registry: Registry, namespace: str) -> Callable[[DeliveredEvent], tuple[str, ...]]:
+    """Return a function that names this process's handlers for an event of one source."""
+
+    def routes(event: DeliveredEvent) -> tuple[str, ...]:
+        handlers = registry.handlers_for(namespace, event.type, event.schema_version)
+        return tuple(handler.name for handler in handlers)
+
+    return routes
