@@ -52,13 +52,12 @@ class NewIncident:
 
 
 def cause_digest(*parts: str) -> str:
-    """Return an id for a common cause of incidents, such as a function and the line where it fails."""
+    """Return an id for a common cause of incidents, such as one line of a function."""
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:12]
 
 
 def open_incident(db: AppConnection, incident: NewIncident) -> bool:
-    """Open an incident and enqueue its alert, unless the subject already has an open one of this
-    kind.
+    """Open an incident and enqueue its alert, unless the subject has an open one of this kind.
 
     Incidents with one cause share an alert, which is repeated at the 1st, 10th, 100th incident and
     so on.
@@ -130,9 +129,7 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
 
 
 def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
-    """Move a subject's open incidents to the subject that retries its work, and mark them as
-    retrying.
-    """
+    """Move a subject's open incidents to the subject that retries its work."""
     conn.execute(
         update(incidents)
         .where(IS_OPEN, incidents.c.subject_id == str(subject_id))

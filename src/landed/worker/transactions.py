@@ -219,9 +219,7 @@ def commit_session(session: Session, conn: Connection) -> None:
 
 
 def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
-    """Make a session use ``conn`` instead of its ``own`` engine, even if its class ignores
-    ``bind``.
-    """
+    """Make a session use ``conn`` for its ``own`` engine, even if its class ignores ``bind``."""
     chosen = session.get_bind
 
     def get_bind(*given: Any, **named: Any) -> Connection:
@@ -256,9 +254,7 @@ def attach_tx(session: Session, tx: Tx) -> None:
 
 
 def attached_tx(session: Session) -> Tx | None:
-    """Return the handler's transaction of a session, or ``None`` if the application opened the
-    session.
-    """
+    """Return the transaction of a handler's session, or ``None`` for any other session."""
     found = session.info.get(_TX)
     return found if isinstance(found, Tx) else None
 

@@ -627,7 +627,7 @@ def test_replay_at_its_effect_limit_is_paused_and_its_task_stays_queued(ledger_d
             assert runs.load(conn, replay_id)["state"] == "paused"
             assert len(conn.execute(select(effects)).all()) == 1
         left = [row for row in made.outbox() if row.kind == "handle" and row.state == "queued"]
-        assert [(row.attempts, "may cause no more" in row.last_error) for row in left] == [
+        assert [(row.attempts, "limit of new effects" in row.last_error) for row in left] == [
             (0, True)
         ]
 

@@ -151,8 +151,8 @@ def scalar(db: LedgerDb, query: str) -> Any:
 async def drained(db: LedgerDb, worker: Any) -> None:
     """Wait until the queue is empty and the dispatcher has found that out."""
     signal = worker._worker_run.dispatcher
-    await until(lambda: not any(getattr(loop, "held", None) for loop in worker.agents))
     await until(lambda: scalar(db, "SELECT count(*) FROM landed.landed_queue") == 0)
+    await until(lambda: not any(getattr(loop, "held", None) for loop in worker.agents))
     await until(lambda: signal._timer is None and signal.next._waiters)
 
 
