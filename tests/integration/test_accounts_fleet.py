@@ -205,7 +205,7 @@ def test_an_address_beyond_loopback_is_served_once_the_caller_is_known():
 
 def test_a_missing_extra_is_one_sentence():
     program = (
-        "import sys; sys.modules['fastapi'] = None; from landed.cli.app import run; "
+        "import sys; sys.modules['fastapi'] = None; from demo.__main__ import main as run; "
         f"sys.exit(run(['accounts', '--log', 'memory:', '--client-id', '{CLIENT_ID}']))"
     )
     ended = subprocess.run(

@@ -160,7 +160,7 @@ def test_a_replica_that_disagrees_is_refused_and_both_values_are_named(
     first = ["accounts", "--listen", "127.0.0.1:0", "--log", f"landed://127.0.0.1:{fleet.log.port}"]
     same = [*first, "--projection", base.url, "--client-id"]
     for flags, words in (
-        ([CLIENT_ID, "--window", "60"], ("60.0 here", "90.0 there", "--accept-config")),
+        ([CLIENT_ID, "--window", "60"], ("60.0 here", "90.0 in the database", "--accept-config")),
         ([CLIENT_ID.replace("1", "2")], ("clientId", CLIENT_ID)),
     ):
         ended = run_to_end(*same, *flags)

@@ -39,8 +39,10 @@ async def test_a_projection_behind_a_pooler_keeps_nothing_in_a_session(
                 await met(one)
             for version in range(1, 31):
                 one, other = both[version % 2], both[(version + 1) % 2]
-                answers = ((version, 9e4),)
-                await one.record([step(base=version - 1, version=version, answers=answers)])
+                results = ((version, 9e4),)
+                await one.record(
+                    [step(base=version - 1, version=version, recorded_results=results)]
+                )
                 view = await look(other, event=version)
                 assert (view.version, view.recorded is not None) == (version, True)
             with psycopg.connect(

@@ -40,7 +40,7 @@ class Outside:
         self.asked = 0
         self._dice = random.Random(7)
 
-    def answer(self, path: str, headers: Any, body: str) -> str | None:
+    def respond(self, path: str, headers: Any, body: str) -> str | None:
         self.asked += 1
         known = self.done[path].setdefault(headers["idempotency-key"], body)
         assert known == body, "a key belongs to one request"

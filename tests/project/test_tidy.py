@@ -53,7 +53,7 @@ def test_modules_and_functions_stay_readable() -> None:
     assert [] == [
         f"{path.relative_to(ROOT)}:{node.lineno} {node.name}: {length}"
         for path, node in functions()
-        if (length := (node.end_lineno or 0) - node.lineno - docstring_lines(node))
+        if (length := (node.end_lineno or 0) - node.body[0].lineno - docstring_lines(node))
         > FUNCTION_LINES_MAX
     ]
 

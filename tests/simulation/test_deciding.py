@@ -89,7 +89,7 @@ def test_a_rule_that_a_function_forgets_is_found_and_its_seed_told():
 def test_an_argument_that_nobody_can_make_is_named():
     def weigh(card: Card, by: complex) -> None: ...
 
-    with pytest.raises(ConfigurationError, match="say how by is made"):
+    with pytest.raises(ConfigurationError, match="Cannot generate values for the parameter by"):
         explore(weigh)
 
 

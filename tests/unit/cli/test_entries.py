@@ -29,7 +29,7 @@ def test_appended_events_are_read_listed_trimmed_and_deleted(tmp_path, capsys):
         )
     code, _, err = run(capsys, "append", url, KEY, "late", "--expect", 1)
     assert code == 1
-    assert "it is at 2" in err
+    assert "is at version 2" in err
     assert "Traceback" not in err
     code, out, _ = run(capsys, "read", url, KEY, "--json")
     assert [batch["events"][0]["value"] for batch in json.loads(out)] == [

@@ -171,7 +171,7 @@ def test_a_loop_that_never_waits_fails_the_run():
         while True:  # the point
             await asyncio.sleep(0)
 
-    with pytest.raises(testing.SimulationStuckError, match="without any time passing"):
+    with pytest.raises(testing.SimulationStuckError, match="without time passing"):
         testing.run(spins())
 
 
@@ -180,7 +180,7 @@ def test_a_run_that_goes_on_for_ever_fails_at_its_horizon():
         while True:  # the point
             await asyncio.sleep(1)
 
-    with pytest.raises(testing.SimulationStuckError, match="not over after"):
+    with pytest.raises(testing.SimulationStuckError, match="did not finish within"):
         testing.run(ticks(), horizon_s=100)
 
 

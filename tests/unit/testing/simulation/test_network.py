@@ -245,7 +245,7 @@ async def test_clients_are_closed_and_aborted_in_order():
 
 async def test_tls_and_ready_made_sockets_are_refused_by_name():
     loop = asyncio.get_running_loop()
-    with pytest.raises(NotImplementedError, match="TLS"):
+    with pytest.raises(NotImplementedError, match="ssl= and sock="):
         await loop.create_connection(asyncio.Protocol, "127.0.0.1", 7, ssl=True)
     with pytest.raises(ValueError, match="host and port"):
         await loop.create_connection(asyncio.Protocol)
