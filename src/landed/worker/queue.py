@@ -218,7 +218,7 @@ def _build_claim(parts: StatementParts) -> Select[Any]:
     columns = (column(name, queue_rows.c[name].type) for name in _CLAIMED)
     claimed = func.landed.landed_claim(*arguments).table_valued(*columns)
     is_task = and_(outbox.c.outbox_id == claimed.c.subject_id, claimed.c.queue == HANDLE_QUEUE)
-    skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)")
+    skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)", TEXT)
     return (
         select(claimed, outbox, skip_flush)
         .select_from(claimed.outerjoin(outbox, is_task))
@@ -239,7 +239,7 @@ def _claim_on_sqlite(
             request, name = requests[head.queue], head.task_name
             due = _DUE.execute(db, queue=head.queue, task_name=name, limit=request.limit_of(name))
             candidates.setdefault(head.queue, []).extend(
-                (rank, *row) for rank, row in enumerate(due.all(), request.held.get(name, 0))
+                (rank, row.ready_at, row.work_id) for rank, row in enumerate(due.all(), request.held.get(name, 0))
             )
     rows: list[Any] = []
     for queue, ranked in candidates.items():

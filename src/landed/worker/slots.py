@@ -68,7 +68,7 @@ class Slots:
         # Twice as many as can run, so that a free slot does not wait for a claim.
         prefetch = 2 * self._concurrency
         total = max(0, prefetch - sum(shared)) + min(len(shared), prefetch)
-        limits = {}
+        limits: dict[str, int] = {}
         for function, count_ in counts.items():
             if function.concurrency is not None:
                 room = max(0, function.concurrency - count_)

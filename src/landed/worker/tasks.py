@@ -390,7 +390,7 @@ def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
     """Make tasks due now and reset their attempts. Return how many were parked or queued."""
     count = 0
     for page in _pages(outbox_ids):
-        found = _RETRY.execute(db.conn, ids=page).all()
+        found: Sequence[Any] = _RETRY.execute(db.conn, ids=page).all()
         task_queue.make_due(db, OUTBOX, [row.outbox_id for row in found])
         entries = [
             task_queue.QueueEntry(queue_of(kind, destination), OUTBOX, id, task_name=destination)
