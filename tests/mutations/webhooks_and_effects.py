@@ -87,7 +87,7 @@ def acknowledged_before_commit(swap: Swap) -> None:
     caught_by="an_acknowledged_event_is_handled_once",
 )
 def receipt_without_outbox(swap: Swap) -> None:
-    swap(receipts, "enqueue", lambda db, stored, positions: [])
+    swap(receipts, "enqueue", lambda db, stored, positions, *others: outbox.add(db, [], *others))
 
 
 @_rule(

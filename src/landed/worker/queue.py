@@ -239,7 +239,8 @@ def _claim_on_sqlite(
             request, name = requests[head.queue], head.task_name
             due = _DUE.execute(db, queue=head.queue, task_name=name, limit=request.limit_of(name))
             candidates.setdefault(head.queue, []).extend(
-                (rank, row.ready_at, row.work_id) for rank, row in enumerate(due.all(), request.held.get(name, 0))
+                (rank, row.ready_at, row.work_id)
+                for rank, row in enumerate(due.all(), request.held.get(name, 0))
             )
     rows: list[Any] = []
     for queue, ranked in candidates.items():
