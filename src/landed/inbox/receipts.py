@@ -393,7 +393,7 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
     }
     positions = {id: a.position for id, a in stored if id in keys and a.position is not None}
     keys = {id: key for id, key in keys.items() if id not in positions}
-    numbers = tasks.next_seqs(db.conn, Counter(keys.values()))
+    numbers = tasks.next_seqs(db, Counter(keys.values()))
     for receipt_id, key in keys.items():
         positions[receipt_id] = Position(*key, numbers[key])
         numbers[key] += 1

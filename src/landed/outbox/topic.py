@@ -129,7 +129,7 @@ class Topic:
     def _store(self, tx: Tx, type: str, body: bytes, key: str | None) -> UUID:
         message_id, order_seq = tx.db.new_id(), None
         if key is not None:
-            order_seq = tasks.next_seq(tx.conn, domain=f"{self.name}:{_DOMAIN}", key=key)
+            order_seq = tasks.next_seq(tx.db, domain=f"{self.name}:{_DOMAIN}", key=key)
         message = tasks.OutboxMessage(
             kind="event",
             destination=self.name,

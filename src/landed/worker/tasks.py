@@ -192,36 +192,38 @@ _ROWS: Final = Prepared(
 # --- Order keys -----------------------------------------------------------------------------------
 
 
-def next_seq(conn: Connection, *, domain: str, key: str) -> int:
+def next_seq(db: AppConnection, *, domain: str, key: str) -> int:
     """Return the next sequence number of an order key, and lock the key until the commit.
 
     The numbers of one key therefore have no gaps and follow the order of commits.
     """
-    return next_seqs(conn, {(domain, key): 1})[domain, key]
+    return next_seqs(db, {(domain, key): 1})[domain, key]
 
 
 def next_seqs(
-    conn: Connection, counts: Mapping[tuple[str, str], int]
+    db: AppConnection, counts: Mapping[tuple[str, str], int]
 ) -> dict[tuple[str, str], int]:
     """Reserve consecutive numbers for several order keys, and return the first of each.
 
     ``counts`` has the number to reserve, at least 1, by (domain, key).
     """
-    if not counts:
-        return {}
-    statement = insert_into(conn, order_heads).values(
-        [
-            {"order_domain": domain, "order_key": key, "last_seq": count}
-            for (domain, key), count in sorted(counts.items())  # one lock order prevents deadlocks
-        ]
-    )
-    heads = conn.execute(
-        statement.on_conflict_do_update(
-            index_elements=["order_domain", "order_key"],
-            set_={"last_seq": order_heads.c.last_seq + statement.excluded.last_seq},
-        ).returning(order_heads.c.order_domain, order_heads.c.order_key, order_heads.c.last_seq)
-    )
+    wanted = [
+        {"order_domain": domain, "order_key": key, "last_seq": count}
+        for (domain, key), count in sorted(counts.items())  # one lock order prevents deadlocks
+    ]
+    heads = _RESERVE.returned(db, wanted)
     return {(domain, key): last - counts[domain, key] + 1 for domain, key, last in heads}
+
+
+def _build_reserve(each: StatementParts) -> Any:
+    statement = each.insert(order_heads)
+    return statement.on_conflict_do_update(
+        index_elements=["order_domain", "order_key"],
+        set_={"last_seq": order_heads.c.last_seq + statement.excluded.last_seq},
+    ).returning(order_heads.c.order_domain, order_heads.c.order_key, order_heads.c.last_seq)
+
+
+_RESERVE: Final = Each(_build_reserve, order_domain=TEXT, order_key=TEXT, last_seq=NUMBER)
 
 
 def queue_of(kind: str, destination: str) -> str:

@@ -127,7 +127,7 @@ def test_a_rolled_back_transaction_leaves_nothing_at_all(ledger_db):
         before = worker_lives.counts(conn)
     with ledger_db.engine.connect() as conn, conn.begin() as transaction:
         effects.request(ledger_db.on(conn), worker_lives.intent("k", order=ordered()))
-        outbox.next_seq(conn, domain="d", key="k")
+        outbox.next_seq(ledger_db.on(conn), domain="d", key="k")
         transaction.rollback()
     with ledger_db.engine.connect() as conn:
         assert worker_lives.counts(conn) == before
@@ -136,13 +136,13 @@ def test_a_rolled_back_transaction_leaves_nothing_at_all(ledger_db):
 def test_a_rolled_back_savepoint_takes_its_effects_and_numbers_with_it(ledger_db):
     app_context = ledger_db.app_context
     with ledger_db.engine.begin() as conn:
-        one = outbox.next_seq(conn, domain="d", key="k")
+        one = outbox.next_seq(ledger_db.on(conn), domain="d", key="k")
         kept = effects.request(app_context.on(conn), worker_lives.intent("kept", order=ordered()))
         inner = conn.begin_nested()
-        outbox.next_seq(conn, domain="d", key="k")
+        outbox.next_seq(ledger_db.on(conn), domain="d", key="k")
         effects.request(app_context.on(conn), worker_lives.intent("gone", order=ordered()))
         inner.rollback()
-        two = outbox.next_seq(conn, domain="d", key="k")
+        two = outbox.next_seq(ledger_db.on(conn), domain="d", key="k")
         after = effects.request(app_context.on(conn), worker_lives.intent("after", order=ordered()))
     with ledger_db.engine.connect() as conn:
         keys = conn.execute(select(effect_rows.c.effect_key)).scalars().all()
