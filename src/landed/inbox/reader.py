@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import secrets
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing, suppress
@@ -11,15 +12,24 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, NamedTuple, Protocol
 
+from sqlalchemy import func, select
+
 from landed._internal.errors import StorageError
 from landed.db.connection import AppConnection
+from landed.db.tables import queue
 from landed.effects.context import WorkerContext
 from landed.inbox.receipts import NewReceipt, store_receipts
 from landed.worker import brokers
+from landed.worker.tasks import HANDLE_QUEUE
 
 SILENCE_S: Final = 30.0
 """A reader that yields nothing for this long is closed and started again."""
 RETRY_S: Final = 1.0
+BACKLOG_MAX: Final = 2000
+"""Reading slows down while more tasks of the inbox than this wait in the database."""
+THROTTLE_S: Final = 1.0
+_THROTTLE_ROUNDS: Final = 10
+_COUNTED_MAX: Final = 50_000
 _EMPTY_BATCHES_MAX: Final = 5
 _CHUNK_RECEIPTS: Final = 500
 _CHUNK_BYTES: Final = 8 * 1024 * 1024
@@ -105,6 +115,8 @@ class ReaderLoop:
         self._to_receipts = to_receipts
         self._notify = notify
         self._context = context
+        handlers = [one for one in context.registry.handlers.values() if one.namespace == name]
+        self._task_names = [task for handler in handlers for task in handler.destinations]
         self._owner = f"{context.worker}/{secrets.token_hex(4)}"
         self._supervisor: asyncio.Task[None] | None = None
         self._progress = asyncio.Event()
@@ -194,6 +206,27 @@ class ReaderLoop:
                 empty_batches = 0 if messages else empty_batches + 1
                 is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if lag else 1)
                 self._report(brokers.Status(lag=lag), is_idle=is_idle)
+                if messages and lag != 0:
+                    await self._wait_for_handlers()
+
+    async def _wait_for_handlers(self) -> None:
+        """Leave a backlog at the broker while the handlers are catching up.
+
+        The wait ends as soon as they make no progress, so that blocked keys never stop the other keys.
+        """
+        previous = math.inf
+        with suppress(StorageError):
+            for _ in range(_THROTTLE_ROUNDS):
+                count = await self._context.database.query(self._count_backlog)
+                if not BACKLOG_MAX < count < previous:
+                    return
+                previous = count
+                await asyncio.sleep(THROTTLE_S)
+
+    def _count_backlog(self, db: AppConnection) -> int:
+        is_ours = queue.c.queue == HANDLE_QUEUE, queue.c.task_name.in_(self._task_names)
+        rows = select(queue.c.task_name).where(*is_ours).limit(_COUNTED_MAX).subquery()
+        return db.conn.execute(select(func.count()).select_from(rows)).scalar_one()
 
     async def _store(self, messages: Sequence[Message]) -> None:
         """Commit the receipts of a batch. While the database fails, hold the batch and retry (rule BR4)."""

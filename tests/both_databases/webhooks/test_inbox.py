@@ -284,6 +284,26 @@ async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(
     assert (seen, broker.connections, broker.acknowledged) == ([0] * 4, 1, 1)
 
 
+@on_sqlite
+@pytest.mark.parametrize(("backlogs", "waits"), [([2], 0), ([9, 5, 2], 2), ([9, 9], 1)])
+async def test_reading_waits_for_busy_handlers_but_not_for_blocked_ones(
+    ledger_db, monkeypatch, backlogs, waits
+):
+    monkeypatch.setattr(reader_module, "BACKLOG_MAX", 2)
+    monkeypatch.setattr(reader_module, "THROTTLE_S", 0)
+    broker, seen = Memory(*(structured(id) for id in "abc")), []
+    count = reader_module.ReaderLoop._count_backlog
+
+    def scripted(self, db):
+        seen.append((count(self, db), broker.acknowledged))
+        return backlogs[len(seen) - 1]
+
+    monkeypatch.setattr(reader_module.ReaderLoop, "_count_backlog", scripted)
+    async with Warehouse(ledger_db, broker) as shop:
+        await shop.landed.worker(queues=["inbox"]).run_until_idle()
+    assert (seen, broker.acknowledged) == ([(3, 0)] * (waits + 1), 3)
+
+
 async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(
     ledger_db, monkeypatch
 ):
