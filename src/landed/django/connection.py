@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import logging
+import selectors
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -208,8 +209,15 @@ def _set_autocommit(wrapper: Wrapper, autocommit: bool) -> None:
 
 
 def _replace_if_closed(connection: _Owned, *_: object) -> None:
-    if connection.wrapper.connection is not connection.real:  # application code closed it
+    is_replaced = connection.wrapper.connection is not connection.real  # application code closed it
+    if is_replaced or getattr(connection.real, "closed", False):
         raise DisconnectionError
+    if connection.wrapper.vendor == "postgresql":
+        # An idle connection has input once the server has ended it. Checking needs no round trip.
+        with selectors.DefaultSelector() as selector:
+            selector.register(connection.real.fileno(), selectors.EVENT_READ)
+            if selector.select(0):
+                raise DisconnectionError
 
 
 class _Proxy:

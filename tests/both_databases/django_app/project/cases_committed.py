@@ -255,7 +255,7 @@ def test_a_deadlock_does_not_use_up_a_retry():
 
 
 @pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
-def test_a_lost_connection_gives_a_503_and_is_replaced(client, monkeypatch):
+def test_a_connection_that_was_lost_while_idle_causes_no_503(client, monkeypatch):
     monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: None)  # it might notice first
     deliver("trial", how="fine", order=new_order())
     with connection.cursor() as cursor:
@@ -265,7 +265,7 @@ def test_a_lost_connection_gives_a_503_and_is_replaced(client, monkeypatch):
         )
     headers, body = signed("trial", how="fine", order=new_order())
     post = partial(client.post, "/landed/stripe", body, "application/json", headers=headers)
-    assert [post().status_code for _ in range(2)] == [503, 200]
+    assert [post().status_code for _ in range(2)] == [200, 200]
     work()
     assert count("fine") == 2
 
