@@ -37,7 +37,7 @@ _LOGGER: Final = logging.getLogger("landed")
 _ORM_READ: Final = re.compile(r'\(*SELECT .* FROM \(*(SELECT |")', re.DOTALL)
 """Raw SQL such as ``SELECT function()`` may write, so it does not match."""
 _ROW_LOCK: Final = re.compile(r" FOR (NO KEY )?UPDATE\b")
-_WRITE: Final = re.compile(r"\s*(INSERT|UPDATE|DELETE)\b", re.IGNORECASE)
+WRITE: Final = re.compile(r"\s*(INSERT|UPDATE|DELETE)\b", re.IGNORECASE)
 _SAVEPOINT: Final = re.compile(r"(SAVEPOINT|RELEASE SAVEPOINT|ROLLBACK TO SAVEPOINT) (\S+)")
 _BYPASSING: Final = ("callproc", "copy", "copy_expert", "copy_from")
 """The cursor methods that can write, and that execute wrappers do not see."""
@@ -187,7 +187,7 @@ class DjangoFunction(OnceFunction):
     def _report_other_databases(self) -> Iterator[None]:
         def report(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
             alias = context["connection"].alias
-            if alias not in self._reported_aliases and _WRITE.match(str(sql)):
+            if alias not in self._reported_aliases and WRITE.match(str(sql)):
                 self._reported_aliases.add(alias)
                 _LOGGER.warning(
                     "%s writes to the database %r, but its idempotency key is in %r, so a retry after "

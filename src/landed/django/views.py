@@ -9,9 +9,10 @@ from __future__ import annotations
 import functools
 import inspect
 import json
+import logging
 import traceback
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, Final, cast
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
@@ -35,17 +36,18 @@ from django.utils.module_loading import import_string
 from django.views import View
 
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected
-from landed.django.once import DjangoFunction
+from landed.django.once import WRITE, DjangoFunction
 from landed.django.requests import fingerprint_request, read_form_keys
 from landed.idempotency.checks import dependency_of, stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import is_anonymous
 from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, IdempotencyError, RejectionReason
 from landed.idempotency.once import OnceFunction, Options
-from landed.idempotency.transaction import IdempotentRequest, is_transient
+from landed.idempotency.transaction import IdempotentRequest, Result, is_transient
 
 Caller = Callable[..., Any] | str
 
+_LOGGER: Final = logging.getLogger("landed")
 _HANDLER_OF_HOOK: Final = {
     "perform_create": "create",
     "perform_update": "update",
@@ -60,7 +62,12 @@ _CLIENT_ERRORS: Final = (
     SuspiciousOperation,
     MultiPartParserError,
 )
-_ACTIVE: Final = "_landed_is_active"
+_ACTIVE: Final = "_landed_active"
+"""On a request: the idempotent function that is handling it."""
+_USED_KEY: Final = "_landed_used_key"
+"""On a request: the scope and key under which a view has responded to it."""
+_PROTECTED: Final = "_landed_is_protected"
+"""On a decorated view. ``functools.wraps`` copies it to the decorators above."""
 _OPERATION: Final = "_landed_operation"
 _CHECKED: Final = "landed-checked-object"
 """Stored with the response and never sent: an object whose permissions the original request checked."""
@@ -91,9 +98,11 @@ def is_view(once: OnceFunction) -> bool:
         return False
     if first.annotation in (first.empty, Any) or isinstance(first.annotation, str):
         return first.name == "request"
-    packages = {
-        kind.__module__.partition(".")[0] for kind in getattr(first.annotation, "__mro__", ())
-    }
+    return _is_framework_class(first.annotation)
+
+
+def _is_framework_class(kind: object) -> bool:
+    packages = {base.__module__.partition(".")[0] for base in getattr(kind, "__mro__", ())}
     return not packages.isdisjoint({"django", "rest_framework"})
 
 
@@ -111,8 +120,15 @@ def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) ->
     def view(*args: Any, **given: Any) -> Any:
         if find_request(args, given) is not None:
             return respond(once, caller, function, args, given)
-        if args and isinstance(args[0], View) and not callable(once.key):
-            raise _not_a_handler(function)
+        if not callable(once.key):
+            if args and once.parameters[0].name == "self" and _is_framework_class(type(args[0])):
+                raise _not_a_handler(function)
+            if isinstance(once, DjangoFunction):
+                _warn(
+                    f"{once.stable_name} was called without a request, so @landed.once has no key and "
+                    "does not protect it. Derive a key from its arguments, such as "
+                    "@landed.once(key=lambda order: order), or decorate the view that calls it."
+                )
         return direct(once, args, given)
 
     async def async_view(*args: Any, **given: Any) -> Any:
@@ -121,6 +137,7 @@ def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) ->
     wrapper: Any = functools.wraps(function)(async_view if iscoroutinefunction(function) else view)
     # django-ninja would resolve string annotations in this module.
     wrapper.__signature__ = once.signature
+    vars(wrapper)[_PROTECTED] = True
     others = getattr(function, "_ninja_contribute_to_operation", [])
     wrapper._ninja_contribute_to_operation = [_record_operation, *others]
     return cast("Callable[..., Any]", wrapper)
@@ -139,6 +156,7 @@ def decorate_method(
     """
     if getattr(function, "__qualname__", "") == "_update_method_wrapper.<locals>.dummy":
         declare(function, options)  # only to validate the options
+        vars(function)[_PROTECTED] = True
         return function
     found: Any = inspect.unwrap(function, stop=lambda each: isinstance(each, functools.partial))
     if not (hasattr(found, "__wrapped__") and inspect.ismethod(found.func)):
@@ -197,6 +215,7 @@ class _Hook:
             return once.function(view, *args, **given)
 
         handler.__name__ = handler_name
+        vars(handler)[_PROTECTED] = True
         setattr(owner, handler_name, handler)
         setattr(owner, name, hook)
 
@@ -204,6 +223,11 @@ class _Hook:
 def _check_order(function: Callable[..., Any]) -> None:
     name = getattr(function, "__name__", "view")
     is_operation = type(getattr(function, "__self__", None)).__module__ == "ninja.operation"
+    if isinstance(function, type):
+        raise ConfigurationError(
+            f"@landed.once cannot decorate the class {name}. Write it on the handler, or write "
+            '@method_decorator(landed.once, name="dispatch") on the class.'
+        )
     if is_operation or hasattr(function, "_ninja_operation"):
         fix = "Write @landed.once directly below @api.post(...), without decorate_view."
     elif view_class := getattr(function, "cls", None) or getattr(function, "view_class", None):
@@ -269,12 +293,17 @@ def respond(
         view = args[0]
     raw, is_orm = _unwrap(request), isinstance(once, DjangoFunction)
     # A protected handler may call another, as partial_update calls update.
-    if is_orm and (request.method in SAFE_METHODS or vars(raw).get(_ACTIVE)):
+    if is_orm and (outer := vars(raw).get(_ACTIVE)):
+        _check_nesting(outer, once)
         return function(*args, **given)
+    if isinstance(once, DjangoFunction) and request.method in SAFE_METHODS:
+        with _report_safe_writes(once, raw):
+            return function(*args, **given)
     if view is not None and function.__name__ == "dispatch":
         _protect_handler(once, caller, view, request.method.lower())
         return function(*args, **given)
     _check_order(function)
+    _report_overrides(view, function.__name__, request.method.lower())
     kind = (
         _RestExchange
         if raw is not request
@@ -300,13 +329,72 @@ def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str)
     """Protect the handler instead of ``dispatch``, which also runs the access checks."""
     if not any(hasattr(view, each) for each in ("post", "put", "patch", "delete", "get")):
         raise _not_a_handler(view.dispatch)
-    if method in view.http_method_names and (handler := getattr(view, method, None)):
+    handler = getattr(view, method, None) if method in view.http_method_names else None
+    if handler is None or hasattr(handler, _PROTECTED):  # its own options apply
+        return
 
-        @functools.wraps(handler)
-        def protected(*args: Any, **given: Any) -> Any:
-            return respond(once, caller, handler, args, given, view)
+    @functools.wraps(handler)
+    def protected(*args: Any, **given: Any) -> Any:
+        return respond(once, caller, handler, args, given, view)
 
-        setattr(view, method, protected)
+    vars(protected)[_PROTECTED] = True
+    setattr(view, method, protected)
+
+
+def _check_nesting(outer: OnceFunction, inner: OnceFunction) -> None:
+    """Reject an inner view with a protection that the outer view does not give it."""
+    if inner.store is not outer.store:
+        option = "Landed object"
+    elif inner.key not in ("optional", outer.key) and (
+        callable(inner.key) or outer.key == "optional"
+    ):
+        option = "key="
+    elif inner.fence not in (None, outer.fence):
+        option = "fence="
+    else:
+        return
+    raise ConfigurationError(
+        f"{inner.stable_name} runs inside {outer.stable_name}, which is idempotent too, so its own "
+        f"{option} cannot apply. Remove @landed.once from one of them, or give both the same {option}."
+    )
+
+
+def _report_overrides(view: Any, name: str, method: str) -> None:
+    """Warn if the application's own handler is around the protected method, because a retry runs it."""
+    for handler in (getattr(view, method, None), getattr(view, name, None)):
+        if handler is None or hasattr(handler, _PROTECTED):
+            return
+        found = inspect.unwrap(handler)
+        if str(found.__module__).partition(".")[0] not in ("django", "rest_framework"):
+            _warn(
+                f"{found.__qualname__} calls the idempotent method {name}, but its own code runs again "
+                "on every retry, outside the transaction. Add @landed.once to it."
+            )
+            return
+
+
+def _report_safe_writes(once: DjangoFunction, raw: HttpRequest) -> AbstractContextManager[None]:
+    """Warn if a request that passes through has a key and writes, as a payment's return URL may."""
+    has_key = callable(once.key) or "Idempotency-Key" in raw.headers
+    if once.is_async or not (has_key or once.function.__name__ == "get"):
+        return nullcontext()
+
+    def report(execute: Any, sql: Any, *rest: Any) -> Any:
+        if WRITE.match(str(sql)):
+            _warn(
+                f"{once.stable_name} writes during a {raw.method} request, which @landed.once does not "
+                "protect. Move the write into a function that takes no request, and decorate that "
+                "function with @landed.once(key=lambda order: order)."
+            )
+        return execute(sql, *rest)
+
+    return cast("AbstractContextManager[None]", connections[once.alias].execute_wrapper(report))
+
+
+@functools.cache
+def _warn(message: str) -> None:
+    """Log a warning once in each process."""
+    _LOGGER.warning("%s", message)
 
 
 def _unwrap(request: Any) -> Any:
@@ -335,16 +423,30 @@ class _Exchange:
         try:
             identity = self._identify(arguments)
             self._observe_object_checks()
-            vars(self._raw)[_ACTIVE] = True
+            vars(self._raw)[_ACTIVE] = once
             result = once.run(identity, given, self._render, self._render_error, **options)
         except Rejected as rejection:
             self._roll_back_other_databases()
             return self._send(self._reject(rejection))
         finally:
             vars(self._raw).pop(_ACTIVE, None)
+        self._check_first_use(identity, result)
         response = self._replay(result.response) if result.is_replayed else self._response
         response["Idempotent-Replayed"] = "true" if result.is_replayed else "false"
         return self._send(response)
+
+    def _check_first_use(self, identity: IdempotentRequest, result: Result) -> None:
+        """Keep a second operation of one request from being skipped as a retry of the first."""
+        # A test may pass one request object to a view twice, to simulate a retry.
+        if callable(self._once.key) or getattr(self._raw, "resolver_match", None) is None:
+            return
+        used = (identity.scope, identity.key)
+        if result.is_replayed and vars(self._raw).get(_USED_KEY) == used:
+            raise ConfigurationError(
+                f"{self._once.stable_name} did not run, because the same request has already used its "
+                "key for another idempotent call. Add @landed.once to the view that makes both calls."
+            )
+        vars(self._raw)[_USED_KEY] = used
 
     def is_atomic(self, alias: str) -> bool:
         """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
@@ -425,7 +527,8 @@ class _Exchange:
             return returned
         if isinstance(self._once, DjangoFunction):
             raise ValueError(  # noqa: TRY004  # as Django does
-                f"The view {self._once.stable_name} returned {type(returned).__name__}, not an HttpResponse."
+                f"The view {self._once.stable_name} returned {type(returned).__name__}, not an HttpResponse. "
+                "If it is not a view, do not pass it the request, and derive its key from its arguments."
             )
         return JsonResponse(returned, safe=False)
 

@@ -26,7 +26,7 @@ from django.utils.decorators import method_decorator
 from django.views import View, generic
 from ninja.decorators import decorate_view
 from ninja.testing import TestClient
-from rest_framework import parsers, serializers, viewsets
+from rest_framework import generics, parsers, serializers, viewsets
 from rest_framework.decorators import api_view, parser_classes
 from rest_framework.response import Response
 from rest_framework.views import APIView
@@ -38,6 +38,7 @@ from store.models import Row
 
 from landed import Aggregate, ConfigurationError, Landed, Rejected
 from landed import event as aggregate_event
+from landed.django.views import _warn
 
 pytestmark = pytest.mark.usefixtures("committed")
 ANN = {"X-Session": "ann", "X-Token": "ann"}
@@ -444,6 +445,7 @@ def ninja_operation():
         (lambda: landed.once(permission_required("store.add_row")(add)), "below @login_required"),
         (lambda: landed.once(api_view(["POST"])(add)), "below @api_view"),
         (lambda: landed.once(FormView.as_view()), "method_decorator"),
+        (lambda: landed.once(FormView), "cannot decorate the class"),
         (lambda: landed.once(ninja_operation()), "below @api.post"),
         (lambda: decorate_view(landed.once)(ninja_operation()), "without decorate_view"),
         (lambda: method_decorator(landed.once(key="never"), name="post")(FormView), "key= must be"),
@@ -459,6 +461,95 @@ def test_a_stream_is_rolled_back(route):
     with pytest.raises(ConfigurationError, match="stream"):
         send()
     assert names() == []
+
+
+# --- Code around a protected view ---------------------------------------------------------------
+
+
+@pytest.mark.parametrize("decorate", [lambda once: once, method_decorator])
+def test_the_options_of_a_handler_outrank_those_of_its_class(route, decorate):
+    @method_decorator(landed.once, name="dispatch")
+    class Pay(View):
+        @decorate(landed.once(key=lambda cart: cart))
+        def post(self, request, cart):
+            return add(request)
+
+    send = partial(route(Pay.as_view(), "<cart>"), url=f"/{uuid4().hex}")
+    assert summary(send(key="1"), send(key="2")) == [(201, "false"), (201, "true")]
+
+
+@pytest.mark.parametrize(
+    ("outer", "inner", "option"),
+    [
+        (landed.once, landed.once(key=lambda request: request.path), "key="),
+        (landed.once(key="optional"), landed.once, "key="),
+        (landed.once, landed.once(fence=lambda: ("a", 1)), "fence="),
+        (landed.once, Landed("other", using="other", caller="anonymous").once, "Landed object"),
+    ],
+)
+def test_the_options_of_an_inner_view_are_not_ignored(route, outer, inner, option):
+    view = inner(add)
+    with pytest.raises(ConfigurationError, match=f"its own {option}"):
+        route(outer(lambda request: view(request)))()  # noqa: PLW0108
+    assert names() == []
+
+
+def test_a_second_call_in_one_request_is_not_mistaken_for_a_retry(route):
+    one = landed.once(add)
+
+    def both(request):
+        one(request)
+        return one(request)
+
+    with pytest.raises(ConfigurationError, match="view that makes both calls"):
+        route(both)()
+    send = route(landed.once(both))
+    assert (summary(send(), send()), len(names())) == ([(201, "false"), (201, "true")], 3)
+
+
+@pytest.mark.parametrize("name", ["post", "create"])
+@pytest.mark.parametrize("is_decorated", [False, True])
+def test_an_override_that_a_retry_repeats_is_reported(route, caplog, name, is_decorated):
+    class Base(generics.CreateAPIView):
+        serializer_class = RowSerializer
+
+        @landed.once
+        def perform_create(self, serializer):
+            serializer.save()
+
+    def override(self, request):
+        add(request)
+        return getattr(Base, name)(self, request)
+
+    override.__name__ = name
+    view = type("Audited", (Base,), {name: landed.once(override) if is_decorated else override})
+    route(Base.as_view())({"name": "milk"})
+    assert "runs again" not in caplog.text
+    send, _ = route(view.as_view()), _warn.cache_clear()
+    assert summary(send({"name": "tea"}), send({"name": "tea"})) == [(201, "false"), (201, "true")]
+    assert (len(names()), caplog.text.count("runs again")) == ((3, 0) if is_decorated else (4, 1))
+
+
+def test_a_function_without_a_request_or_a_key_is_reported(route, caplog):
+    class Saving(RowSerializer):
+        @landed.once
+        def create(self, validated_data):
+            return super().create(validated_data)
+
+    with pytest.raises(ConfigurationError, match="does not receive the request"):
+        route(generics.CreateAPIView.as_view(serializer_class=Saving))({"name": "tea"})
+    landed.once(lambda name: Row.objects.create(name=name))("milk")
+    assert (names(), "does not protect it" in caplog.text) == (["milk"], True)
+
+
+def test_a_write_in_a_get_request_with_a_key_is_reported(route, caplog):
+    @landed.once(key=lambda request: request.GET["session"])
+    def paid(request):
+        return add(request) if request.GET else JsonResponse(names(), safe=False)
+
+    get = partial(route(paid), method="get", key=None)
+    assert (get().status_code, caplog.text) == (200, "")
+    assert (get({"session": "1"}).status_code, "during a GET" in caplog.text) == (201, True)
 
 
 # --- Transactions -------------------------------------------------------------------------------
