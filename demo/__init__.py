@@ -1,1 +1,1 @@
-"""``python -m demo``: a log server, two replicas, a balancer that can lose answers, and a page."""
+"""The interactive demo of lost responses and safe retries. Run it with ``python -m demo``."""

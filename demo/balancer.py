@@ -1,11 +1,13 @@
-"""A small HTTP balancer: round robin, one request a connection, and able to lose an answer.
+"""A small round-robin HTTP load balancer that can drop responses.
 
-A request goes to the next replica only if no connection was made. Once a byte of it was written, it is
-never sent again; if no answer comes, the client is told that the outcome is unknown. Answers are lost
-only after the replica has answered completely.
+A request moves to the next replica only if the connection failed. Once a byte is written, the
+request
+is never resent. If no response arrives, the client gets an unknown outcome. A response is dropped
+only
+after the replica has sent all of it.
 
-One request a connection: a browser that finds a reused connection broken sends its request again
-without a word, and the demo shows only repeats that were asked for.
+Each connection carries one request. A browser silently resends a request if a reused connection
+breaks, and the demo should show only deliberate retries.
 """
 
 from __future__ import annotations
@@ -15,29 +17,38 @@ import socket
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
 
-from demo.http import BadRequestError, RequestHead, answer, parse_head, without_hop_headers
+from demo.http import (
+    BadRequestError,
+    RequestHead,
+    parse_head,
+    problem_response,
+    without_hop_headers,
+)
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.sockets import ACCEPTED_AT_ONCE, MISDIRECTED, is_direct_host, raise_backlog
 
 HEAD_BYTES_MAX: Final = 32 * 1024
-"""Request line and headers; twice what uvicorn takes, so that the replica refuses first."""
+"""The limit for the request line and headers.
+
+It is twice uvicorn's, so the replica rejects first.
+"""
 BODY_BYTES_MAX: Final = 1024 * 1024
-"""A body is read whole before anything is sent on; the service itself takes 16 KiB."""
+"""A body is read completely before it is forwarded. The service itself accepts 16 KiB."""
 RECEIVE_TIMEOUT_S: Final = 30.0
 """A client that does not finish its request in this time is dropped."""
 CONNECT_TIMEOUT_S: Final = 2.0
-"""Loopback answers at once or not at all."""
+"""A loopback connection succeeds immediately or not at all."""
 ANSWER_TIMEOUT_S: Final = 60.0
-"""Longest silence of a replica; four times the pause between two comments of a live stream."""
+"""The longest silence from a replica: four times the heartbeat interval of a live stream."""
 CONNECTIONS_MAX: Final = 512
-"""Above it a new connection is closed at once."""
+"""Connections beyond this limit are closed immediately."""
 
-LOSE_HEADER: Final = "demo-lose-answer"
-"""A request with this header, whatever its value, is carried out and its answer is lost."""
+LOSE_HEADER: Final = "demo-lose-response"
+"""A request with this header is executed, and its response is dropped."""
 
 
 class Backend(NamedTuple):
-    """A replica that may be tried."""
+    """A process that can receive requests."""
 
     name: str
     host: str
@@ -45,10 +56,10 @@ class Backend(NamedTuple):
 
 
 Elsewhere = Callable[[RequestHead], Awaitable[Backend | None]]
-"""Names the one process that takes a request, once it runs; None: any replica takes it."""
+"""Returns the process for a request once it is running, or ``None`` to use any replica."""
 
 Control = Callable[[RequestHead, bytes], Awaitable[bytes | None]]
-"""Answers a request that is meant for the balancer; None: pass it on."""
+"""Returns the balancer's own response, or ``None`` to forward the request."""
 
 
 async def _nowhere(_head: RequestHead) -> None:
@@ -56,12 +67,12 @@ async def _nowhere(_head: RequestHead) -> None:
 
 
 class Balancer:
-    """Accept HTTP requests and pass each to one replica.
+    """Accepts HTTP requests and forwards each to one replica.
 
     Args:
-        backends: the replicas that may be tried now, in a stable order.
-        control: answers requests meant for the balancer itself.
-        elsewhere: names the process for requests that no replica takes.
+        backends: Returns the available replicas, in a stable order.
+        control: Handles requests for the balancer itself.
+        elsewhere: Selects the process for requests that are not for a replica.
     """
 
     def __init__(
@@ -88,7 +99,7 @@ class Balancer:
         raise_backlog(self._server.sockets)
 
     async def close(self) -> None:
-        """Stop listening and drop what is open."""
+        """Stop listening and close all connections."""
         if self._server is not None:
             self._server.close()
         for session in self._sessions:
@@ -105,7 +116,7 @@ class Balancer:
         try:
             await self._serve(reader, writer)
         except (OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.CancelledError):
-            # The client has gone, or the balancer closes: there is no one to answer.
+            # The client disconnected, or the balancer is closing.
             writer.transport.abort()
         finally:
             self._sessions.discard(session)
@@ -119,13 +130,13 @@ class Balancer:
                     writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
                 body = await reader.readexactly(head.content_length)
         except asyncio.LimitOverrunError:
-            await _send(writer, answer(431, title="the headers are too large"))
+            await _send(writer, problem_response(431, title="the headers are too large"))
             return
         except BadRequestError as e:
-            await _send(writer, answer(e.status, title=str(e)))
+            await _send(writer, problem_response(e.status, title=str(e)))
             return
         if not is_direct_host(head.headers.get("host", "")):
-            await _send(writer, answer(421, title=MISDIRECTED))
+            await _send(writer, problem_response(421, title=MISDIRECTED))
             return
         if (own := await self._control(head, body)) is not None:
             await _send(writer, own)
@@ -134,9 +145,9 @@ class Balancer:
 
     async def _pass_on(self, head: RequestHead, body: bytes, writer: asyncio.StreamWriter) -> None:
         other = await self._elsewhere(head)
-        connected = await self._connect(self._in_turn() if other is None else [other])
+        connected = await self._connect(self._round_robin() if other is None else [other])
         if connected is None:
-            nothing = answer(
+            nothing = problem_response(
                 503,
                 title="no replica is running" if other is None else f"{other.name} is not running",
                 outcome="not_applied",
@@ -146,15 +157,15 @@ class Balancer:
             return
         replica, (their_reader, their_writer) = connected
         try:
-            # From here on the replica may have it. Whatever happens, it is not sent again.
+            # From here on, the replica may have received the request, so it is never resent.
             their_writer.write(without_hop_headers(head) + body)
             is_lost = head.method == "POST" and LOSE_HEADER in head.headers
             await self._forward(replica, their_reader, writer, is_lost=is_lost)
         finally:
             their_writer.transport.abort()
 
-    def _in_turn(self) -> list[Backend]:
-        """The replicas, from the one whose turn it is."""
+    def _round_robin(self) -> list[Backend]:
+        """Return the replicas in round-robin order."""
         backends = self._backends()
         self._turn += 1
         return [backends[(self._turn + step) % len(backends)] for step in range(len(backends))]
@@ -162,7 +173,7 @@ class Balancer:
     async def _connect(
         self, backends: Sequence[Backend]
     ) -> tuple[Backend, tuple[asyncio.StreamReader, asyncio.StreamWriter]] | None:
-        """Connect to the first that can be reached."""
+        """Connect to the first reachable backend."""
         for backend in backends:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_S):
@@ -189,16 +200,16 @@ class Balancer:
         except (ConnectionError, TimeoutError) as e:
             self._note("balancer.broken", {"replica": replica.name, "error": str(e)})
             if sent:
-                # Half an answer went out: only a broken connection says so.
+                # Part of the response was sent, so only a broken connection can signal the failure.
                 writer.transport.abort()
                 return
         if is_lost and sent:
             self._note("balancer.lost_answer", {"replica": replica.name, "bytes": sent})
             writer.transport.abort()
         elif not sent:
-            silent = answer(
+            silent = problem_response(
                 502,
-                title=f"replica {replica.name} took the request and gave no answer",
+                title=f"replica {replica.name} received the request but sent no response",
                 outcome="unknown",
                 is_retryable=True,
             )

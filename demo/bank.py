@@ -1,4 +1,4 @@
-"""The bank that charges cards. It keeps its own books, and the first answer to each charge gets lost."""
+"""A fake bank with its own database. It drops the first response to each charge."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import parse_qs
 
-from demo.http import RequestHead, answer, whole_answer
+from demo.http import RequestHead, build_response, problem_response
 
 PREFIX: Final = "/bank/"
 REMEMBERS: Final = "acme"
-"""The one bank that knows a repeat by its key. To any other a repeat is one more charge."""
+"""The only bank that deduplicates by idempotency key. At the others, a retry is another charge."""
 
 
 class Bank:
-    """Answer requests below ``/bank/``.
+    """Handles requests under ``/bank/``.
 
     Args:
-        books: the file that outlives the demo.
+        books: The SQLite file, which persists between runs of the demo.
     """
 
     def __init__(self, books: Path) -> None:
@@ -30,37 +30,37 @@ class Bank:
         )
 
     async def __call__(self, head: RequestHead, body: bytes) -> bytes | None:
-        """Answer a request for the bank, or return None. An empty answer is one that got lost."""
+        """Return the response, ``b""`` to drop it, or ``None`` if the request is not for the bank."""
         path, _, query = head.target.partition("?")
         if not path.startswith(PREFIX):
             return None
         try:
             if head.method == "GET" and path == f"{PREFIX}books":
-                return whole_answer(200, self._asked(int(parse_qs(query)["order"][0])))
+                return build_response(200, self._requests_for(int(parse_qs(query)["order"][0])))
             if head.method == "POST" and path.endswith("/charges"):
                 order = int(json.loads(body)["order"])
                 name = path.removeprefix(PREFIX).partition("/")[0]
                 return self._charge(name, order, head.headers.get("idempotency-key", ""))
         except (ValueError, KeyError, TypeError):
-            return answer(400, title="the body is not what the bank takes")
-        return answer(404, title="the bank has /bank/NAME/charges and /bank/books?order=NUMBER")
+            return problem_response(400, title="The request body is invalid.")
+        return problem_response(404, title="Use /bank/NAME/charges or /bank/books?order=NUMBER.")
 
     def close(self) -> None:
-        """Close the books."""
+        """Close the database."""
         self._books.close()
 
     def _charge(self, name: str, order: int, key: str) -> bytes:
-        before = self._asked(order)
+        before = self._requests_for(order)
         is_known = name == REMEMBERS and any(one["key"] == key for one in before)
         is_lost = not before
         self._books.execute(
             "INSERT INTO requests (ordered, key, is_charge, is_lost) VALUES (?, ?, ?, ?)",
             (order, key, not is_known, is_lost),
         )
-        return b"" if is_lost else whole_answer(200, {"order": order, "charged": True})
+        return b"" if is_lost else build_response(200, {"order": order, "charged": True})
 
-    def _asked(self, order: int) -> list[dict[str, object]]:
-        """Every request about an order, the eldest first."""
+    def _requests_for(self, order: int) -> list[dict[str, object]]:
+        """Return all requests for an order, oldest first."""
         found = self._books.execute(
             "SELECT key, is_charge, is_lost FROM requests WHERE ordered = ? ORDER BY number",
             (order,),

@@ -1,4 +1,4 @@
-"""``python -m demo``: the main job on one machine, and a page to try it on."""
+"""The ``python -m demo`` command."""
 
 from __future__ import annotations
 
@@ -26,16 +26,17 @@ def demo(
             envvar="LANDED_DEMO_PORT",
             min=0,
             max=65_535,
-            help="Of the page. Port 0 picks one.",
+            help="The port of the web pages. 0 selects a free port.",
         ),
     ] = 8300,
-    verbose: Annotated[bool, typer.Option("--verbose", help="Log what happens.")] = False,
+    verbose: Annotated[bool, typer.Option("--verbose", help="Print log events.")] = False,
 ) -> None:
-    """Lose an answer, and see on a page whether the money moved.
+    """Serve an interactive demo of lost responses and safe retries.
 
-    A service with Landed and one without, a shop, banks that lose answers, and a log with two replicas.
+    It runs a service with and without Landed, a shop, banks that drop responses, and an event log
+    with two replicas.
 
-    Data lies under ./.landed-demo and is kept. Ctrl-C or SIGTERM ends it all.
+    Data is stored in ./.landed-demo between runs. Stop the demo with Ctrl-C or SIGTERM.
 
     Example: python -m demo --port 8300
     """
@@ -47,7 +48,7 @@ def demo(
 
 
 def _check_extras() -> None:
-    """Only the processes of the demo import these, and would fail one by one."""
+    """Fail early if a dependency is missing. Otherwise each child process would fail separately."""
     for module in ("fastapi", "uvicorn", "sqlalchemy", "httpx", "cryptography"):
         if find_spec(module) is None:
             raise ModuleNotFoundError(name=module)
@@ -72,23 +73,25 @@ async def _demo(port: int, *, is_verbose: bool) -> None:
         port,
         ending=ending,
         on_ready=lambda bound: typer.echo(f"demo ready at http://{HOST}:{bound}"),
-        note=_telling(log_to(LogFormat.TEXT if is_verbose else LogFormat.NONE, SystemClock())),
+        note=_report_restart_failures(
+            log_to(LogFormat.TEXT if is_verbose else LogFormat.NONE, SystemClock())
+        ),
     )
 
 
-def _telling(note: EventCallback) -> EventCallback:
-    """Tell people of a part that does not come back, whatever is logged; the same thing once."""
-    told: set[tuple[object, object]] = set()
+def _report_restart_failures(note: EventCallback) -> EventCallback:
+    """Wrap a callback so that each distinct restart failure is printed once, even without logging."""
+    reported: set[tuple[object, object]] = set()
 
-    def tell(name: str, fields: Mapping[str, object]) -> None:
+    def report(name: str, fields: Mapping[str, object]) -> None:
         note(name, fields)
         what = (fields.get("name"), fields.get("error"))
-        if name == "child.failed" and what not in told:
-            told.add(what)
+        if name == "child.failed" and what not in reported:
+            reported.add(what)
             typer.echo(
-                f"demo: {what[0]} did not start again, which is tried further: {what[1]} "
+                f"demo: {what[0]} failed to restart and will be retried: {what[1]} "
                 f"(its output is in {FOLDER / f'{what[0]}.log'})",
                 err=True,
             )
 
-    return tell
+    return report

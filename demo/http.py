@@ -1,4 +1,4 @@
-"""As much of HTTP/1.1 as the demo's balancer needs: one request head, one whole answer."""
+"""The subset of HTTP/1.1 that the demo's load balancer needs."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from typing import Final, NamedTuple
 _HOP_HEADERS: Final = frozenset(
     {"connection", "keep-alive", "proxy-connection", "upgrade", "expect"}
 )
-"""They speak of one connection; the one to the replica is ours."""
+"""Hop-by-hop headers, which are not forwarded."""
 
 
 class BadRequestError(Exception):
-    """The request cannot be passed on honestly."""
+    """The request cannot be forwarded safely."""
 
     def __init__(self, status: int, reason: str) -> None:
         super().__init__(reason)
@@ -22,27 +22,27 @@ class BadRequestError(Exception):
 
 
 class RequestHead(NamedTuple):
-    """A request line and its headers, and the lines as they came."""
+    """A parsed request line and headers, with the raw lines."""
 
     method: str
     target: str
     headers: dict[str, str]
-    """Names in lower case; of a repeated one the last value."""
+    """Names are in lower case. A repeated header has its last value."""
     lines: tuple[bytes, ...]
     content_length: int
 
     @property
     def expects_continue(self) -> bool:
-        """The client waits for leave before it sends its body."""
+        """Whether the client waits for ``100 Continue`` before it sends the body."""
         return self.headers.get("expect", "").lower() == "100-continue"
 
 
 def parse_head(data: bytes, *, body_max: int) -> RequestHead:
-    """Read a head that ends with its empty line.
+    """Parse a request head, including its final empty line.
 
     Raises:
-        BadRequestError: not HTTP/1, a body above ``body_max`` bytes, or one whose length two
-            readers could disagree about.
+        BadRequestError: The request is not HTTP/1, or its body length is ambiguous or above
+            ``body_max``.
     """
     first, *lines = data[:-4].split(b"\r\n")
     try:
@@ -63,14 +63,14 @@ def parse_head(data: bytes, *, body_max: int) -> RequestHead:
         raise BadRequestError(411, "send a Content-Length")
     length = headers.get("content-length", "0")
     if not (length.isascii() and length.isdecimal()) or len(length) > 18:
-        raise BadRequestError(400, "the Content-Length is no number")
+        raise BadRequestError(400, "the Content-Length is not a number")
     if int(length) > body_max:
         raise BadRequestError(413, "the body is too large")
     return RequestHead(method, target, headers, (first, *lines), int(length))
 
 
 def without_hop_headers(head: RequestHead) -> bytes:
-    """The head to pass on: every line as it came, but those about the connection."""
+    """Return the raw head without its hop-by-hop headers."""
     kept = [
         line
         for index, line in enumerate(head.lines)
@@ -79,14 +79,14 @@ def without_hop_headers(head: RequestHead) -> bytes:
     return b"\r\n".join([*kept, b"connection: close", b"", b""])
 
 
-def answer(
+def problem_response(
     status: int,
     *,
     title: str,
     outcome: str = "not_applied",
     is_retryable: bool = False,
 ) -> bytes:
-    """A problem document of the balancer's own, as a whole answer that ends its connection."""
+    """Build a response with a problem document."""
     problem = {
         "type": "about:blank",
         "title": HTTPStatus(status).phrase,
@@ -96,17 +96,20 @@ def answer(
         "retryable": is_retryable,
     }
     headers = ["cache-control: no-store", *(["retry-after: 1"] if is_retryable else [])]
-    return whole_answer(status, problem, kind="application/problem+json", headers=headers)
+    return build_response(status, problem, kind="application/problem+json", headers=headers)
 
 
-def whole_answer(
+def build_response(
     status: int,
     document: object,
     *,
     kind: str = "application/json",
     headers: list[str] | None = None,
 ) -> bytes:
-    """An answer that ends its connection: a document as JSON, or bytes as they are."""
+    """Build a response that closes the connection.
+
+    Bytes are sent unchanged, and other values as JSON.
+    """
     body = document if isinstance(document, bytes) else json.dumps(document).encode()
     lines = [
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}",
@@ -118,13 +121,13 @@ def whole_answer(
     return "\r\n".join([*lines, "", ""]).encode() + body
 
 
-async def ask(
+async def send_request(
     host: str, port: int, path: str, *, body: object = None, key: str = ""
 ) -> tuple[int, dict[str, object]]:
-    """Send one request of the demo's own; return the status and the JSON answered.
+    """Send one request, and return the response's status and JSON body.
 
     Raises:
-        OSError, ValueError: no answer, or none that can be read.
+        OSError, ValueError: The response is missing or invalid.
     """
     data = b"" if body is None else json.dumps(body).encode()
     lines = [f"{'GET' if body is None else 'POST'} {path} HTTP/1.1", f"Host: {host}:{port}"]
@@ -133,8 +136,8 @@ async def ask(
     reader, writer = await asyncio.open_connection(host, port)
     try:
         writer.write("\r\n".join([*lines, "", ""]).encode() + data)
-        answered = await reader.read()
+        response = await reader.read()
     finally:
         writer.close()
-    head, _, rest = answered.partition(b"\r\n\r\n")
+    head, _, rest = response.partition(b"\r\n\r\n")
     return int(head.split(b" ", 2)[1]), json.loads(rest)

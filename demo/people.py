@@ -1,4 +1,4 @@
-"""The demo's accounts: four people, and the money they start with."""
+"""The demo's four accounts and their initial balances."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import json
 from pathlib import Path
 from typing import Final
 
-from demo.http import ask
+from demo.http import send_request
 
 CLIENT_ID: Final = "5eed0000-0000-4000-8000-00000000c11e"
-"""The demo's service identity. A service of your own has one of its own, in its configuration."""
+"""The demo's client id. Your own service needs a different one, from its configuration."""
 
 ACCOUNTS: Final = {
     "ada00000-0000-4000-8000-000000000001": ("Ada", 125_000),
@@ -26,18 +26,18 @@ def write_names(path: Path) -> None:
 
 
 async def open_accounts(host: str, port: int) -> None:
-    """Give every account that was never written its first deposit.
+    """Make the first deposit into each account that has no events.
 
-    The key is the account's own, so that a demo that was stopped half way continues.
+    The idempotency key is derived from the account, so an interrupted start can resume.
 
     Raises:
-        OSError, ValueError: the replica gave no usable answer.
+        OSError, ValueError: The replica returned no valid response.
     """
     for account, (_, cents) in ACCOUNTS.items():
         path = f"/api/accounts/{account}"
-        status, balance = await ask(host, port, f"{path}/balance")
+        status, balance = await send_request(host, port, f"{path}/balance")
         if status != 200 or balance["aggregateVersion"] != 0:
             continue
-        await ask(
+        await send_request(
             host, port, f"{path}/deposit", body={"amountCents": cents}, key=f"first-{account}"
         )

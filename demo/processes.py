@@ -15,21 +15,21 @@ from typing import Final
 from landed._internal.instrumentation import EventCallback, ignore_event
 
 READY_TIMEOUT_S: Final = 60.0
-"""A cold start on a slow machine, imports included."""
+"""Allows for a cold start on a slow machine, including imports."""
 STOP_TIMEOUT_S: Final = 12.0
-"""After SIGTERM; above the grace the server gives what it has received. Then SIGKILL."""
+"""The time between SIGTERM and SIGKILL. It exceeds the server's own grace period."""
 RESTART_PAUSE_S: Final = 3.0
-"""Long enough for a person to see that a process is gone, and to try what happens meanwhile."""
+"""Long enough for a user to see that the process is down, and to try requests meanwhile."""
 
 _PATIENCE_S: Final = 20
-"""So long a request waits for a process that is about to start."""
+"""How long a request waits for a process that is starting."""
 
 _PR_SET_PDEATHSIG: Final = 1
 _LIBC: Final = ctypes.CDLL(None) if sys.platform == "linux" else None
 
 
 class State(Enum):
-    """What a child is doing."""
+    """The state of a child process."""
 
     STARTING = "starting"
     RUNNING = "running"
@@ -37,22 +37,24 @@ class State(Enum):
 
 
 class ChildFailedError(Exception):
-    """A child ended before it was ready. The text is its last line."""
+    """A child exited before it was ready. The message includes its last line of output."""
 
 
 FAILURES: Final = (ChildFailedError, TimeoutError, OSError, ValueError)
-"""It ended, or was too slow; it could not be run, or its line could not be read."""
+"""The errors of a failed start: the child exited, timed out, could not be run, or printed an
+invalid line.
+"""
 
 
 class Child:
-    """One process that is kept running until it is told to stop.
+    """A child process that is restarted until it is stopped.
 
     Args:
-        name: for people, and for the file its output goes to.
-        command: given the port it should listen on (0 at first, then the one it got, so that
-            its address stays the same).
-        ready: the text before the address in the one line it prints when it is ready.
-        environment: variables it is given besides ours.
+        name: The display name, also used for the output file.
+        command: Returns the command line for a port. The port is 0 at first, and then the one that
+            was assigned, so that the address stays the same.
+        ready: The prefix of the line that the child prints, with its address, when it is ready.
+        environment: Additional environment variables.
     """
 
     def __init__(
@@ -80,20 +82,20 @@ class Child:
 
     @property
     def pid(self) -> int | None:
-        """Of the running process."""
+        """The id of the running process, or ``None``."""
         return None if self._process is None or self.state is State.DOWN else self._process.pid
 
     async def start(self) -> None:
-        """Start it and wait until it is ready; from then on it is restarted whenever it ends.
+        """Start the process, wait until it is ready, and restart it whenever it exits.
 
         Raises:
-            ChildFailedError: it ended, or was not ready in time.
+            ChildFailedError: The process exited, or was not ready in time.
         """
         await self._launch()
         self._housekeeper = asyncio.create_task(self._keep(), name=f"keep {self.name}")
 
     async def port_when_running(self) -> int:
-        """Its port, as soon as it runs; after a while whatever it does."""
+        """Return the port once the process is running, or after a timeout."""
         for _ in range(_PATIENCE_S * 20):
             if self.state is State.RUNNING:
                 break
@@ -101,14 +103,17 @@ class Child:
         return self.port
 
     def kill(self) -> bool:
-        """SIGKILL it, as a power cut would. It comes back after a pause. False if it is down."""
+        """Send SIGKILL.
+
+        The process restarts after a pause. Return ``False`` if it is not running.
+        """
         if self._process is None or self.state is not State.RUNNING:
             return False
         self._process.kill()
         return True
 
     async def stop(self) -> None:
-        """SIGTERM, and SIGKILL if it does not end. Returns when the process is gone."""
+        """Send SIGTERM, then SIGKILL if necessary, and wait for the process to exit."""
         if self._housekeeper is not None:
             self._housekeeper.cancel()
             await asyncio.gather(self._housekeeper, return_exceptions=True)
@@ -133,7 +138,7 @@ class Child:
                 stdout=asyncio.subprocess.PIPE,
                 stderr=errors,
                 env={**os.environ, **self._environment},
-                # Ctrl-C is for the demo, which stops its children in order.
+                # Only the demo receives Ctrl-C, so that it can stop its children in order.
                 start_new_session=True,
                 preexec_fn=_die_with_parent,
             )
@@ -156,26 +161,29 @@ class Child:
             if text.startswith(self._ready):
                 return int(text.rpartition(":")[2])
         await process.wait()
-        raise ChildFailedError(f"{self.name} ended: {self._last_words()}")
+        raise ChildFailedError(f"{self.name} ended: {self._last_output_line()}")
 
-    def _last_words(self) -> str:
+    def _last_output_line(self) -> str:
         lines = self._error_file.read_text(errors="replace").strip().splitlines()
-        return lines[-1] if lines else "it said nothing"
+        return lines[-1] if lines else "no output"
 
     async def _keep(self) -> None:
         while True:
             assert self._process is not None
             assert self._process.stdout is not None
             async for _line in self._process.stdout:
-                pass  # read on, so that a chatty child never waits for us
+                pass  # drain the output, so that the child never blocks on it
             code = await self._process.wait()
             self.state = State.DOWN
             self._note("child.ended", {"name": self.name, "code": code})
             while not await self._is_restarted():
-                pass  # it pauses before each try
+                pass  # each attempt pauses first
 
     async def _is_restarted(self) -> bool:
-        """Try to start it again. Whatever hinders it may pass: no room, no memory, a port in use."""
+        """Try to restart the process.
+
+        Failures such as a full disk or a port in use may be temporary.
+        """
         await asyncio.sleep(RESTART_PAUSE_S)
         self.restarts += 1
         try:
@@ -189,16 +197,16 @@ class Child:
 
 
 def landed(*arguments: str) -> list[str]:
-    """The command line of a subcommand of this very installation."""
+    """Return the command line for a ``landed`` subcommand in this environment."""
     return [sys.executable, "-m", "landed", *arguments]
 
 
 def _die_with_parent() -> None:
-    """Ask Linux to end this child with us, so that even a SIGKILL of the demo leaves nothing."""
+    """Make Linux terminate this child when the demo exits, even after a SIGKILL."""
     if _LIBC is not None:
         _LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
 
 
 def module(name: str, *arguments: str) -> list[str]:
-    """The command line of a module of this very installation."""
+    """Return the command line that runs a module in this environment."""
     return [sys.executable, "-m", name, *arguments]

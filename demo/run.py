@@ -1,4 +1,4 @@
-"""The demo as a whole: answer at once, start everything, wait, leave nothing behind."""
+"""The demo's lifecycle: serve the pages, start the child processes, and clean up."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ REPLICAS: Final = ("replica-a", "replica-b")
 
 
 def prepare(folder: Path) -> None:
-    """Make the demo's folder and what the replicas read from it.
+    """Create the demo's directory and the replicas' names file.
 
     Raises:
-        ConfigurationError: it cannot be written to.
+        ConfigurationError: The directory is not writable.
     """
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -47,15 +47,16 @@ async def run_demo(
     """Run the demo until ``ending`` is done.
 
     Args:
-        folder: made by ``prepare``; keeps the log, so that a demo started again has its money.
-        port: of the page, on loopback; 0 picks one.
-        ending: done when the demo should end.
-        on_ready: told the port once the pages answer; the rest starts meanwhile.
-        note: takes what happens to the children and the answers.
+        folder: The directory from ``prepare``. It stores the data between runs.
+        port: The loopback port of the pages. 0 selects a free port.
+        ending: A future that stops the demo when it completes.
+        on_ready: Called with the port once the pages are served. The children may still be
+            starting.
+        note: Receives log events.
 
     Raises:
-        ListenFailedError: the port is taken.
-        StorageError: a part did not start; the text is what it said.
+        ListenFailedError: The port is in use.
+        StorageError: A child process failed to start. The message includes its last output.
     """
     try:
         listening = bind(HOST, port)
@@ -69,16 +70,16 @@ async def run_demo(
 
     async def own(head: RequestHead, body: bytes) -> bytes | None:
         for part in (page, bank, controls):
-            if (answered := await part(head, body)) is not None:
-                return answered
+            if (response := await part(head, body)) is not None:
+                return response
         return None
 
     async def of_the_shop(head: RequestHead) -> Backend | None:
         if head.target.startswith("/api/"):
-            return None  # of the replicas
+            return None  # for the replicas
         return Backend(shop.name, HOST, await shop.port_when_running())
 
-    # None before the first deposits: a page that counts money would take them for transfers.
+    # Empty until the first deposits are made, because a page would count them as transfers.
     serving: list[Child] = []
     balancer = Balancer(lambda: _running(serving), control=own, elsewhere=of_the_shop, note=note)
     async with AsyncExitStack() as stack:
@@ -106,7 +107,7 @@ async def run_demo(
 async def _start(
     shop: Child, server: Child, replicas: Sequence[Child], stack: AsyncExitStack
 ) -> None:
-    """What the first page needs comes first; then the log and its replicas. Stopped in reverse."""
+    """Start the shop, which the first page needs, and then the log and its replicas."""
     stack.push_async_callback(shop.stop)
     await shop.start()
     stack.push_async_callback(server.stop)
@@ -119,7 +120,7 @@ async def _start(
 
 
 def _first(failed: Exception) -> Exception:
-    """The failure itself, out of whatever groups it came in."""
+    """Return the first exception in nested exception groups."""
     while isinstance(failed, ExceptionGroup):
         failed = failed.exceptions[0]
     return failed
@@ -172,7 +173,7 @@ def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
 
 
 def _running(replicas: Sequence[Child]) -> list[Backend]:
-    """The replicas to try: all that are not known to be down."""
+    """Return the replicas that are running."""
     return [
         Backend(replica.name, HOST, replica.port)
         for replica in replicas

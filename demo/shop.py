@@ -1,9 +1,9 @@
-"""The demo's program: deposits with and without ``@landed.once``, charges without an answer, a list on two phones.
+"""The demo application: deposits, card charges and an offline list.
 
 Run as ``python -m demo.shop PORT``.
 """
 
-# No postponed annotations: FastAPI reads those of the routes.
+# No postponed annotations, because FastAPI evaluates the routes' annotations.
 import asyncio
 import os
 import sys
@@ -32,7 +32,7 @@ SECRET: Final = "no secret: everything of the demo listens on loopback"  # noqa:
 BANK: Final = os.environ.get("LANDED_DEMO_BANK", "http://127.0.0.1:8300/bank")
 HOST: Final = "127.0.0.1"
 CENTS: Final = 4900
-"""What every order costs."""
+"""The price of every order."""
 
 DATABASE: Final = os.environ.get("LANDED_DEMO_DATABASE", "sqlite:///shop.sqlite")
 
@@ -43,11 +43,11 @@ landed = Landed("demo shop", sessions, caller="anonymous")
 
 
 class Base(DeclarativeBase):
-    """The program's own tables."""
+    """The application's own tables."""
 
 
 class Account(Base):
-    """Money, one row for each of the two services."""
+    """A balance. Each of the two services has one row."""
 
     __tablename__ = "accounts"
     name: Mapped[str] = mapped_column(primary_key=True)
@@ -55,7 +55,7 @@ class Account(Base):
 
 
 class Order(Base):
-    """Something that a customer has paid for."""
+    """A customer's order."""
 
     __tablename__ = "orders"
     id: Mapped[int] = mapped_column(primary_key=True)
@@ -64,7 +64,7 @@ class Order(Base):
 
 
 def session() -> Iterator[Session]:
-    """One for each request."""
+    """Yield a session for one request."""
     with sessions() as db:
         yield db
 
@@ -72,17 +72,17 @@ def session() -> Iterator[Session]:
 Db = Annotated[Session, Depends(session)]
 
 
-# --- The answer got lost. Did the money move? -----------------------------------------------------
+# --- Deposits with a lost response ----------------------------------------------------------------
 
 
 class Deposit(BaseModel):
-    """What is paid in."""
+    """The body of a deposit request."""
 
     cents: int
 
 
 def paid_in(db: Session, name: str, cents: int) -> dict[str, int]:
-    """What both services do."""
+    """Add to an account and return its balance. Both services use this."""
     account = db.get_one(Account, name)
     account.cents += cents
     db.commit()
@@ -99,26 +99,26 @@ async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
     yield
 
 
-app = FastAPI(title="The demo's program", lifespan=lifespan)
+app = FastAPI(title="Landed demo", lifespan=lifespan)
 landed.install(app, auth=lambda _request: "you")
 
 
 @app.post("/plain/deposits")
 def plain_deposit(new: Deposit, db: Db) -> dict[str, int]:
-    """As most services have it."""
+    """Deposit without idempotency, so a retry deposits again."""
     return paid_in(db, "plain", new.cents)
 
 
 @app.post("/deposits")
 @landed.once
 def deposit(new: Deposit, db: Db) -> dict[str, int]:
-    """The same with one line more."""
+    """Deposit once per idempotency key."""
     return paid_in(db, "landed", new.cents)
 
 
 @app.get("/balances")
 def balances(db: Db) -> dict[str, int]:
-    """What both have, in cents."""
+    """Return both balances, in cents."""
     return {account.name: account.cents for account in db.query(Account)}
 
 
@@ -126,12 +126,12 @@ def balances(db: Db) -> dict[str, int]:
 
 
 class Shop(Svix):
-    """Who reports that an order is paid."""
+    """The provider that reports paid orders."""
 
     name = "shop"
 
     def object_of(self, document: Any) -> Any:
-        """The order."""
+        """Return the order in a webhook's body."""
         return document["data"]
 
 
@@ -142,34 +142,34 @@ old = Api("Old Bank", f"{BANK}/old")
 
 @shop.on("order.paid")
 def paid(event: ReceivedEvent[Any], db: Session) -> None:
-    """Note it, and ask for the charge: both are kept, or neither."""
+    """Mark the order as paid and enqueue the charge, in one transaction."""
     order = db.get_one(Order, event.object["order"])
     order.state = "paid"
-    ask = collect if order.bank == "acme" else charge
-    ask.later(db, order.id, cents=CENTS)
+    effect = collect if order.bank == "acme" else charge
+    effect.later(db, order.id, cents=CENTS)
 
 
 @landed.effect(acme)
 async def collect(api: Any, order: int, cents: int) -> None:
-    """At a bank that knows a repeat by its key."""
+    """Charge at a bank that supports idempotency keys."""
     await api.post("/charges", json={"order": order, "cents": cents})
 
 
 @landed.effect(old)
 async def charge(api: Any, order: int, cents: int) -> None:
-    """At a bank that does not."""
+    """Charge at a bank without idempotency keys."""
     await api.post("/charges", json={"order": order, "cents": cents})
 
 
 @collect.done
 @charge.done
 def charged(result: Result, db: Session) -> None:
-    """It is known how the charge ended."""
+    """Store the charge's final result on the order."""
     db.get_one(Order, int(result.key)).state = "charged" if result.succeeded else "not charged"
 
 
 class NewOrder(BaseModel):
-    """What the page asks for."""
+    """The body of an order request."""
 
     bank: str
 
@@ -186,7 +186,7 @@ def place(new: NewOrder, db: Db) -> dict[str, int]:
 
 @app.post("/orders/{order}/paid")
 async def pay(order: int) -> dict[str, int]:
-    """Let the shop report a payment, signed, at the door where all vendors deliver."""
+    """Simulate the provider by sending a signed webhook for the payment."""
     headers, body = shop.provider.sign("order.paid", {"order": order}, f"evt_{order}")
     async with httpx.AsyncClient(
         transport=httpx.ASGITransport(app), base_url=f"http://{HOST}"
@@ -200,7 +200,7 @@ async def pay(order: int) -> dict[str, int]:
 
 
 def phone(x_phone: Annotated[str, Header()]) -> str:
-    """Whose phone it is. A real program looks at the login."""
+    """Identify the caller by a header. A real application would authenticate the user."""
     return x_phone
 
 

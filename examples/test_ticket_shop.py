@@ -130,7 +130,7 @@ async def test_a_lost_ticket_response_is_retried_with_the_same_key(shop):
         key = request.headers["idempotency-key"]
         made[key] = made.get(key, 0) + 1
         if made[key] < 3:
-            raise httpx.ReadError("the tickets are made, and the answer is lost")
+            raise httpx.ReadError("the tickets are made, and the response is lost")
         return httpx.Response(200, json={"tickets": 1})
 
     async with rolled_back(shop) as (buyers, world):

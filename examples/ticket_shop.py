@@ -221,7 +221,7 @@ async def pay(order_id: int, user: User) -> dict:
         raise HTTPException(409, f"this order is {order.state}")
     result = await checkout.now(order.id, cents=order.cents)
     if not result.succeeded:
-        raise HTTPException(503 if result.succeeded is None else 502, "no answer from Stripe yet")
+        raise HTTPException(503 if result.succeeded is None else 502, "no response from Stripe yet")
     return {"url": result.value["url"]}
 
 

@@ -1,4 +1,4 @@
-"""The demo's account service over HTTP: a complete small program on ``landed``.
+"""The demo's account service, a small HTTP application on Landed's event log.
 
 Start with app.py.
 """

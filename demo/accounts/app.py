@@ -15,39 +15,39 @@ from demo.accounts import reading
 from demo.accounts.changes import Changes
 from demo.accounts.commands import Commands, OpenLog
 from demo.accounts.history import history_of
-from demo.accounts.problems import ProblemError, problem_of, refuse
+from demo.accounts.problems import ProblemError, problem_error, problem_of
 from demo.accounts.settings import Settings
 from landed._internal.clock import Clock
 from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.aggregates import Done, Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError
-from tests.simulation.fleet.bank.decide import AccountAnswer, answer_of, command_of
+from tests.simulation.fleet.bank.decide import AccountResponse, response_of, command_of
 from tests.simulation.fleet.bank.domain import BankOrder, account_key
 
 if TYPE_CHECKING:
     from landed.log.projections.postgres import PostgresProjection
 
 COMMENT_EVERY_S: Final = 15.0
-"""A live stream is never silent for longer, so that no proxy on the way closes it."""
+"""The heartbeat interval of a live stream, which keeps proxies from closing it."""
 READY_TIMEOUT_S: Final = 2.0
-"""Readiness is asked often and must answer soon."""
+"""Readiness probes are frequent and must respond quickly."""
 PROJECTION: Final = "accounts"
-"""Its name in a database."""
+"""The projection's name in a shared database."""
 _NO_ACCOUNT: Final = account_key(UUID(int=0))
 
 ReadOrder = Callable[[Request, str], Awaitable[BankOrder]]
-"""Reads what a request to an account wants."""
+"""Parses a request to an account."""
 
 
 class AccountService:
-    """One replica: an app, and a way to end its live streams before the server stops.
+    """One replica of the service. It can end its live streams before the server stops.
 
     Args:
-        log: a URL for ``landed.connect``, or a function that opens a log.
-        settings: of this replica.
-        clock: of a projection in memory; the machine's unless given.
-        note: takes events for logs and metrics.
+        log: A URL for ``landed.connect``, or a function that opens a log.
+        settings: The replica's configuration.
+        clock: The clock of an in-memory projection. Defaults to the system clock.
+        note: Receives log events and metrics.
     """
 
     def __init__(
@@ -67,10 +67,10 @@ class AccountService:
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Open the log and follow its feed for the time of the block.
+        """Open the log and follow its feed for the duration of the block.
 
         Raises:
-            LandedError: the log or the projection cannot be opened, or replicas disagree.
+            LandedError: The log or projection cannot be opened, or the replicas' settings differ.
         """
         shared = nullcontext() if self._shared is None else self._shared.running()
         async with shared, self._commands.running():
@@ -84,11 +84,11 @@ class AccountService:
 
     @property
     def stopping_s(self) -> int:
-        """How long requests under way may take to end, whole seconds."""
+        """The grace period for requests in progress, in whole seconds."""
         return ceil(self._settings.policy.deadline_s) + 1
 
     def end_streams(self) -> None:
-        """End every live stream; a server that stops waits for its connections."""
+        """End all live streams. Otherwise a stopping server would wait for them."""
         if self._changes is not None:
             self._changes.close()
 
@@ -97,10 +97,11 @@ class AccountService:
             title="Landed accounts",
             lifespan=lambda _app: self.running(),
             redirect_slashes=False,
-            openapi_url=None,  # the contract is written down, and stricter than a schema can say
+            openapi_url=None,  # the documented contract is stricter than a schema can express
         )
         self._commands.install(app)
-        # Plain routes: FastAPI's resolving of what a function wants takes longer than what these do.
+        # Starlette routes, because FastAPI's dependency resolution takes longer than these
+        # handlers.
         for path, change in (
             ("/api/accounts/{account}/deposit", self._deposit),
             ("/api/accounts/{account}/withdraw", self._withdraw),
@@ -121,7 +122,7 @@ class AccountService:
         return app
 
     async def _known_caller(self, request: Request) -> None:
-        """Refuse callers that the proxy did not name, also for requests that only read."""
+        """Reject a request without the caller header, even if it only reads."""
         self._commands.caller(request)
 
     async def _deposit(self, request: Request) -> Response:
@@ -133,19 +134,19 @@ class AccountService:
     async def _carry_out(self, request: Request, read: ReadOrder) -> Response:
         key = await self._commands.key(request)
         order = await read(request, request.path_params["account"])
-        return await self._commands.answer(command_of(order, key.event_id))
+        return await self._commands.execute_request(command_of(order, key.event_id))
 
     async def _transfer(self, request: Request) -> Response:
         key = await self._commands.key(request)
         order = await reading.transfer(request)
-        return await self._commands.answer(command_of(order, key.event_id), body=_both)
+        return await self._commands.execute_request(command_of(order, key.event_id), body=_both)
 
     async def _look(self, account: UUID, *, at_least: int | None = None) -> StateAt[int]:
         seen = await self._commands.loop.read_state(account_key(account), at_least=at_least)
         if isinstance(seen, Unavailable | Fault):
-            told = problem_of(seen)
-            assert told is not None
-            raise ProblemError(told)
+            failure = problem_of(seen)
+            assert failure is not None
+            raise ProblemError(failure)
         return seen
 
     async def _list(self) -> Response:
@@ -153,21 +154,21 @@ class AccountService:
         try:
             accounts = await self._changes.accounts()
         except LandedError as e:
-            raise refuse("SERVICE_UNAVAILABLE", str(e)) from None
+            raise problem_error("SERVICE_UNAVAILABLE", str(e)) from None
         return _json({"accounts": [{"id": id_, "name": name} for id_, name in accounts]})
 
     async def _balance(self, request: Request, account: str) -> Response:
         wanted = reading.number(request, "minVersion", low=0, high=reading.VERSION_MAX)
         id_ = reading.account_id(account)
-        # Version 0 asks for nothing, so it is no reason to skip the catch-up.
+        # Version 0 is always satisfied, so it must not skip the catch-up.
         seen = await self._look(id_, at_least=wanted or None)
         if wanted is not None and seen.version < wanted:
-            raise refuse(
+            raise problem_error(
                 "VERSION_NOT_REACHED",
                 f"the account is at version {seen.version}",
                 members={"aggregateVersion": seen.version},
             )
-        return _json(answer_of(account_key(id_), seen.state, seen.version))
+        return _json(response_of(account_key(id_), seen.state, seen.version))
 
     async def _history(self, request: Request, account: str) -> Response:
         first = reading.number(request, "fromVersion", low=0, high=reading.VERSION_MAX)
@@ -183,11 +184,14 @@ class AccountService:
                 limit=limit or reading.HISTORY_LIMIT,
             )
         except AggregateMissingError:
-            # Deleted since we looked: look again, and say what a closed account is answered with.
+            # The account was deleted after the read. Read again to get the response for a closed
+            # account.
             await self._look(id_)
-            raise refuse("SERVICE_UNAVAILABLE", "the account changed while it was read") from None
+            raise problem_error(
+                "SERVICE_UNAVAILABLE", "the account changed while it was read"
+            ) from None
         except LandedError as e:
-            raise refuse("SERVICE_UNAVAILABLE", str(e)) from None
+            raise problem_error("SERVICE_UNAVAILABLE", str(e)) from None
         return _json(history)
 
     async def _info(self) -> Response:
@@ -198,26 +202,26 @@ class AccountService:
 
     async def _readyz(self) -> Response:
         try:
-            # A plain question, since a log server of another make cannot say which log it is.
+            # Use an ordinary request, because other log servers do not support the probe.
             with suppress(AggregateMissingError):
                 await self._commands.log.details(_NO_ACCOUNT, timeout_s=READY_TIMEOUT_S)
             if self._shared is not None:
                 await self._shared.ping()
         except LandedError as e:
-            raise refuse("SERVICE_UNAVAILABLE", str(e)) from None
+            raise problem_error("SERVICE_UNAVAILABLE", str(e)) from None
         return _json({"status": "ready"})
 
     async def _stream(self) -> Response:
         assert self._changes is not None
         if self._changes.is_full:
-            raise refuse("SERVICE_UNAVAILABLE", "too many live streams")
+            raise problem_error("SERVICE_UNAVAILABLE", "too many live streams")
         headers = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
         lines = _lines(self._changes)
         return StreamingResponse(lines, media_type="text/event-stream", headers=headers)
 
 
 def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjection[int]":
-    """The projection that all replicas share."""
+    """Create the projection that all replicas share."""
     from landed.log.projections.postgres import PostgresProjection  # optional: an extra
 
     assert settings.projection is not None
@@ -233,20 +237,20 @@ def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjecti
 
 
 async def _lines(changes: Changes) -> AsyncIterator[bytes]:
-    """What one live stream says: a resync, then changes, and a comment when it was silent."""
+    """Yield a live stream's messages: a resync, then changes, and a heartbeat when idle."""
     if changes.is_full:
-        return  # others came in the same moment; the browser connects again
+        return  # a concurrent stream took the last slot; the browser reconnects
     with changes.listening() as listener:
         while not listener.is_closed:
             try:
                 async with asyncio.timeout(COMMENT_EVERY_S):
-                    must_resync, told = await listener.take()
+                    must_resync, pending = await listener.take()
             except TimeoutError:
                 yield b": nothing new\n\n"
                 continue
             if must_resync:
                 yield b"event: resync\ndata: {}\n\n"
-            for change in told:
+            for change in pending:
                 data = msgspec.json.encode(
                     {
                         "accountId": change.account,
@@ -257,8 +261,8 @@ async def _lines(changes: Changes) -> AsyncIterator[bytes]:
                 yield b"event: change\ndata: " + data + b"\n\n"
 
 
-def _both(done: Done[AccountAnswer]) -> dict[str, AccountAnswer]:
-    """A transfer's body: always both parts."""
+def _both(done: Done[AccountResponse]) -> dict[str, AccountResponse]:
+    """Return the response body of a transfer, with both accounts."""
     source, target = done.results
     return {"from": source, "to": target}
 

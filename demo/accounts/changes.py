@@ -1,7 +1,7 @@
-"""The list of accounts, and live streams of their changes: both from the log's feed.
+"""The account list and the live streams of changes, both built from the log's feed.
 
-Every replica follows the feed by itself. A slow listener loses intermediate changes, never the last
-one of an account.
+Each replica follows the feed independently. A slow listener skips intermediate changes, but never
+an account's last change.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
 from tests.simulation.fleet.bank.domain import is_account
 
 WAIT_S: Final = 2.0
-"""How long one request waits for the next change. Short, since a log server that stops waits for it."""
+"""The long-poll timeout. It is short, because a stopping log server waits for the request."""
 TIMEOUT_S: Final = WAIT_S + 5.0
-"""For the whole request, the wait included."""
+"""The timeout of a whole feed request, including the long poll."""
 GATHERED_S: Final = 0.05
-"""After a page, before the next: a busy replica does not read the feed once for each of its writes."""
+"""The pause between pages, so that a busy replica does not read the feed once per write."""
 PAUSE_S: Final = 0.5
-"""After a failure, before the feed is asked again."""
+"""The pause after a failure."""
 NO_FEED_PAUSE_S: Final = 30.0
-"""The same where the log server seems to have no feed, as one of another make."""
+"""The pause if the log server has no feed."""
 LISTENERS_MAX: Final = 256
-"""Live streams of one replica."""
+"""The limit of live streams per replica."""
 WAITING_ACCOUNTS_MAX: Final = 4096
-"""Accounts changed but not yet told to one listener; beyond it a resync says the same in one line."""
+"""The limit of pending changes per listener. Beyond it, the listener gets a resync instead."""
 ACCOUNTS_MAX: Final = 100_000
-"""Accounts kept for the list, so that memory stays bounded; those that appear later are not listed."""
+"""The limit of the account list, which bounds memory. Later accounts are not listed."""
 
 _OPERATIONS: Final = {
     FeedKind.WRITTEN: "write",
@@ -44,7 +44,7 @@ _OPERATIONS: Final = {
 
 
 class Change(NamedTuple):
-    """The newest change of one account that a listener has not been told yet."""
+    """An account's latest change that has not been sent to a listener."""
 
     account: UUID
     operation: str
@@ -53,7 +53,7 @@ class Change(NamedTuple):
 
 
 class Listener:
-    """One live stream. Holds at most one change an account."""
+    """One live stream. It buffers at most one change per account."""
 
     def __init__(self) -> None:
         self.is_closed = False
@@ -62,7 +62,7 @@ class Listener:
         self._something = asyncio.Event()
         self._something.set()
 
-    def tell(self, change: Change) -> None:
+    def add(self, change: Change) -> None:
         """Add a change; it replaces an older one of the same account."""
         self._waiting[change.account] = change
         if len(self._waiting) > WAITING_ACCOUNTS_MAX:
@@ -70,18 +70,18 @@ class Listener:
         self._something.set()
 
     def resync(self) -> None:
-        """Say that something may have been missed: everything must be fetched again."""
+        """Signal that changes may have been missed, so the client must fetch everything again."""
         self._waiting.clear()
         self._must_resync = True
         self._something.set()
 
     def close(self) -> None:
-        """End the stream at its next turn."""
+        """End the stream."""
         self.is_closed = True
         self._something.set()
 
     async def take(self) -> tuple[bool, list[Change]]:
-        """Wait for news; return whether to resync, and then the changes after it."""
+        """Wait for changes. Return whether to resync, and the changes that follow the resync."""
         await self._something.wait()
         self._something.clear()
         must_resync, self._must_resync = self._must_resync, False
@@ -91,11 +91,11 @@ class Listener:
 
 
 class Changes:
-    """Follow the feed of one log.
+    """Follows the feed of one log.
 
     Args:
-        log: open as long as this is used.
-        names: accounts to list even before they are written, and what to call them.
+        log: The log, which must stay open while this object is in use.
+        names: The names of accounts that are listed even before they have events.
     """
 
     def __init__(
@@ -110,7 +110,7 @@ class Changes:
         self._listeners: set[Listener] = set()
 
     async def follow(self) -> None:
-        """Follow the feed until cancelled. Failures are noted and tried again."""
+        """Follow the feed until cancelled. Failures are logged and retried."""
         while True:
             try:
                 await self._meet()
@@ -122,12 +122,12 @@ class Changes:
                 await asyncio.sleep(NO_FEED_PAUSE_S if isinstance(e, NoFeedError) else PAUSE_S)
 
     async def accounts(self) -> list[tuple[UUID, str]]:
-        """Every account with its name, those in the names file first, then as they appeared.
+        """Return each account with its name: first those in the names file, then the rest.
 
-        Only the former where the log server has no feed.
+        If the log server has no feed, only the names file's accounts are returned.
 
         Raises:
-            LandedError: the feed cannot be read.
+            LandedError: The feed cannot be read.
         """
         with suppress(NoFeedError):
             while not await self._advance(wait_s=0.0):
@@ -136,12 +136,12 @@ class Changes:
 
     @property
     def is_full(self) -> bool:
-        """This replica has as many live streams as it may."""
+        """Whether the replica has reached its limit of live streams."""
         return len(self._listeners) >= LISTENERS_MAX
 
     @contextmanager
     def listening(self) -> Iterator[Listener]:
-        """Listen for the time of the block. The first thing told is a resync."""
+        """Register a listener for the duration of the block. Its first message is a resync."""
         listener = Listener()
         self._listeners.add(listener)
         try:
@@ -155,7 +155,7 @@ class Changes:
             listener.close()
 
     async def _meet(self) -> None:
-        """Start over if this is another log than before, or the same one restored."""
+        """Start over if the log was replaced or restored."""
         info = await self._log.info()
         log_id = (info.log_id, info.restore_epoch)
         if self._log_id not in (None, log_id) or info.position < self._after:
@@ -166,11 +166,11 @@ class Changes:
             listener.resync()
 
     async def _advance(self, *, wait_s: float) -> bool:
-        """Take one page; say whether it was the last one for now."""
+        """Process one page, and return whether it reached the end of the feed."""
         read = FeedRead(self._after, wait_ms=int(wait_s * 1000))
         page: FeedPage = await self._log.feed(read, timeout_s=TIMEOUT_S)
         if self._after < read.after:
-            return False  # started over meanwhile: this page belongs to the log before
+            return False  # the page belongs to the previous log
         for entry in page.entries:
             # Two readers may hold the same page: the follower, and a request for the list.
             if entry.position > self._after:
@@ -188,4 +188,4 @@ class Changes:
             self._accounts.setdefault(account)
         change = Change(account, _OPERATIONS[entry.kind], entry.version)
         for listener in self._listeners:
-            listener.tell(change)
+            listener.add(change)

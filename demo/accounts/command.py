@@ -16,12 +16,12 @@ if TYPE_CHECKING:
 
     from demo.accounts.settings import Settings
 
-_PROJECTION: Final = "Where states are kept: memory, or postgresql://user@host/database."
+_PROJECTION: Final = "Where states are stored: memory, or postgresql://user@host/database."
 
 OtherClientIds = Annotated[
     list[str] | None,
     typer.Option(
-        metavar="UUID", help="One the service had before, or will have next. May be repeated."
+        metavar="UUID", help="A previous or upcoming client id of the service. May be repeated."
     ),
 ]
 
@@ -39,12 +39,15 @@ def accounts(
         typer.Option(
             "--client-id",
             metavar="UUID",
-            help="Of the whole service: the same on every replica and after every restart.",
+            help=(
+                "The service's client id. It must be the same on every replica and after every "
+                "restart."
+            ),
         ),
     ],
     other_client_id: OtherClientIds = None,
     listen: Annotated[
-        str, typer.Option("--listen", metavar="HOST:PORT", help="Port 0 picks one.")
+        str, typer.Option("--listen", metavar="HOST:PORT", help="Port 0 selects a free port.")
     ] = "127.0.0.1:8080",
     projection: Annotated[
         str, typer.Option("--projection", metavar="URL", help=_PROJECTION)
@@ -53,40 +56,53 @@ def accounts(
         bool,
         typer.Option(
             "--accept-config",
-            help="Write client id and window into the database although it holds others.",
+            help="Overwrite the client id and window that are stored in the database.",
         ),
     ] = False,
     window: Annotated[
-        float, typer.Option("--window", metavar="S", help="How long a key is remembered.")
+        float,
+        typer.Option("--window", metavar="S", help="How long an idempotency key is retained."),
     ] = 90.0,
     deadline: Annotated[
-        float, typer.Option("--deadline", metavar="S", help="For one request, retries included.")
+        float,
+        typer.Option(
+            "--deadline", metavar="S", help="The time limit for a request, including retries."
+        ),
     ] = 20.0,
     margin: Annotated[
         float,
-        typer.Option("--margin", metavar="S", help="Remembered for so much longer, as a reserve."),
+        typer.Option(
+            "--margin", metavar="S", help="Extra retention beyond the window, for safety."
+        ),
     ] = 10.0,
     attempt_timeout: Annotated[
-        float, typer.Option("--attempt-timeout", metavar="S", help="For each request to the log.")
+        float,
+        typer.Option(
+            "--attempt-timeout", metavar="S", help="The time limit for each request to the log."
+        ),
     ] = 5.0,
     replica: Annotated[
-        str, typer.Option("--replica", metavar="NAME", help="Told with every answer.")
+        str, typer.Option("--replica", metavar="NAME", help="The name sent with every response.")
     ] = "",
     caller_header: Annotated[
         str | None,
         typer.Option(
             "--caller-header",
             metavar="NAME",
-            help="Header in which your authenticating proxy, and only it, names the caller.",
+            help=(
+                "The header that identifies the caller. Only your authenticating proxy may set it."
+            ),
         ),
     ] = None,
     trust_network: Annotated[
         bool,
-        typer.Option("--trust-network", help="Listen beyond loopback; all callers are one."),
+        typer.Option("--trust-network", help="Listen beyond loopback without identifying callers."),
     ] = False,
     require_idempotency_key: Annotated[
         bool,
-        typer.Option("--require-idempotency-key", help="Answer 400 to a change without a key."),
+        typer.Option(
+            "--require-idempotency-key", help="Respond with 400 to a change without a key."
+        ),
     ] = False,
     names: Annotated[
         Path | None,
@@ -100,7 +116,7 @@ def accounts(
     --client-id 5b0c64f7-6a0b-4b1f-9d55-5f3f5d1f4f0e
     """
     address = parse_address(listen, "--listen")
-    _refuse_unknown_callers(address, caller_header, trust_network=trust_network)
+    _require_caller_identity(address, caller_header, trust_network=trust_network)
     shared = _shared_database(projection)
     from demo.accounts.settings import Settings
     from landed.log.aggregates import RetryPolicy, ServiceIdentity
@@ -124,15 +140,15 @@ def accounts(
 
 
 def _shared_database(projection: str) -> str | None:
-    """The database that replicas share, or None: each keeps states in memory."""
+    """Return the URL of the shared database, or ``None`` for in-memory projections."""
     from landed._internal.errors import ConfigurationError
 
     if projection == "memory":
         return None
     if not projection.startswith("postgresql://"):
         raise ConfigurationError(
-            "--projection takes memory or postgresql://user@host/database; other stores "
-            "cannot keep answers and states together"
+            "--projection must be memory or postgresql://user@host/database. Other stores "
+            "cannot update results and states atomically."
         )
     return projection
 
@@ -164,21 +180,21 @@ async def _serve(log: str, settings: Settings, address: ListenAddress, *, is_ver
         )
 
 
-def _refuse_unknown_callers(
+def _require_caller_identity(
     address: ListenAddress, caller_header: str | None, *, trust_network: bool
 ) -> None:
-    """Refuse callers that cannot be told apart: each could read another's answer by its key."""
+    """Reject a public address without caller identities, since callers would share keys."""
     from landed._internal.errors import ConfigurationError
 
     if caller_header is None and not trust_network and not address.is_local:
         raise ConfigurationError(
-            f"{address} can be reached from other machines: name the header in which your "
-            "authenticating proxy names the caller (--caller-header), or say --trust-network"
+            f"{address} is reachable from other machines. Pass --caller-header with the "
+            "header that your authenticating proxy sets, or pass --trust-network."
         )
 
 
 def _header_text(text: str, flag: str) -> str:
-    """What goes into a header holds visible characters only."""
+    """Validate a value that is sent in a header."""
     from landed._internal.errors import ConfigurationError
 
     if not (text.isascii() and text.isprintable() and text.strip() == text):

@@ -1,4 +1,7 @@
-"""Commands in, HTTP answers out, each landing at most once however often it is sent."""
+"""Execution of commands for HTTP requests.
+
+Each is applied at most once, however often it is retried.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,9 @@ from starlette.exceptions import HTTPException
 
 from demo.accounts.headers import (
     KEY_HEADER,
-    AnswerHeaders,
     ReplicaHeaders,
     RequestKey,
+    ResponseHeaders,
     add_headers,
     context_of,
     read_key,
@@ -27,8 +30,8 @@ from demo.accounts.problems import (
     ProblemError,
     ProblemRow,
     problem,
+    problem_error,
     problem_of,
-    refuse,
     respond,
 )
 from landed._internal.idempotency_key import BadKeyError
@@ -48,19 +51,19 @@ OpenLog = Callable[[], Awaitable["Log"]]
 """Opens the log when the app starts, inside its event loop."""
 
 STOPPING_S: Final = 1.0
-"""Beyond a loop's own deadline, for an executing command to end before the log is closed."""
+"""The time, beyond the loop's deadline, that a command gets to finish before the log is closed."""
 _BY_STATUS: Final = {row.status: code for code, row in TABLE.items() if row.type == "about:blank"}
 
 
 class Commands:
-    """The command loop of one replica, and the form of its answers.
+    """One replica's command loop, and the mapping of its outcomes to HTTP responses.
 
     Args:
-        log: a URL for ``landed.connect``, or a function that opens a log.
-        settings: of this replica.
-        projection: folded states; in this process's memory if None.
-        clock: of the projection in memory; the machine's if None.
-        note: takes events for logs and metrics.
+        log: A URL for ``landed.connect``, or a function that opens a log.
+        settings: The replica's configuration.
+        projection: The store of states. Defaults to an in-memory projection.
+        clock: The clock of the in-memory projection. Defaults to the system clock.
+        note: Receives log events and metrics.
     """
 
     def __init__(
@@ -81,18 +84,21 @@ class Commands:
         self._note = note
         self._executing: set[asyncio.Task[Any]] = set()
         self.log: Log
-        """While the app runs; as ``loop``."""
+        """Set while the app is running, like ``loop``."""
         self.loop: SafeLoop[int]
 
     def install(self, app: FastAPI) -> None:
-        """Give every answer of an app its headers, and every error the form of a problem document."""
-        app.add_middleware(AnswerHeaders, replica=self._headers)
+        """Add the response headers to an app, and format all its errors as problem documents."""
+        app.add_middleware(ResponseHeaders, replica=self._headers)
         for kind in (ProblemError, HTTPException, RequestValidationError, Exception):
             app.add_exception_handler(kind, self._on_error)
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Open the log for the time of the block; at its end finish what is executing, then close."""
+        """Open the log for the duration of the block.
+
+        Wait for running commands before closing it.
+        """
         policy = self._settings.policy
         self.log = await self._open_log()
         self.loop = SafeLoop(
@@ -111,21 +117,20 @@ class Commands:
             await self.log.close()
 
     def caller(self, request: Request) -> str:
-        """Name the caller, by the header that an authenticating proxy sets, and only it.
+        """Return the caller from the proxy's header, or an empty string if none is configured.
 
-        A request without it, or with several, is refused: it must not share keys with anybody. Empty where
-        callers are not told apart.
+        A missing or repeated header is rejected, so that callers never share keys.
         """
         name = self._settings.caller_header
         if name is None:
             return ""
         lines = request.headers.getlist(name)
         if len(lines) != 1 or not lines[0].strip():
-            raise refuse("BAD_REQUEST", f"exactly one {name} header must name the caller")
+            raise problem_error("BAD_REQUEST", f"exactly one {name} header must name the caller")
         return lines[0].strip()
 
     async def key(self, request: Request) -> RequestKey:
-        """Read the request's key: a dependency. A malformed one is refused, never replaced by a minted one."""
+        """Return the request's idempotency key. A malformed key is rejected, not replaced."""
         settings = self._settings
         try:
             key = read_key(
@@ -135,27 +140,27 @@ class Commands:
                 is_required=settings.is_key_required,
             )
         except BadKeyError as e:
-            raise refuse("BAD_IDEMPOTENCY_KEY", str(e)) from None
+            raise problem_error("BAD_IDEMPOTENCY_KEY", str(e)) from None
         context_of(request.scope).key = key
         return key
 
-    async def answer(
+    async def execute_request(
         self, command: Command[int, Any], *, body: Callable[[Done[Any]], object] | None = None
     ) -> Response:
-        """Execute a command and answer its request.
+        """Execute a command and return its HTTP response.
 
         Args:
-            command: under the event id of the request's key.
-            body: makes the 200 body of what was done; by default the result of the first target.
+            command: The command, with the event id of the request's key.
+            body: Builds the 200 body from the outcome. Defaults to the first target's result.
 
         Raises:
-            ProblemError: every outcome but ``Done``, by the table in inbox/asgi.py.
+            ProblemError: The outcome is not ``Done``. See the table in problems.py.
         """
         outcome = await self._execute(command)
         if not isinstance(outcome, Done):
-            told = problem_of(outcome)
-            assert told is not None
-            raise ProblemError(told)
+            failure = problem_of(outcome)
+            assert failure is not None
+            raise ProblemError(failure)
         headers = {
             "Idempotency-Result": outcome.source.value,
             "Idempotency-Replayed": "false" if outcome.source is ResponseSource.FRESH else "true",
@@ -164,22 +169,24 @@ class Commands:
         return Response(data, media_type="application/json", headers=headers)
 
     async def _execute(self, command: Command[int, Any]) -> CommandOutcome[Any, int]:
-        """Execute a command to its end, even if the caller that asked for it goes away."""
+        """Execute a command to completion, even if the caller disconnects."""
         task = asyncio.create_task(self.loop.execute(command))
         self._executing.add(task)
         task.add_done_callback(self._executing.discard)
         return await asyncio.shield(task)
 
     async def _on_error(self, request: Request, error: Exception) -> Response:
-        response = respond(_told(error), request_id=context_of(request.scope).request_id)
+        response = respond(
+            _problem_for_error(error), request_id=context_of(request.scope).request_id
+        )
         add_headers(response.headers, request.scope, self._headers)
         if isinstance(error, HTTPException):
             response.headers.update(error.headers or {})
         return response
 
 
-def _told(error: Exception) -> Problem:
-    """Say what an error of the app or of the framework is answered with."""
+def _problem_for_error(error: Exception) -> Problem:
+    """Return the problem for an application or framework error."""
     match error:
         case ProblemError():
             return error.problem
@@ -193,4 +200,4 @@ def _told(error: Exception) -> Problem:
             row = ProblemRow(status, "about:blank", str(detail), None, is_retryable=False)
             return Problem(f"HTTP_{status}", row, str(detail), {})
         case _:
-            return problem("INTERNAL_ERROR", "a bug; see the service's log")
+            return problem("INTERNAL_ERROR", "An unexpected error occurred. See the service's log.")

@@ -1,4 +1,4 @@
-"""A request's key, and the headers of every answer: the request's id, the replica, and the key."""
+"""Idempotency keys of requests, and the headers that every response carries."""
 
 from __future__ import annotations
 
@@ -19,32 +19,32 @@ _CHANGING: Final = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
 
 class RequestKey(NamedTuple):
-    """One user intent, as its caller names it and as the log will know it."""
+    """A request's idempotency key, in the forms that the caller and the log use."""
 
     text: str
-    """What the header means; a UUID in lower case."""
+    """The normalized key. A UUID is in lower case."""
     echo: str
-    """What the caller wrote, to be said back to it; or the minted key."""
+    """The key as the caller sent it, or the generated key. It is echoed in the response."""
     event_id: EventId
-    """What is stamped on every event of the request."""
+    """The id on every event of the request."""
     is_minted: bool
-    """The caller sent none, so that only this answer tells it."""
+    """Whether the key was generated, because the caller sent none."""
 
 
 def read_key(
     lines: Sequence[str], identity: ServiceIdentity, *, scope: str, is_required: bool = False
 ) -> RequestKey:
-    """Read the key of one request, the same on every replica of one service.
+    """Parse a request's idempotency key. Every replica derives the same event id from it.
 
     Args:
-        lines: the values of every ``Idempotency-Key`` line of the request. Without any, a key is minted.
-        identity: of the service; textual keys live in a namespace made from its client id.
-        scope: the authenticated caller; empty where callers are not told apart. Callers of
-            different scopes never share an event id, even for one text.
-        is_required: refuse a request without a key instead.
+        lines: The values of all ``Idempotency-Key`` headers. If there are none, a key is generated.
+        identity: The service's identity, which derives the event id.
+        scope: The authenticated caller, or an empty string. Different scopes never share an event
+            id.
+        is_required: Reject a request without a key, instead of generating one.
 
     Raises:
-        BadKeyError: no key in it, several lines, or none at all where one is required.
+        BadKeyError: The header is invalid, repeated, or missing although required.
     """
     text = parse_key_header(lines) if lines or is_required else str(uuid4())
     echo = lines[0].strip(" \t") if lines else text
@@ -52,15 +52,15 @@ def read_key(
 
 
 class ReplicaHeaders(NamedTuple):
-    """What every answer says of the replica."""
+    """The replica's values for the headers of every response."""
 
     name: str
     window_s: float
-    """How long a key is promised to be remembered. Published with every answer."""
+    """How long a key is guaranteed to be retained."""
 
 
 class RequestContext:
-    """What is known of one request while it is under way."""
+    """The state of a request in progress."""
 
     __slots__ = ("key", "request_id")
 
@@ -70,20 +70,20 @@ class RequestContext:
 
 
 def context_of(scope: MutableMapping[str, Any]) -> RequestContext:
-    """Return the context of a request that went through ``AnswerHeaders``."""
+    """Return the context of a request that went through ``ResponseHeaders``."""
     context: RequestContext = scope["state"][_STATE]
     return context
 
 
-class AnswerHeaders:
-    """ASGI middleware that gives every request an id and every answer its headers."""
+class ResponseHeaders:
+    """ASGI middleware that assigns request ids and adds the response headers."""
 
     def __init__(self, app: ASGIApp, *, replica: ReplicaHeaders) -> None:
         self._app = app
         self._replica = replica
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Pass the request on; add to what comes back."""
+        """Call the app, and add headers to its response."""
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
@@ -101,7 +101,7 @@ class AnswerHeaders:
 def add_headers(
     headers: MutableHeaders, scope: MutableMapping[str, Any], replica: ReplicaHeaders
 ) -> None:
-    """Add the headers that are not there yet: replica and request id; for a change also its key."""
+    """Add any missing headers: the replica, the request id and, for a change, the key."""
     context = context_of(scope)
     headers.setdefault("Service-Replica", replica.name)
     headers.setdefault("Request-Id", context.request_id)
@@ -113,7 +113,7 @@ def add_headers(
 
 
 def _readable_key(scope: MutableMapping[str, Any]) -> str | None:
-    """The key of a change that was refused before its key was looked at, if it has a good one."""
+    """Return the valid key of a change that was rejected before its key was read, or ``None``."""
     lines = Headers(scope=scope).getlist(KEY_HEADER)
     if scope["method"] not in _CHANGING or len(lines) != 1:
         return None

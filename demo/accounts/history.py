@@ -1,4 +1,4 @@
-"""What happened on one account, version by version."""
+"""An account's event history."""
 
 from __future__ import annotations
 
@@ -31,24 +31,24 @@ class Happened(msgspec.Struct, rename="camel", omit_defaults=True):
 
 
 class History(msgspec.Struct, rename="camel", omit_defaults=True):
-    """A stretch of an account's events, newest last."""
+    """A page of an account's events, oldest first."""
 
     events: list[Happened]
     current_aggregate_version: int
     balance_cents: int
     next_version: int | None = None
-    """Where to go on; absent at the end."""
+    """The start of the next page. Absent on the last page."""
     available_from: int | None = None
-    """The first version left, where earlier ones were asked for and are gone."""
+    """The first remaining version, if the requested versions were trimmed."""
 
 
 async def history_of(
     log: Log, account: UUID, seen: StateAt[int], *, from_version: int, limit: int
 ) -> History:
-    """Read at most ``limit`` versions from ``from_version`` on, none newer than what was seen.
+    """Read up to ``limit`` versions from ``from_version``, up to the state that was read.
 
     Raises:
-        LandedError: the log cannot be read; a second TrimmedError where it was trimmed meanwhile.
+        LandedError: The log cannot be read, or was trimmed again during the read.
     """
     first, available_from = max(1, from_version), None
     if first > seen.version:
@@ -75,11 +75,11 @@ async def _read(log: Log, account: UUID, first: int, last: int) -> list[Batch]:
 
 def _pending_events(batch: Batch) -> list[Happened]:
     at = _rfc3339(batch.server_ms)
-    told = []
+    events = []
     for event in batch.events:
         movement = decode(event)
         other = movement.other
-        told.append(
+        events.append(
             Happened(
                 batch.version,
                 movement.name,
@@ -90,7 +90,7 @@ def _pending_events(batch: Batch) -> list[Happened]:
                 from_account_id=other if movement.kind is BankEventType.TRANSFERRED_IN else None,
             )
         )
-    return told
+    return events
 
 
 def _rfc3339(server_ms: int) -> str:

@@ -1,7 +1,7 @@
-"""The one table of HTTP answers that are not a success, and which line an outcome takes.
+"""The table of HTTP error responses (RFC 9457), and the mapping of command outcomes to it.
 
-Every problem says three things a program can act on: ``code``, whether the same key may be sent
-again (``retryable``), and what became of this request (``outcome``). The form is RFC 9457's.
+Every problem has three machine-readable members: ``code``, whether to retry with the same key
+(``retryable``), and whether this request was applied (``outcome``).
 """
 
 from __future__ import annotations
@@ -28,20 +28,23 @@ from landed.log.aggregates import (
 
 MEDIA_TYPE: Final = "application/problem+json"
 RETRY_AFTER_S: Final = 1
-"""What a 409 or a 503 asks a caller to wait; whole seconds, and the loop has just waited itself."""
+"""``Retry-After`` for 409 and 503, in seconds.
+
+It is short, because the loop has already backed off.
+"""
 
 _RETRY_LATER: Final = frozenset({409, 503})
 
 
 class ProblemRow(NamedTuple):
-    """One line of the table."""
+    """One row of the table."""
 
     status: int
     type: str
-    """A URI reference; ``about:blank`` where the status says it all."""
+    """A URI reference, or ``about:blank`` if the status code is sufficient."""
     title: str
     outcome: Applied | None
-    """None where a request that changes nothing is meant."""
+    """``None`` for read-only requests."""
     is_retryable: bool
 
 
@@ -54,18 +57,18 @@ TABLE: Final[Mapping[str, ProblemRow]] = {
     ),
     "NOT_FOUND": ProblemRow(404, "about:blank", "Not Found", _NO, False),
     "METHOD_NOT_ALLOWED": ProblemRow(405, "about:blank", "Method Not Allowed", _NO, False),
-    "CONFLICT": ProblemRow(409, "/problems/conflict", "Others kept getting there first", _NO, True),
+    "CONFLICT": ProblemRow(409, "/problems/conflict", "Too many concurrent changes", _NO, True),
     "OUTCOME_UNKNOWN": ProblemRow(
         409,
         "/problems/outcome-unknown",
-        "It may or may not have happened; ask again with the same key",
+        "The outcome is unknown; retry with the same key",
         Applied.UNKNOWN,
         True,
     ),
     "RESULT_UNAVAILABLE": ProblemRow(
         409,
         "/problems/result-unavailable",
-        "It happened, but its result cannot be given yet",
+        "The change was applied, but its result is not available yet",
         Applied.APPLIED,
         True,
     ),
@@ -80,7 +83,9 @@ TABLE: Final[Mapping[str, ProblemRow]] = {
     "VALIDATION_ERROR": ProblemRow(
         422, "/problems/validation", "A value is not allowed", _NO, False
     ),
-    "REJECTED": ProblemRow(422, "/problems/rejected", "A rule forbids it", _NO, False),
+    "REJECTED": ProblemRow(
+        422, "/problems/rejected", "A business rule rejected the request", _NO, False
+    ),
     "IDEMPOTENCY_KEY_REUSED": ProblemRow(
         422,
         "/problems/idempotency-key-reused",
@@ -89,7 +94,11 @@ TABLE: Final[Mapping[str, ProblemRow]] = {
         False,
     ),
     "INTERNAL_ERROR": ProblemRow(
-        500, "/problems/internal", "A fault that needs a human", Applied.UNKNOWN, False
+        500,
+        "/problems/internal",
+        "An internal error that needs an operator",
+        Applied.UNKNOWN,
+        False,
     ),
     "SERVICE_UNAVAILABLE": ProblemRow(
         503, "/problems/unavailable", "Nothing was sent; try again", _NO, True
@@ -104,7 +113,7 @@ class Problem(NamedTuple):
     row: ProblemRow
     detail: str
     members: Mapping[str, object]
-    """Extension members of its own, beside ``code``, ``retryable`` and ``outcome``."""
+    """Extension members in addition to ``code``, ``retryable`` and ``outcome``."""
 
 
 def problem(
@@ -114,7 +123,7 @@ def problem(
     outcome: Applied | None = None,
     members: Mapping[str, object] | None = None,
 ) -> Problem:
-    """Take a line of the table. ``outcome`` overrides it where the caller knows better."""
+    """Create a problem from a row of the table. ``outcome`` overrides the row's value."""
     row = TABLE[code]
     if outcome is not None:
         row = row._replace(outcome=outcome)
@@ -122,22 +131,22 @@ def problem(
 
 
 class ProblemError(Exception):
-    """Raised in a route or a dependency to answer with a problem."""
+    """Raised in a route or dependency to respond with a problem."""
 
     def __init__(self, problem: Problem) -> None:
         super().__init__(f"{problem.code}: {problem.detail}")
         self.problem = problem
 
 
-def refuse(
+def problem_error(
     code: str, detail: str = "", *, members: Mapping[str, object] | None = None
 ) -> ProblemError:
-    """Make the error that answers with a line of the table."""
+    """Create the exception for a row of the table."""
     return ProblemError(problem(code, detail, members=members))
 
 
 def respond(problem: Problem, *, request_id: str) -> Response:
-    """Write a problem document (RFC 9457), with ``Retry-After`` where it asks for another try."""
+    """Build a problem response (RFC 9457), with ``Retry-After`` for a 409 or 503."""
     row = problem.row
     document: dict[str, object] = {
         "type": row.type,
@@ -160,7 +169,7 @@ def respond(problem: Problem, *, request_id: str) -> Response:
 
 
 def problem_of(outcome: CommandOutcome[Any, Any]) -> Problem | None:
-    """Say which problem an outcome is; None for ``Done``, which is none."""
+    """Return the problem for an outcome, or ``None`` for ``Done``."""
     match outcome:
         case Done():
             return None
@@ -169,7 +178,7 @@ def problem_of(outcome: CommandOutcome[Any, Any]) -> Problem | None:
         case KeyReused():
             return problem("IDEMPOTENCY_KEY_REUSED", "send a new key for a new request")
         case Conflicted():
-            return problem("CONFLICT", "nothing was changed; send it again with the same key")
+            return problem("CONFLICT", "nothing was changed; retry with the same key")
         case Unresolved(applied=Applied.APPLIED):
             return problem("RESULT_UNAVAILABLE", outcome.detail)
         case Unresolved():
@@ -177,16 +186,18 @@ def problem_of(outcome: CommandOutcome[Any, Any]) -> Problem | None:
         case Unavailable():
             return problem("SERVICE_UNAVAILABLE", outcome.detail)
         case Fault(kind=FaultKind.CLOSED):
-            return problem("ACCOUNT_CLOSED", "closed for good", outcome=outcome.applied)
+            return problem(
+                "ACCOUNT_CLOSED", "the account is permanently closed", outcome=outcome.applied
+            )
         case Fault():
             detail = f"{outcome.kind.value}: {outcome.detail}".removesuffix(": ")
             return problem("INTERNAL_ERROR", detail, outcome=outcome.applied)
 
 
 def rejection(reason: Reject) -> Problem:
-    """A business rule's no, under its own name: ``sold_out`` is ``SOLD_OUT``.
+    """Return the problem for a business rejection. The code ``sold_out`` becomes ``SOLD_OUT``.
 
-    A code that is a line of the table takes that line; its fields become members either way.
+    A code that is in the table uses that row. The rejection's fields become extension members.
     """
     code = reason.code.upper()
     if code in TABLE:

@@ -1,4 +1,4 @@
-"""How one replica of the account service is set up. All replicas but for ``replica`` alike."""
+"""A replica's configuration. All settings except ``replica`` must be the same on every replica."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ class Settings:
     policy: RetryPolicy = field(default_factory=RetryPolicy)
     replica: str = "accounts"
     names: Mapping[UUID, str] = field(default_factory=dict)
-    """What accounts are called; also listed before anything is written to them."""
+    """Account names. These accounts are listed even before they have events."""
     caller_header: str | None = None
     """The header in which an authenticating proxy names the caller."""
     is_key_required: bool = False
     projection: str | None = None
-    """The URL of the PostgreSQL database in which replicas share states and answers; None: each
-    keeps its own, in memory."""
+    """The URL of the PostgreSQL database for a shared projection, or ``None`` for an in-memory one.
+    """
     overwrite_config: bool = False
-    """Write these settings into that database although it holds others."""
+    """Whether to overwrite different settings that are stored in that database."""
 
     @property
     def backend(self) -> str:
@@ -38,7 +38,10 @@ class Settings:
 
     @property
     def shared(self) -> dict[str, object]:
-        """What replicas on one database must agree on, or answers are lost between them."""
+        """The settings that replicas on one database must share.
+
+        Otherwise stored results could be missed.
+        """
         return {
             "clientId": str(self.identity.client_id),
             "windowSeconds": self.policy.window_s,
@@ -48,7 +51,7 @@ class Settings:
 
     @property
     def digest(self) -> str:
-        """Equal on two replicas exactly if they treat requests alike."""
+        """A digest that is equal on two replicas only if they treat requests identically."""
         alike = {
             **self.shared,
             "backend": self.backend,
@@ -59,7 +62,7 @@ class Settings:
         return hashlib.sha256(msgspec.json.encode(alike)).hexdigest()[:16]
 
     def info(self) -> dict[str, object]:
-        """What ``GET /api/info`` says."""
+        """The response body of ``GET /api/info``."""
         return {
             "backend": self.backend,
             "clientId": self.identity.client_id,
@@ -71,9 +74,9 @@ class Settings:
 
 
 def parse_names(data: bytes) -> dict[UUID, str]:
-    """Read a names file: a JSON object from account id to name.
+    """Parse a names file, a JSON object that maps account ids to names.
 
     Raises:
-        ValueError: it is something else.
+        ValueError: The file has another format.
     """
     return msgspec.json.decode(data, type=dict[UUID, str])

@@ -1,4 +1,4 @@
-// Transfers between two people, while their service loses answers and is killed. The log's own books say what it came to.
+// Transfers between two accounts, while responses are dropped and processes are killed.
 
 import { $, button, get, h, newKey, pause } from "./parts.js";
 
@@ -7,13 +7,13 @@ const CENTS = 100;
 const money = (cents) => (cents / 100).toLocaleString("en", { minimumFractionDigits: 2 });
 const asJson = { "Content-Type": "application/json" };
 
-async function insist(read) {
+async function retry(read) {
   for (;;) {
     try { return await read(); } catch { await pause(400); }
   }
 }
 
-const readPeople = () => insist(async () => {
+const readPeople = () => retry(async () => {
   const { accounts } = await get("api/accounts");
   return Promise.all(accounts.map(async ({ id, name }) => ({ id, name, cents: (await get(`api/accounts/${id}/balance`)).balanceCents })));
 });
@@ -21,20 +21,20 @@ const readPeople = () => insist(async () => {
 async function showPeople() {
   const people = await readPeople();
   const total = people.reduce((sum, { cents }) => sum + cents, 0);
-  $("people").replaceChildren(...[...people, { name: "All together", cents: total }].flatMap(({ name, cents }) => [h("dt", {}, name || "An account"), h("dd", {}, money(cents))]));
+  $("people").replaceChildren(...[...people, { name: "Total", cents: total }].flatMap(({ name, cents }) => [h("dt", {}, name || "An account"), h("dd", {}, money(cents))]));
   return people;
 }
 
-/** One transfer, sent with its key until it is answered. Returns how often it was sent. */
+/** Retries one transfer until it gets a final response. Returns the number of attempts. */
 async function transfer(from, to, lose) {
   const key = newKey();
   for (let sent = 1; ; sent += 1) {
     try {
-      const headers = { ...asJson, "Idempotency-Key": key, ...(lose && sent === 1 && { "Demo-Lose-Answer": "1" }) };
+      const headers = { ...asJson, "Idempotency-Key": key, ...(lose && sent === 1 && { "Demo-Lose-Response": "1" }) };
       const body = JSON.stringify({ fromAccountId: from, toAccountId: to, amountCents: CENTS });
-      const answer = await fetch("api/transfers", { method: "POST", headers, body });
-      if (answer.ok || !(await answer.json()).retryable) return sent;
-    } catch { /* nobody knows whether it happened: ask again */ }
+      const response = await fetch("api/transfers", { method: "POST", headers, body });
+      if (response.ok || !(await response.json()).retryable) return sent;
+    } catch { /* the outcome is unknown, so retry */ }
     await pause(300);
   }
 }
@@ -48,7 +48,7 @@ async function run() {
     await pause(number * 100); // long enough to kill something
     const times = await transfer(from.id, to.id, number % 2 === 0);
     done += 1;
-    $("verdict").textContent = `${done} of ${COUNT} transfers are answered. Kill something.`;
+    $("verdict").textContent = `${done} of ${COUNT} transfers completed. Kill a process now.`;
     return times;
   }));
   const after = await showPeople();
@@ -69,16 +69,16 @@ async function showProcesses() {
       rows.set(name, row);
       $("processes").append(h("li", {}, h("b", {}, name), row.state, row.kill));
     }
-    rows.get(name).state.textContent = state + (restarts ? `, started again ${restarts === 1 ? "once" : `${restarts} times`}` : "");
+    rows.get(name).state.textContent = state + (restarts ? `, restarted ${restarts === 1 ? "once" : `${restarts} times`}` : "");
   }
 }
 
-$("toolbar").append(button(`Make ${COUNT} transfers, and lose half of the answers`, run, { kind: "main large", isLong: true }));
+$("toolbar").append(button(`Make ${COUNT} transfers, and lose half of the responses`, run, { kind: "main large", isLong: true }));
 setInterval(() => document.hidden || showProcesses().catch(() => {}), 1_000);
 await showProcesses();
 await showPeople();
-const info = await insist(() => get("api/info"));
+const info = await retry(() => get("api/info"));
 $("how").replaceChildren(...[
-  ["A key is remembered", `${info.windowSeconds} s`], ["Balances are kept", info.backend === "memory" ? "in the memory of each replica" : "in a database"],
-  ["Settings", `${info.configDigest}, the same on both replicas`], ["After a gap", "a replica reads the log again from where it was"],
+  ["Idempotency window", `${info.windowSeconds} s`], ["Balances are stored", info.backend === "memory" ? "in the memory of each replica" : "in a database"],
+  ["Settings", `${info.configDigest}, the same on both replicas`], ["After a gap", "a replica catches up from its last position in the log"],
 ].flatMap(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]));

@@ -1,12 +1,12 @@
-// Two phones that share a list. Each has a queue of its own, as two devices have. What a phone without a network
-// does is what happens here: its requests fail, and its stream breaks.
+// Two simulated phones that share a list, each with its own queue. Going offline makes a phone's
+// requests fail and breaks its stream, as a real outage would.
 
 import { $, h } from "./parts.js";
 
-const { openQueue } = await import("../lists/offline/queue.js"); // the page shows before the program runs
+const { openQueue } = await import("../lists/offline/queue.js"); // the page renders before the application has started
 const LIST = "home";
 
-/** A queue whose network can be taken away. */
+/** Opens a queue whose network can be switched off. */
 async function connect(user) {
   let cut = new AbortController();
   const queue = await openQueue({

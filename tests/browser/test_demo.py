@@ -39,9 +39,9 @@ def test_one_press_shows_that_the_money_moves_twice_there_and_once_here(
 ) -> None:
     """Guards against a first page that tells a story instead of showing it: both services are real."""
     page = visit(demo)  # the service still starts: the press waits for it
-    plain = page.get_by_role("region", name="A plain service")
+    plain = page.get_by_role("region", name="Without Landed")
     landed = page.get_by_role("region", name="The same service with Landed")
-    press(page, "Deposit 10.00, and lose the answer")
+    press(page, "Deposit 10.00, and lose the response")
     expect(plain).to_contain_text("The money moved twice.")
     expect(landed).to_contain_text("The money moved once.")
     assert page.request.get(f"{demo}/balances").json() == {"plain": 12_000, "landed": 11_000}
@@ -50,12 +50,12 @@ def test_one_press_shows_that_the_money_moves_twice_there_and_once_here(
     press(page, "Send it 20 times at once")
     expect(plain).to_contain_text("The money moved 20 times.")
     press(page, "Use the same key for another amount")
-    expect(plain).to_contain_text("Both were carried out.")
+    expect(plain).to_contain_text("Both were executed.")
     expect(landed).to_contain_text("Only the first deposit counts.")
-    press(page, "Lose half of 20 answers")
-    expect(plain).to_contain_text("20 deposits were meant, and 30 were made.")
+    press(page, "Lose half of 20 responses")
+    expect(plain).to_contain_text("20 deposits were intended, and 30 were made.")
     press(page, "Kill the service meanwhile")
-    expect(landed).to_contain_text("20 deposits were meant, and 20 were made.")
+    expect(landed).to_contain_text("20 deposits were intended, and 20 were made.")
     assert page.request.get(f"{demo}/balances").json()["landed"] == 10_000 + 43 * 1000
     check_open_to_all(page)
 
@@ -67,8 +67,8 @@ def test_a_card_is_charged_once_and_where_only_a_person_can_know_a_person_is_ask
     page = visit(f"{demo}/payments")
     press(page, "Pay for an order")
     expect(page.locator("#verdict")).to_contain_text("The card was charged once.")
-    expect(page.locator("#trip")).to_contain_text("the answer is lost")
-    page.get_by_role("button", name="Pay at such a bank").click()
+    expect(page.locator("#trip")).to_contain_text("the response is lost")
+    page.get_by_role("button", name="Pay at a bank without keys").click()
     expect(page.locator("#books")).to_contain_text("1 charge for order/")
     check_open_to_all(page)
     card = page.get_by_role("article")

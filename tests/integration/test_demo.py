@@ -84,7 +84,7 @@ def test_a_demo_survives_lost_answers_and_kills_keeps_its_money_charges_once_and
         assert len(children) == PROCESSES
         for path, body in ((ada, {"amountCents": 50}), ("/deposits", {"cents": 50})):
             with pytest.raises(httpx.RemoteProtocolError):
-                ask(running, path, body, **{"Idempotency-Key": "K", "Demo-Lose-Answer": "1"})
+                ask(running, path, body, **{"Idempotency-Key": "K", "Demo-Lose-Response": "1"})
             first = ask(running, path, body, **{"Idempotency-Key": "K"})
             assert first.status_code == 200
 

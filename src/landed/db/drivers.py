@@ -383,23 +383,29 @@ class CancellableCursor(sqlite3.Cursor):
     connection: CancellableConnection
 
     def execute(self, *args: Any) -> Any:
+        """Execute one statement under the connection's lock."""
         return self.connection.call(super().execute, *args)
 
     def executemany(self, *args: Any) -> Any:
+        """Execute a statement for each set of parameters, under the connection's lock."""
         return self.connection.call(super().executemany, *args)
 
     def executescript(self, script: str, /) -> Any:
+        """Execute a script under the connection's lock."""
         return self.connection.call(super().executescript, script)
 
     def fetchone(self) -> Any:
+        """Return the next row, or ``None``."""
         return self.connection.call(super().fetchone)
 
     def fetchmany(self, *args: Any, **kwargs: Any) -> Any:
+        """Return the next batch of rows."""
         return self.connection.call(
             lambda: super(CancellableCursor, self).fetchmany(*args, **kwargs)
         )
 
     def fetchall(self) -> Any:
+        """Return all remaining rows."""
         return self.connection.call(super().fetchall)
 
     def __next__(self) -> Any:

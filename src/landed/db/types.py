@@ -88,7 +88,7 @@ class Payload(TypeDecorator[StoredPayload]):
 
 
 class PayloadText(TypeDecorator[str]):
-    """A text column that may quote a payload, such as an error, and is encrypted like one.
+    """A string column that may quote a payload, such as an error, and is encrypted like one.
 
     A value that cannot be decrypted is read as a placeholder.
     """
@@ -274,7 +274,7 @@ def uuid(name: str, *, nullable: bool = False, primary_key: bool = False) -> Col
 
 
 def string(name: str, *, nullable: bool = False, default: str | None = None) -> Column[object]:
-    """Return a text column."""
+    """Return a string column."""
     return Column(name, Text, nullable=nullable, server_default=default)
 
 

@@ -25,9 +25,11 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
     """Shows incidents with ``landed.view_incident``, and resolves them with ``landed.change_incident``."""
 
     def has_add_permission(self, request: HttpRequest) -> bool:  # noqa: ARG002
+        """Return ``False``, because only Landed opens incidents."""
         return False
 
     def get_urls(self) -> list[Any]:
+        """Return the dashboard's URL patterns, protected by the admin's login."""
         protect = self.admin_site.admin_view  # requires a staff login and a CSRF token
         dashboard = without_atomic_requests(protect(self.dashboard_view))
         return [

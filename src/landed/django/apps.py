@@ -31,6 +31,7 @@ class LandedConfig(AppConfig):  # type: ignore[misc]
     verbose_name = "Landed"
 
     def ready(self) -> None:
+        """Register the checks and the table creation hook, and import the ``effects`` modules."""
         checks.register(check_applications, "landed")
         post_migrate.connect(_create_without_migrations, sender=self)
         autodiscover_modules("effects")

@@ -19,6 +19,8 @@ class Incident(models.Model):  # type: ignore[misc]
     objects = _NoRows()
 
     class Meta:
+        """Options that keep Django from creating or querying a table."""
+
         managed = False
         default_permissions = ("view", "change")
         base_manager_name = "objects"

@@ -107,6 +107,7 @@ class DjangoRuntime(Runtime):
 
     @cached_property
     def engine(self) -> Engine:
+        """The connection pool for the Django database, separate from the ORM's connections."""
         return create_pool(self.alias)
 
     # --- Startup ----------------------------------------------------------------------------------
@@ -140,10 +141,15 @@ class DjangoRuntime(Runtime):
     # --- The application's transaction ------------------------------------------------------------
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
+        """Return no session and the unchanged arguments, because Django's transaction is implicit."""
         del name
         return None, args
 
     def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
+        """Return whether a Django transaction is open.
+
+        ``include_tests`` also counts a test's own.
+        """
         wrapper = connections[self.alias]
         return _has_transaction(wrapper) or (include_tests and _is_isolated(wrapper))
 
@@ -167,6 +173,10 @@ class DjangoRuntime(Runtime):
             return work(self._begin(self.app_context.on(conn), "local"))
 
     def query_sync(self, work: Callable[[AppConnection], R]) -> R:
+        """Run a query.
+
+        In a test that rolls back, use the test's connection so that its rows are visible.
+        """
         if not _is_isolated(connections[self.alias]):
             return super().query_sync(work)
         self.prepare()
@@ -206,6 +216,11 @@ class DjangoRuntime(Runtime):
     def wrap_handler(
         self, function: FunctionSpec, call: Callable[[Any, Any], Any]
     ) -> Callable[..., Any]:
+        """Wrap a handler so that the ORM uses the worker's transaction.
+
+        Raises:
+            ConfigurationError: The handler is async, or takes a SQLAlchemy session.
+        """
         if function.is_async or function.session is not None:
             mistake = "is `async def`" if function.is_async else "takes a SQLAlchemy session"
             names = ", ".join(parameter.name for parameter in function.parameters)
@@ -217,6 +232,7 @@ class DjangoRuntime(Runtime):
 
     @contextmanager
     def application_context(self) -> Iterator[None]:
+        """Use the test's connection, if any, and close this thread's connections afterwards."""
         try:
             with activate(self.test_connection[0]) if self.test_connection else nullcontext():
                 yield
@@ -224,6 +240,7 @@ class DjangoRuntime(Runtime):
             connections.close_all()  # the thread may end, and Django's pool would lose them
 
     def after_async_call(self) -> None:
+        """Close expired or broken connections on the async ORM's thread."""
         # The async ORM runs on this shared thread, where a broken connection would stay forever.
         SyncToAsync.single_thread_executor.submit(close_old_connections)
 
@@ -283,6 +300,8 @@ class SessionRuntime(Runtime):
     def wrap_handler(
         self, function: FunctionSpec, call: Callable[[Any, Any], Any]
     ) -> Callable[..., Any]:
+        """Wrap a handler so that Landed knows which one is running when it uses Django's ORM."""
+
         def watched(session: Any, argument: Any) -> Any:
             with _running(_Running(function.name)):
                 return call(session, argument)

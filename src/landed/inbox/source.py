@@ -442,6 +442,7 @@ def _max_age_s(provider: Provider, given: object) -> float:
 
 
 def check_sync_function(source: str, option: str, given: object) -> None:
+    """Raise ``ConfigurationError`` unless an option's value is a synchronous function."""
     if not callable(given) or inspect.iscoroutinefunction(given):
         raise ConfigurationError(
             f"{source}: {option}={given!r} must be a synchronous function, such as lambda event: event.object[…]."

@@ -32,12 +32,12 @@ from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, FeedEntry, FeedRead, Read
 from tests.integration.accounts_process import CLIENT_ID, Process
-from tests.simulation.fleet.bank.decide import AccountAnswer
+from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, account_key
 from tests.simulation.fleet.checks import INVARIANTS
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 
-Told = CommandOutcome[AccountAnswer, int]
+Told = CommandOutcome[AccountResponse, int]
 SHOWN_MAX: Final = 10
 """Of the sentences about what is wrong; the first is the cause."""
 
@@ -93,7 +93,7 @@ class Recorder:
         if answer.status_code != 200:
             assert answer.json()["retryable"] is True, answer.text
             return None
-        told = msgspec.json.decode(answer.content, type=AccountAnswer)
+        told = msgspec.json.decode(answer.content, type=AccountResponse)
         look = PlainRead(
             account_key(account),
             on.url,
@@ -176,8 +176,8 @@ def _http_of(order: BankOrder) -> tuple[str, dict[str, object]]:
 class _Both(msgspec.Struct):
     """What a transfer is answered with."""
 
-    from_: AccountAnswer = msgspec.field(name="from")
-    to: AccountAnswer
+    from_: AccountResponse = msgspec.field(name="from")
+    to: AccountResponse
 
 
 def _outcome_of(order: BankOrder, answer: httpx.Response) -> Told:
@@ -185,9 +185,9 @@ def _outcome_of(order: BankOrder, answer: httpx.Response) -> Told:
     if answer.status_code == 200:
         if isinstance(order, Transfer):
             both = msgspec.json.decode(answer.content, type=_Both)
-            results: tuple[AccountAnswer, ...] = (both.from_, both.to)
+            results: tuple[AccountResponse, ...] = (both.from_, both.to)
         else:
-            results = (msgspec.json.decode(answer.content, type=AccountAnswer),)
+            results = (msgspec.json.decode(answer.content, type=AccountResponse),)
         how = ResponseSource(answer.headers["Idempotency-Result"])
         return Done(results, tuple([one.aggregate_version for one in results]), how)
     problem = answer.json()

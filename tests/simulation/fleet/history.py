@@ -11,7 +11,7 @@ from uuid import UUID
 from landed.log.aggregates import Command, CommandOutcome, Done
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
-from tests.simulation.fleet.bank.decide import AccountAnswer, command_of
+from tests.simulation.fleet.bank.decide import AccountResponse, command_of
 from tests.simulation.fleet.bank.domain import Transfer, account_key
 from tests.simulation.fleet.disk.expected_log import Act
 from tests.simulation.fleet.disk.file_reader import Filed
@@ -69,7 +69,7 @@ class RecordedCall:
     replica: str
     began_at: float
     ended_at: float | None = None
-    outcome: CommandOutcome[AccountAnswer, int] | None = None
+    outcome: CommandOutcome[AccountResponse, int] | None = None
     """What the loop answered, whether the caller heard it or not. None: cancelled or cut off."""
     writes: int = 0
     """Writes it handed to the log."""
@@ -81,7 +81,7 @@ class RecordedCall:
     """Made at the end, when nothing goes wrong and nothing is late any more."""
 
     @property
-    def done(self) -> Done[AccountAnswer] | None:
+    def done(self) -> Done[AccountResponse] | None:
         """The success it was answered, if it was one."""
         return self.outcome if isinstance(self.outcome, Done) else None
 

@@ -178,10 +178,10 @@ async def test_a_replica_that_refuses_the_connection_was_sent_nothing_so_the_nex
 
 async def test_an_answer_is_lost_after_the_replica_gave_it_and_only_where_asked():
     async with balancing(answering) as bench:
-        assert await send(bench.port, post("Demo-Lose-Answer: 1")) == b""
+        assert await send(bench.port, post("Demo-Lose-Response: 1")) == b""
         assert len(bench.nodes[0].requests) == 1
         assert await send(bench.port, post()) == ANSWER
-        reading = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nDemo-Lose-Answer: 1\r\n\r\n"
+        reading = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nDemo-Lose-Response: 1\r\n\r\n"
         assert await send(bench.port, reading) == ANSWER
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from demo import processes
-from demo.command import _telling
+from demo.command import _report_restart_failures
 from demo.processes import Child, State
 from landed._internal.instrumentation import ignore_event
 
@@ -58,7 +58,7 @@ async def test_whatever_hinders_a_restart_is_told_and_tried_further(
 
 
 def test_people_are_told_once_of_a_part_that_does_not_come_back(capsys: pytest.CaptureFixture[str]):
-    note = _telling(ignore_event)
+    note = _report_restart_failures(ignore_event)
     for error in ("no room", "no room", "no memory"):
         note("child.failed", {"name": "log", "error": error})
     note("child.ended", {"name": "log", "code": -9})

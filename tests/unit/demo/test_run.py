@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from demo import run
-from demo.http import ask
+from demo.http import send_request
 
 pytestmark = pytest.mark.real_loop
 
@@ -26,9 +26,9 @@ async def test_no_replica_is_asked_before_the_accounts_have_their_money(
     monkeypatch.setattr(run, "_start", start)
     monkeypatch.setattr(run, "_running", lambda replicas: looks.append(len(replicas)) or [])
     demo = asyncio.create_task(run.run_demo(tmp_path, 0, ending=ending, on_ready=port.set_result))
-    status, _ = await ask(run.HOST, await port, "/api/accounts")
+    status, _ = await send_request(run.HOST, await port, "/api/accounts")
     opened.set_result(None)
-    await ask(run.HOST, await port, "/api/accounts")
+    await send_request(run.HOST, await port, "/api/accounts")
     ending.set_result(None)
     await demo
     assert (status, looks) == (503, [0, 2])

@@ -6,6 +6,8 @@ from landed.django import tables
 
 
 class Migration(migrations.Migration):  # type: ignore[misc]
+    """Creates Landed's tables, and the unmanaged model that defines the dashboard's permissions."""
+
     initial = True
     operations = (
         migrations.RunPython(

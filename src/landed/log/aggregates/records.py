@@ -90,7 +90,7 @@ class Names:
 
     def purge_cursor(self) -> AggregateKey:
         """Return the key of the record that tracks the progress of purging responses."""
-        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "erased answers"))
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "purged responses"))
 
     def kinds(self) -> AggregateKey:
         """Return the key of the record that lists the aggregate class names."""

@@ -19,7 +19,7 @@ from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.recording import CALL, WatchedLog
 from tests.simulation.fleet.actors.slow_projection import SlowProjection
-from tests.simulation.fleet.bank.decide import AccountAnswer
+from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import Accounts
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 from tests.simulation.fleet.plan import RunPlan
@@ -47,7 +47,7 @@ class SimulatedReplica:
         self._plan = plan
         self._history = history
         self._address = address
-        self._tasks: dict[asyncio.Task[CommandOutcome[AccountAnswer, int] | None], None] = {}
+        self._tasks: dict[asyncio.Task[CommandOutcome[AccountResponse, int] | None], None] = {}
         self._is_down = False
         self._starts = 0
         self._start()
@@ -134,7 +134,7 @@ class SimulatedReplica:
 
     async def _taken_up(
         self, command: Command[Any, Any], is_promised: Callable[[], bool]
-    ) -> CommandOutcome[AccountAnswer, int] | None:
+    ) -> CommandOutcome[AccountResponse, int] | None:
         if not is_promised():
             return None
         call = CALL.get()

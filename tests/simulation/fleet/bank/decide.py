@@ -24,7 +24,7 @@ from tests.simulation.fleet.bank.domain import (
 )
 
 
-class AccountAnswer(msgspec.Struct, rename="camel"):
+class AccountResponse(msgspec.Struct, rename="camel"):
     """What a caller is told of one account."""
 
     account_id: UUID
@@ -35,7 +35,7 @@ class AccountAnswer(msgspec.Struct, rename="camel"):
 Decide = Callable[[tuple[int, ...]], Decision]
 
 
-def command_of(order: BankOrder, event_id: EventId) -> Command[int, AccountAnswer]:
+def command_of(order: BankOrder, event_id: EventId) -> Command[int, AccountResponse]:
     """Make the command that carries an order out, under its request's event id."""
     targets, decide = _plan(order)
     return Command(
@@ -43,14 +43,14 @@ def command_of(order: BankOrder, event_id: EventId) -> Command[int, AccountAnswe
         fingerprint=fingerprint_of(order),
         targets=targets,
         decide=decide,
-        respond=answer_of,
+        respond=response_of,
         malformed=_malformed(order),
     )
 
 
-def answer_of(key: AggregateKey, balance_cents: int, version: int) -> AccountAnswer:
+def response_of(key: AggregateKey, balance_cents: int, version: int) -> AccountResponse:
     """Say where an account stands."""
-    return AccountAnswer(key.id, balance_cents, version)
+    return AccountResponse(key.id, balance_cents, version)
 
 
 def _malformed(order: BankOrder) -> Reject | None:

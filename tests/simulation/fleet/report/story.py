@@ -7,7 +7,7 @@ from typing import Final
 
 from landed.log.aggregates import CommandRejected, Done
 from landed.log.ids import AggregateKey
-from tests.simulation.fleet.bank.decide import AccountAnswer
+from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.history import History, TimelineEntry
 from tests.simulation.fleet.subject import Wish
@@ -161,7 +161,7 @@ def _outcome(outcome: object) -> str:
     match outcome:
         case None:
             return "cut off"
-        case Done() if not all(isinstance(one, AccountAnswer) for one in outcome.results):
+        case Done() if not all(isinstance(one, AccountResponse) for one in outcome.results):
             answers = ", ".join(str(one) for one in outcome.results)
             return f"Done, {outcome.source.value}: {answers}"
         case Done():

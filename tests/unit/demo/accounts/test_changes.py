@@ -143,8 +143,8 @@ async def test_a_listener_far_behind_is_told_to_fetch_everything_once():
     listener = Listener()
     await listener.take()
     for number in range(WAITING_ACCOUNTS_MAX + 1):
-        listener.tell(Change(UUID(int=number), "write", 1))
-    listener.tell(Change(X, "write", 2))
+        listener.add(Change(UUID(int=number), "write", 1))
+    listener.add(Change(X, "write", 2))
     must_resync, changes = await listener.take()
     assert must_resync
     assert changes == [Change(X, "write", 2)]
@@ -157,7 +157,7 @@ async def test_two_readers_of_one_page_tell_each_change_once():
         changes = Changes(fleet.log, names={})
         with changes.listening() as listener:
             told: list[Change] = []
-            listener.tell = told.append
+            listener.add = told.append
             await asyncio.gather(changes.accounts(), changes.accounts(), changes.accounts())
         assert [change.version for change in told] == [1, 2, 3]
 

@@ -17,7 +17,7 @@ from landed.log.commands.models import Applied
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Delete, DeletePart, Event, FeedEntry, FeedKind, Part, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
-from tests.simulation.fleet.bank.decide import AccountAnswer
+from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import (
     BankEventType,
     Deposit,
@@ -56,7 +56,7 @@ def deposited(cents):
 
 
 def answer(account, balance, version):
-    return AccountAnswer(account, balance, version)
+    return AccountResponse(account, balance, version)
 
 
 @pytest.fixture

@@ -12,7 +12,10 @@ from landed.django.tables import flush_statements
 
 
 class Command(flush.Command):  # type: ignore[misc]
+    """Django's ``flush`` command, which also empties Landed's tables."""
+
     def handle(self, **options: Any) -> Any:
+        """Flush the project's tables and Landed's tables in one transaction."""
         wrapper = connections[options["database"]]
         execute = wrapper.ops.execute_sql_flush
 

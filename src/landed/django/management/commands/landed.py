@@ -15,12 +15,16 @@ from landed.cli.app import run
 
 
 class Command(BaseCommand):  # type: ignore[misc]
+    """The management command that forwards its arguments to Landed's command line."""
+
     help = "Run a command of Landed, such as `worker` or `incidents list`. Without one, list them."
 
     def add_arguments(self, parser: argparse.ArgumentParser) -> None:
+        """Collect all remaining arguments without parsing them."""
         parser.add_argument("args", nargs=argparse.REMAINDER, metavar="COMMAND")
 
     def handle(self, *args: str, **options: Any) -> None:
+        """Run the Landed command, and propagate a nonzero exit status."""
         # manage.py has applied these options already, wherever they stand.
         applied = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
         applied.add_argument("--settings")
