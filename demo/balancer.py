@@ -81,12 +81,12 @@ class Balancer:
         *,
         control: Control,
         elsewhere: Elsewhere = _nowhere,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> None:
         self._backends = backends
         self._control = control
         self._elsewhere = elsewhere
-        self._note = note
+        self._on_event = on_event
         self._turn = 0
         self._server: asyncio.Server | None = None
         self._sessions: set[asyncio.Task[None]] = set()
@@ -179,7 +179,7 @@ class Balancer:
                 async with asyncio.timeout(CONNECT_TIMEOUT_S):
                     return backend, await asyncio.open_connection(backend.host, backend.port)
             except OSError as e:
-                self._note("balancer.unreachable", {"replica": backend.name, "error": str(e)})
+                self._on_event("balancer.unreachable", {"replica": backend.name, "error": str(e)})
         return None
 
     async def _forward(
@@ -198,13 +198,13 @@ class Balancer:
                     writer.write(chunk)
                     await writer.drain()
         except (ConnectionError, TimeoutError) as e:
-            self._note("balancer.broken", {"replica": replica.name, "error": str(e)})
+            self._on_event("balancer.broken", {"replica": replica.name, "error": str(e)})
             if sent:
                 # Part of the response was sent, so only a broken connection can signal the failure.
                 writer.transport.abort()
                 return
         if is_lost and sent:
-            self._note("balancer.lost_answer", {"replica": replica.name, "bytes": sent})
+            self._on_event("balancer.lost_answer", {"replica": replica.name, "bytes": sent})
             writer.transport.abort()
         elif not sent:
             silent = problem_response(

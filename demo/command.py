@@ -73,18 +73,18 @@ async def _demo(port: int, *, is_verbose: bool) -> None:
         port,
         ending=ending,
         on_ready=lambda bound: typer.echo(f"demo ready at http://{HOST}:{bound}"),
-        note=_report_restart_failures(
+        on_event=_report_restart_failures(
             log_to(LogFormat.TEXT if is_verbose else LogFormat.NONE, SystemClock())
         ),
     )
 
 
-def _report_restart_failures(note: EventCallback) -> EventCallback:
+def _report_restart_failures(on_event: EventCallback) -> EventCallback:
     """Wrap a callback so that each distinct restart failure is printed once, even without logging."""
     reported: set[tuple[object, object]] = set()
 
     def report(name: str, fields: Mapping[str, object]) -> None:
-        note(name, fields)
+        on_event(name, fields)
         what = (fields.get("name"), fields.get("error"))
         if name == "child.failed" and what not in reported:
             reported.add(what)

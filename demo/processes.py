@@ -64,7 +64,7 @@ class Child:
         *,
         ready: str,
         folder: Path,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self.name = name
@@ -76,7 +76,7 @@ class Child:
         # The demo is not installed, so children must find it from any working directory.
         self._environment = {"PYTHONPATH": str(Path(__file__).parents[1]), **(environment or {})}
         self._error_file = folder / f"{name}.log"
-        self._note = note
+        self._on_event = on_event
         self._process: asyncio.subprocess.Process | None = None
         self._housekeeper: asyncio.Task[None] | None = None
 
@@ -152,7 +152,7 @@ class Child:
             await process.wait()
             raise
         self.state = State.RUNNING
-        self._note("child.ready", {"name": self.name, "pid": process.pid, "port": self.port})
+        self._on_event("child.ready", {"name": self.name, "pid": process.pid, "port": self.port})
 
     async def _read_port(self, process: asyncio.subprocess.Process) -> int:
         assert process.stdout is not None
@@ -175,7 +175,7 @@ class Child:
                 pass  # drain the output, so that the child never blocks on it
             code = await self._process.wait()
             self.state = State.DOWN
-            self._note("child.ended", {"name": self.name, "code": code})
+            self._on_event("child.ended", {"name": self.name, "code": code})
             while not await self._is_restarted():
                 pass  # each attempt pauses first
 
@@ -191,7 +191,7 @@ class Child:
         except FAILURES as e:
             self.state = State.DOWN
             slow = f"it was not ready within {READY_TIMEOUT_S:g} s"
-            self._note("child.failed", {"name": self.name, "error": str(e) or slow})
+            self._on_event("child.failed", {"name": self.name, "error": str(e) or slow})
             return False
         return True
 

@@ -42,7 +42,7 @@ async def run_demo(
     *,
     ending: asyncio.Future[None],
     on_ready: Callable[[int], None],
-    note: EventCallback = ignore_event,
+    on_event: EventCallback = ignore_event,
 ) -> None:
     """Run the demo until ``ending`` is done.
 
@@ -52,7 +52,7 @@ async def run_demo(
         ending: A future that stops the demo when it completes.
         on_ready: Called with the port once the pages are served. The children may still be
             starting.
-        note: Receives log events.
+        on_event: Receives log events.
 
     Raises:
         ListenFailedError: The port is in use.
@@ -63,8 +63,8 @@ async def run_demo(
     except OSError as e:
         raise ListenFailedError(HOST, port, e.strerror or str(e)) from None
     bound = listening.getsockname()[1]
-    shop = _shop(folder, f"http://{HOST}:{bound}", note)
-    server, replicas = _fleet(folder, note)
+    shop = _shop(folder, f"http://{HOST}:{bound}", on_event)
+    server, replicas = _fleet(folder, on_event)
     bank = Bank(folder / "bank.sqlite")
     controls = Controls([shop, server, *replicas])
 
@@ -81,7 +81,9 @@ async def run_demo(
 
     # Empty until the first deposits are made, because a page would count them as transfers.
     serving: list[Child] = []
-    balancer = Balancer(lambda: _running(serving), control=own, elsewhere=of_the_shop, note=note)
+    balancer = Balancer(
+        lambda: _running(serving), control=own, elsewhere=of_the_shop, on_event=on_event
+    )
     async with AsyncExitStack() as stack:
         stack.callback(bank.close)
         await balancer.start(listening)
@@ -130,13 +132,13 @@ async def _stop_all(children: Sequence[Child]) -> None:
     await asyncio.gather(*(child.stop() for child in children))
 
 
-def _shop(folder: Path, url: str, note: EventCallback) -> Child:
+def _shop(folder: Path, url: str, on_event: EventCallback) -> Child:
     return Child(
         "shop",
         lambda port: module("demo.shop", str(port)),
         ready="demo shop: listening on",
         folder=folder,
-        note=note,
+        on_event=on_event,
         environment={
             "LANDED_DEMO_BANK": f"{url}/bank",
             "LANDED_DEMO_DATABASE": f"sqlite:///{(folder / 'shop.sqlite').resolve()}",
@@ -144,7 +146,7 @@ def _shop(folder: Path, url: str, note: EventCallback) -> Child:
     )
 
 
-def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
+def _fleet(folder: Path, on_event: EventCallback) -> tuple[Child, list[Child]]:
     log_file = (folder / "log.sqlite").resolve()
     server = Child(
         "log",
@@ -153,7 +155,7 @@ def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
         ),
         ready="landed: listening on",
         folder=folder,
-        note=note,
+        on_event=on_event,
     )
 
     def replica(name: str) -> Child:
@@ -166,7 +168,7 @@ def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
             ),
             ready="accounts: listening on",
             folder=folder,
-            note=note,
+            on_event=on_event,
         )
 
     return server, [replica(name) for name in REPLICAS]

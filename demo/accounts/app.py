@@ -22,7 +22,7 @@ from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.aggregates import Done, Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError
-from tests.simulation.fleet.bank.decide import AccountResponse, response_of, command_of
+from tests.simulation.fleet.bank.decide import AccountResponse, command_of, response_of
 from tests.simulation.fleet.bank.domain import BankOrder, account_key
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class AccountService:
         log: A URL for ``landed.connect``, or a function that opens a log.
         settings: The replica's configuration.
         clock: The clock of an in-memory projection. Defaults to the system clock.
-        note: Receives log events and metrics.
+        on_event: Receives log events and metrics.
     """
 
     def __init__(
@@ -56,12 +56,14 @@ class AccountService:
         settings: Settings,
         *,
         clock: Clock | None = None,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> None:
-        self._shared = None if settings.projection is None else _shared_states(settings, note)
+        self._shared = None if settings.projection is None else _shared_states(settings, on_event)
         self._settings = settings
-        self._note = note
-        self._commands = Commands(log, settings, projection=self._shared, clock=clock, note=note)
+        self._on_event = on_event
+        self._commands = Commands(
+            log, settings, projection=self._shared, clock=clock, on_event=on_event
+        )
         self._changes: Changes | None = None
         self.app = self._make_app()
 
@@ -74,7 +76,9 @@ class AccountService:
         """
         shared = nullcontext() if self._shared is None else self._shared.running()
         async with shared, self._commands.running():
-            self._changes = Changes(self._commands.log, names=self._settings.names, note=self._note)
+            self._changes = Changes(
+                self._commands.log, names=self._settings.names, on_event=self._on_event
+            )
             following = asyncio.create_task(self._changes.follow())
             try:
                 yield
@@ -220,7 +224,7 @@ class AccountService:
         return StreamingResponse(lines, media_type="text/event-stream", headers=headers)
 
 
-def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjection[int]":
+def _shared_states(settings: Settings, on_event: EventCallback) -> "PostgresProjection[int]":
     """Create the projection that all replicas share."""
     from landed.log.projections.postgres import PostgresProjection  # optional: an extra
 
@@ -232,7 +236,7 @@ def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjecti
         state_type=int,
         config=settings.shared,
         overwrite_config=settings.overwrite_config,
-        on_event=note,
+        on_event=on_event,
     )
 
 

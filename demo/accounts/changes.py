@@ -99,11 +99,11 @@ class Changes:
     """
 
     def __init__(
-        self, log: Log, *, names: Mapping[UUID, str], note: EventCallback = ignore_event
+        self, log: Log, *, names: Mapping[UUID, str], on_event: EventCallback = ignore_event
     ) -> None:
         self._log = log
         self._names = names
-        self._note = note
+        self._on_event = on_event
         self._after = 0
         self._log_id: tuple[UUID, int] | None = None
         self._accounts: dict[UUID, None] = dict.fromkeys(names)
@@ -118,7 +118,7 @@ class Changes:
                     await self._advance(wait_s=WAIT_S)
                     await asyncio.sleep(GATHERED_S)
             except LandedError as e:
-                self._note("accounts.feed_failed", {"error": str(e)})
+                self._on_event("accounts.feed_failed", {"error": str(e)})
                 await asyncio.sleep(NO_FEED_PAUSE_S if isinstance(e, NoFeedError) else PAUSE_S)
 
     async def accounts(self) -> list[tuple[UUID, str]]:

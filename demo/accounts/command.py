@@ -166,8 +166,8 @@ async def _serve(log: str, settings: Settings, address: ListenAddress, *, is_ver
     except OSError as e:
         raise ListenFailedError(address.host, address.port, e.strerror or str(e)) from None
     with listening:
-        note = log_to(LogFormat.TEXT, SystemClock(), is_verbose=is_verbose)
-        service = AccountService(log, settings, note=note)
+        on_event = log_to(LogFormat.TEXT, SystemClock(), is_verbose=is_verbose)
+        service = AccountService(log, settings, on_event=on_event)
         bound = ListenAddress(address.host, listening.getsockname()[1])
         await serve(
             service.app,

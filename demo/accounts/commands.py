@@ -63,7 +63,7 @@ class Commands:
         settings: The replica's configuration.
         projection: The store of states. Defaults to an in-memory projection.
         clock: The clock of the in-memory projection. Defaults to the system clock.
-        note: Receives log events and metrics.
+        on_event: Receives log events and metrics.
     """
 
     def __init__(
@@ -73,15 +73,15 @@ class Commands:
         *,
         projection: Projection[int] | None,
         clock: Clock | None,
-        note: EventCallback,
+        on_event: EventCallback,
     ) -> None:
         self._open_log: OpenLog = (
-            (lambda: connect(log, on_event=note)) if isinstance(log, str) else log
+            (lambda: connect(log, on_event=on_event)) if isinstance(log, str) else log
         )
         self._settings = settings
         self._headers = ReplicaHeaders(settings.replica, settings.policy.window_s)
         self._projection: Projection[int] = projection or MemoryProjection[int](clock=clock)
-        self._note = note
+        self._on_event = on_event
         self._executing: set[asyncio.Task[Any]] = set()
         self.log: Log
         """Set while the app is running, like ``loop``."""
@@ -107,7 +107,7 @@ class Commands:
             projection=self._projection,
             domain=Accounts(),
             policy=policy,
-            on_event=self._note,
+            on_event=self._on_event,
         )
         try:
             yield

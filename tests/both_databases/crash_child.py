@@ -90,14 +90,16 @@ def _handle(dialect: str, url: str, deadly: str) -> None:
 
 
 async def _work(point: str, dialect: str, url: str, port: int, contract: Contract) -> None:
-    def note(name: str, fields: Mapping[str, object]) -> None:
+    def on_event(name: str, fields: Mapping[str, object]) -> None:
         if name == "crash_point" and fields["point"] == point:
             os.kill(os.getpid(), signal.SIGKILL)
 
     db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
-    async with workers.acme(db, FakeRecipients(port=port), contract=contract, note=note) as acme:
+    async with workers.acme(
+        db, FakeRecipients(port=port), contract=contract, on_event=on_event
+    ) as acme:
         await Worker(
             [acme.executor, acme.reconciler, acme.rescuer],
             acme.worker_context.database,
-            note=acme.worker_context.note,
+            on_event=acme.worker_context.on_event,
         ).run()

@@ -113,7 +113,7 @@ def backfill(
         engine=engine,
         app_context=app_context,
         registry=registry,
-        note=crash_at("crash-27", passes=passes),
+        on_event=crash_at("crash-27", passes=passes),
         batch=4,
     )
     return asyncio.run(run_replay(run_context, replay_id, DeliveryFile(path)))
@@ -127,7 +127,7 @@ def grow_by_ten(engine: Engine, app_context: AppContext, point: str) -> object:
 
     url = engine.url.render_as_string(hide_password=False)
     with shop(LedgerDb("", url, app_context, engine), grow) as made:
-        return asyncio.run(made.agent(note=crash_at(point)).run_once())
+        return asyncio.run(made.agent(on_event=crash_at(point)).run_once())
 
 
 def migrate(engine: Engine, app_context: AppContext) -> object:

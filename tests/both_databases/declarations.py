@@ -123,7 +123,7 @@ class Shop:
     def agent(
         self,
         *,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         settings: HandlingSettings = QUICK,
         owner: str = "w1",
     ) -> HandlerRunner:
@@ -132,7 +132,7 @@ class Shop:
             self.runtime.registry,
             LOADERS,
             owner=owner,
-            note=note,
+            on_event=on_event,
             rng=random.Random(1),
             settings=settings,
         )

@@ -153,7 +153,7 @@ async def door(
     provider: Any = None,
     *,
     landed: Landed | None = None,
-    note: EventCallback = ignore_event,
+    on_event: EventCallback = ignore_event,
     bounds: ReceiverLimits | None = None,
     **options: Any,
 ) -> AsyncIterator[Door]:
@@ -162,7 +162,7 @@ async def door(
     prepare(landed)
     runtime = landed.runtime
     intake = Receiver(
-        runtime.engine, runtime.app_context, runtime.registry, note=note, bounds=bounds
+        runtime.engine, runtime.app_context, runtime.registry, on_event=on_event, bounds=bounds
     )
     transport = httpx.ASGITransport(app=WebhookApp(intake))
     try:

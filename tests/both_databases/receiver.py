@@ -109,12 +109,12 @@ def _fork(request: Mapping[str, Any]) -> tuple[int, int]:
 async def _live(request: Mapping[str, Any], writer: int) -> None:
     kill = request["kill"]
 
-    def note(name: str, fields: Mapping[str, object]) -> None:
+    def on_event(name: str, fields: Mapping[str, object]) -> None:
         if name == "crash_point" and fields["point"] == kill.get("point"):
             os.kill(os.getpid(), signal.SIGKILL)
 
     db = LedgerDb("", request["url"], AppContext(LEDGER, DIGEST_KEY), None)  # type: ignore[arg-type]
-    async with door(db, cloudevents(), note=note) as at:
+    async with door(db, cloudevents(), on_event=on_event) as at:
         # What opens and beats is not what is killed here.
         at.intake.verifier()
         at.intake._start_maintenance = lambda: None  # type: ignore[method-assign]

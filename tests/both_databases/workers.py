@@ -173,15 +173,15 @@ async def acme(
     policy: OrderPolicy | None = None,
     clock: Turned | None = None,
     send: Callable[[FakeAttempt], Any] | None = None,
-    note: Callable[[str, Mapping[str, object]], None] | None = None,
+    on_event: Callable[[str, Mapping[str, object]], None] | None = None,
 ) -> AsyncIterator[Acme]:
     """Start an application whose effects call ``far`` over HTTP, unless ``send`` replaces the attempt."""
     facts: list[tuple[str, Mapping[str, object]]] = []
 
-    def _note(name: str, fields: Mapping[str, object]) -> None:
+    def _on_event(name: str, fields: Mapping[str, object]) -> None:
         facts.append((name, fields))
-        if note is not None:
-            note(name, fields)
+        if on_event is not None:
+            on_event(name, fields)
 
     app_context = (
         db.app_context
@@ -189,7 +189,7 @@ async def acme(
         else AppContext(db.app_context.name, db.app_context.digest_key, clock)
     )
     landed = Landed("shop", sessionmaker(db.engine))
-    landed.runtime.note = _note
+    landed.runtime.on_event = _on_event
     api = Api(worker_lives.RECIPIENT, "http://127.0.0.1:9" if far is None else far.url)
     api.contract = contract  # exactly this one, without the default status codes
     collect = add_effect(landed, api, "collect", send)
@@ -200,7 +200,7 @@ async def acme(
         app_context=app_context,
         registry=registry,
         worker="w1",
-        note=_note,
+        on_event=_on_event,
         rng=random.Random(7),
         worker_settings=worker_settings,
     )
@@ -215,7 +215,7 @@ async def acme(
             clock=app_context.clock,
             rng=worker_context.rng,
             worker_settings=worker_settings,
-            note=_note,
+            on_event=_on_event,
         )
         yield Acme(db, worker_context, contract, collect, rate_limiter, policy, facts)
 
@@ -239,7 +239,7 @@ def add_effect(
 
     async def trace(step: str, _info: object) -> None:
         if step.endswith("send_request_headers.complete"):  # the body is not written yet
-            landed.runtime.note("crash_point", {"point": "crash-17"})
+            landed.runtime.on_event("crash_point", {"point": "crash-17"})
 
     @landed.effect(provider, name=name, key="{key}")
     async def effect(api: ApiClient, id: str = "", key: str = "", cents: int = 0) -> None:
@@ -280,5 +280,5 @@ async def forever(*_args: Any) -> None:
 
 async def dispatch(runners: Sequence[QueueRunner], worker_run: WorkerRun) -> None:
     """Serve some queues until ``worker_run`` is stopped."""
-    note = runners[0]._note
-    await Dispatcher(runners, runners[0].database, worker_run, note=note).run()
+    on_event = runners[0]._on_event
+    await Dispatcher(runners, runners[0].database, worker_run, on_event=on_event).run()

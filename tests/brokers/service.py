@@ -80,7 +80,7 @@ async def main(database: str, source: str, target: str, folder: str, mutation: s
     quick = {"session_timeout_ms": 3000, "heartbeat_interval_ms": 500}
     inbox = landed.inbox("in", source, options=quick if source.startswith("kafka") else None)
     outbox = landed.outbox("out", target, retries=0)  # an outage must not count as a failed attempt
-    landed.runtime.note = lambda name, fields: name == "crash_point" and reach(fields["point"])
+    landed.runtime.on_event = lambda name, fields: name == "crash_point" and reach(fields["point"])
     failed: set[str] = set()
 
     def step(event: ReceivedEvent[Step], db: Session) -> None:

@@ -235,7 +235,7 @@ async def test_a_rebalance_and_an_offset_reset_handle_nothing_twice(broker, name
             await send()
             await until(is_handled)
             stored = []
-            second.landed.runtime.note = lambda _, fields: stored.append(fields.get("point"))
+            second.landed.runtime.on_event = lambda _, fields: stored.append(fields.get("point"))
             async with second.running():
                 while "crash-3" not in stored:  # until it has stored a batch of its own partitions
                     await send()

@@ -71,7 +71,9 @@ def acknowledged_before_commit(swap: Swap) -> None:
         answers: list[Any] = []
 
         def judged(conn: Any) -> None:
-            answers[:] = store_deliveries(self._app_context.on(conn), group, note=self._note)
+            answers[:] = store_deliveries(
+                self._app_context.on(conn), group, on_event=self._on_event
+            )
             raise _Undo
 
         with suppress(_Undo):

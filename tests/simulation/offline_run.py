@@ -93,11 +93,11 @@ class Device:
                 limits=self._limits,
                 client_id=self.saying.client_id,
             )
-            self.queue = AsyncQueue(store, policy=self._policy, rng=rng, on_event=self._note)
+            self.queue = AsyncQueue(store, policy=self._policy, rng=rng, on_event=self._on_event)
             options = PoolOptions(addresses=(ADDRESS,), pipeline_depth=self._depth)
             self.pool = Pool(options, jitter=rng, on_event=ignore_event)
 
-    def _note(self, name: str, fields) -> None:
+    def _on_event(self, name: str, fields) -> None:
         self.outcome.marks[name + (f".{fields['how']}" if "how" in fields else "")] += 1
         if name == "offline.held":
             self.outcome.marks["held: " + fields["reason"].partition(":")[0][:30]] += 1
@@ -207,7 +207,7 @@ async def live(seed: int, outcome: Outcome, *, is_restored: bool) -> None:
     disk = Disk("memory")
     with on_host(SERVER):
         clock = sim_loop().clock()
-        engine = await disk.open(clock=clock, note=ignore_event)
+        engine = await disk.open(clock=clock, on_event=ignore_event)
         server = await serve(engine, host=SERVER, port=10_000, clock=clock, on_event=ignore_event)
     devices = [Device(number, seed, outcome, is_restored=is_restored) for number in range(DEVICES)]
     disturbing = asyncio.create_task(disturb(engine, devices, plan.disturb_every_s, rng))

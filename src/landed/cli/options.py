@@ -190,7 +190,7 @@ def log_to(
     logged_ms: dict[str, float] = {}
     suppressed: Counter[str] = Counter()
 
-    def note(name: str, fields: Mapping[str, object]) -> None:
+    def on_event(name: str, fields: Mapping[str, object]) -> None:
         if name in FREQUENT and not is_verbose:
             return
         if name in PROVOKED and not is_verbose:
@@ -204,7 +204,7 @@ def log_to(
         at = datetime.fromtimestamp(clock.wall_ms() / 1000, UTC).isoformat(timespec="milliseconds")
         write(line_of(at, name, fields))
 
-    return note
+    return on_event
 
 
 class _DroppingQueueHandler(QueueHandler):

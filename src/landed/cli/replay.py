@@ -393,7 +393,7 @@ def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
     with _bar() as on_progress:
         progress = asyncio.run(
             run_replay(
-                _run_context(db, note=db.app.runtime.note),
+                _run_context(db, on_event=db.app.runtime.on_event),
                 id,
                 _source(db, row),
                 on_progress=on_progress,

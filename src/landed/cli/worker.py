@@ -111,7 +111,7 @@ def worker(
     app = load_app(target)
     app.runtime.load_secrets(os.environ)
     log = log_to(log_format, SystemClock(), is_verbose=verbose)
-    app.runtime.note = _both(app.runtime.note, log)
+    app.runtime.on_event = _both(app.runtime.on_event, log)
     app.runtime.auto_migrate &= not no_migrate
     options = WorkOptions(
         queues=None if queues is None else tuple(filter(None, map(str.strip, queues.split(",")))),
@@ -253,11 +253,11 @@ def exit_after(seconds: float) -> None:
 
 
 def _both(first: EventCallback, second: EventCallback) -> EventCallback:
-    def note(name: str, fields: Mapping[str, object]) -> None:
+    def on_event(name: str, fields: Mapping[str, object]) -> None:
         first(name, fields)
         second(name, fields)
 
-    return note
+    return on_event
 
 
 # --- ``landed receive``
@@ -319,20 +319,20 @@ def receive(
     address = parse_address(listen, "--listen")
     _check_listen_address(address, is_trusted=insecure)
     app = load_app(target)
-    note = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
-    asyncio.run(_receive(app, address, note, is_grouping=group, auto_migrate=not no_migrate))
+    on_event = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
+    asyncio.run(_receive(app, address, on_event, is_grouping=group, auto_migrate=not no_migrate))
 
 
 async def _receive(
     app: Landed,
     address: ListenAddress,
-    note: EventCallback,
+    on_event: EventCallback,
     *,
     is_grouping: bool,
     auto_migrate: bool,
 ) -> None:
     runtime = app.runtime
-    runtime.note = note
+    runtime.on_event = on_event
     runtime.auto_migrate &= auto_migrate
     runtime.load_secrets(os.environ, is_sending=False)
     try:
@@ -374,10 +374,10 @@ def _check_listen_address(address: ListenAddress, *, is_trusted: bool) -> None:
         )
 
 
-def _quiet(note: EventCallback, *, is_verbose: bool) -> EventCallback:
+def _quiet(on_event: EventCallback, *, is_verbose: bool) -> EventCallback:
     def filtered(name: str, fields: Any) -> None:
         if is_verbose or name not in ("intake.received", "crash_point"):
-            note(name, fields)
+            on_event(name, fields)
 
     return filtered
 

@@ -304,14 +304,14 @@ class Dashboard:
         runtime = self._runtime
         action = Action(action_id=uuid4(), actor=actor, reason="viewed in the dashboard")
 
-        def note(conn: Connection) -> None:
+        def record_access(conn: Connection) -> None:
             db = runtime.app_context.on(conn)
             result = load_timelines(db, at(conn))
             audit_timelines(
                 db, action, {timeline.id: timeline.kind for timeline in result.values()}
             )
 
-        await asyncio.to_thread(transact, runtime.engine, note)
+        await asyncio.to_thread(transact, runtime.engine, record_access)
 
     async def _read(self, work: Callable[[IncidentList], R]) -> R:
         return await self._runtime.query(lambda db: work(IncidentList(db, self._devices)))

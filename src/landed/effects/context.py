@@ -34,7 +34,7 @@ class WorkerContext:
     registry: Registry
     worker: str
     """The worker's name, stored with attempts and leases for display only."""
-    note: EventCallback = ignore_event
+    on_event: EventCallback = ignore_event
     rng: random.Random = field(default_factory=random.Random)
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
     make_database: Callable[[Engine, AppContext], WorkerDatabase] = WorkerDatabase
@@ -49,7 +49,7 @@ class WorkerContext:
 
     def crash_point(self, point: str) -> None:
         """Emit an event for a crash point (see docs/reference/crash-points.md)."""
-        self.note("crash_point", {"point": point})
+        self.on_event("crash_point", {"point": point})
 
     def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
         """Return an effect's contract, or ``None`` if this release cannot read it."""

@@ -91,7 +91,7 @@ class RecipientAgent(QueueRunner[W]):
             worker_context.database,
             owner=worker_context.worker,
             lease_s=worker_context.worker_settings.lease_s,
-            note=worker_context.note,
+            on_event=worker_context.on_event,
         )
         self.slots = declared.concurrency if slots is None else min(slots, declared.concurrency)
         self._worker_context = worker_context
@@ -174,7 +174,7 @@ class Executor(RecipientAgent[AttemptToSend]):
             await worker_context.transact(lambda db: queue.finish(db.conn, [attempt.claim]))
             return
         if attempt.contract is None or attempt.effect_type is None:
-            worker_context.note(
+            worker_context.on_event(
                 "effect.undeclared", {"recipient": effect.recipient, "type": effect.effect_type}
             )
             await worker_context.transact(lambda db: self._postpone(db, attempt.claim, effect))

@@ -59,7 +59,7 @@ class RateLimiter:
         clock: Clock,
         rng: random.Random,
         worker_settings: WorkerSettings,
-        note: EventCallback,
+        on_event: EventCallback,
         type_limits: Mapping[str, int] | None = None,
     ) -> None:
         self.recipient = recipient
@@ -75,7 +75,7 @@ class RateLimiter:
         self._clock = clock
         self._rng = rng
         self._worker_settings = worker_settings
-        self._note = note
+        self._on_event = on_event
         self._free_by_type = dict(type_limits or {})
         self._resends_waiting = 0
         self._own = _Host("")
@@ -152,14 +152,14 @@ class RateLimiter:
             host.failures += 1
         else:
             if self._is_open(host):
-                self._note("recipient.resumed", fields)
+                self._on_event("recipient.resumed", fields)
             host.failures = 0
         if self._is_open(host):
             doublings = min(host.failures - settings.breaker_after, 16)
             longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
             pause_s = longest_s * (0.5 + self._rng.random() / 2)
             host.paused_until_ms = self._now_ms() + pause_s * 1000
-            self._note("recipient.paused", {**fields, "seconds": pause_s})
+            self._on_event("recipient.paused", {**fields, "seconds": pause_s})
         self._vacate(host, 1)
 
     def reserve_types(self) -> dict[str, int]:

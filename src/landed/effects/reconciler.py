@@ -433,7 +433,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         outcome: str,
         checked: evidence.CheckResult,
     ) -> None:
-        self._worker_context.note(
+        self._worker_context.on_event(
             "effect.checked",
             {
                 "effect_id": str(unresolved.effect.effect_id),
@@ -495,5 +495,5 @@ class AttemptRecovery(ConditionalLoop):
         is_recovered = await worker_context.transact(_work)
         worker_context.crash_point("crash-25")
         if is_recovered:
-            worker_context.note("attempt.recovered", {"effect_id": str(effect_id)})
+            worker_context.on_event("attempt.recovered", {"effect_id": str(effect_id)})
         return is_recovered

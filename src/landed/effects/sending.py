@@ -297,7 +297,7 @@ class Attempts:
             effect, contract, outcome, worker_context.delays(effect), begun.attempt_no
         )
         ended = await self._ends.end(finished, is_resend=is_resend)
-        worker_context.note(
+        worker_context.on_event(
             "attempt.ended",
             {
                 "effect_id": str(effect.effect_id),
@@ -396,7 +396,7 @@ class Attempts:
             try:
                 ended = await worker_context.database.transact_by_key(_work)
             except StorageError as e:
-                worker_context.note(
+                worker_context.on_event(
                     "attempt.end_failed",
                     {"effect_id": str(effect_id), "is_outcome_known": e.is_outcome_known},
                 )

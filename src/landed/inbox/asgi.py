@@ -176,7 +176,7 @@ class WebhookApp:
             {"type": "http.response.body", "body": b"" if scope["method"] == "HEAD" else body}
         )
         if status in (200, 202) and scope["method"] == "POST":
-            self.intake.note("crash_point", {"point": "crash-4"})
+            self.intake.on_event("crash_point", {"point": "crash-4"})
 
     async def _route(
         self, scope: AsgiMessage, receive: Receive

@@ -117,10 +117,10 @@ class _Key(NamedTuple):
 class RejectionCounter:
     """A thread-safe buffer of rejection counts."""
 
-    def __init__(self, engine: Engine, app_context: AppContext, *, note: EventCallback) -> None:
+    def __init__(self, engine: Engine, app_context: AppContext, *, on_event: EventCallback) -> None:
         self._engine = engine
         self._app_context = app_context
-        self._note = note
+        self._on_event = on_event
         self._lock = threading.Lock()
         self._counts: dict[_Key, tuple[int, str]] = {}
 
@@ -131,7 +131,7 @@ class RejectionCounter:
             if key in self._counts or len(self._counts) < REASONS_MAX:
                 times, sample = self._counts.get(key, (0, detail))
                 self._counts[key] = (times + 1, sample)
-        self._note("intake.rejected", {"namespace": key.namespace, "reason": reason})
+        self._on_event("intake.rejected", {"namespace": key.namespace, "reason": reason})
 
     @property
     def is_empty(self) -> bool:
@@ -218,14 +218,14 @@ class ReceiptGroups:
         engine: Engine,
         app_context: AppContext,
         *,
-        note: EventCallback,
+        on_event: EventCallback,
         sizes: GroupLimits,
         is_grouping: bool = True,
         notify: Notify = silent,
     ) -> None:
         self._engine = engine
         self._app_context = app_context
-        self._note = note
+        self._on_event = on_event
         self._sizes = sizes
         self._notify = notify
         self._members_max = sizes.members if is_grouping else 1
@@ -309,7 +309,7 @@ class ReceiptGroups:
             if len(group) == 1 or not _is_outcome_known(e):
                 return [rejection_for(e)] * len(group)
         else:
-            self._note("crash_point", {"point": "crash-3"})
+            self._on_event("crash_point", {"point": "crash-3"})
             return outcomes
         started_ms = self._app_context.clock.monotonic_ms()
         alone: list[DeliveryOutcome] = []
@@ -327,12 +327,12 @@ class ReceiptGroups:
 
     def _transact(self, group: Sequence[AdmittedDelivery], wait_ms: int) -> list[DeliveryOutcome]:
         def _work(conn: Connection) -> list[DeliveryOutcome]:
-            return store_deliveries(self._app_context.on(conn), group, note=self._note)
+            return store_deliveries(self._app_context.on(conn), group, on_event=self._on_event)
 
         return transact(self._engine, _work, wait_ms=wait_ms)
 
     def _failed(self, error: Exception, members: int) -> None:
-        self._note(
+        self._on_event(
             "intake.failed",
             {
                 "error": str(error) if isinstance(error, StorageError) else type(error).__name__,
@@ -342,7 +342,7 @@ class ReceiptGroups:
 
 
 def store_deliveries(
-    db: AppConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
+    db: AppConnection, group: Sequence[AdmittedDelivery], *, on_event: EventCallback
 ) -> list[DeliveryOutcome]:
     """Store deliveries in the caller's transaction, and return one outcome for each."""
     floors = {
@@ -368,16 +368,16 @@ def store_deliveries(
         [_apply_floor(admitted, arrival) for arrival in admitted.arrivals] for admitted in group
     ]
     arrivals = [a for each in checked for a in each if isinstance(a, NewReceipt)]
-    note("crash_point", {"point": "crash-6"})
+    on_event("crash_point", {"point": "crash-6"})
     taken = iter(store_receipts(db, arrivals))
     if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
-        note("crash_point", {"point": "crash-5"})
+        on_event("crash_point", {"point": "crash-5"})
     outcomes: list[DeliveryOutcome] = []
     for each in checked:
         outcome = tuple(a if isinstance(a, RejectedDelivery) else next(taken) for a in each)
         is_whole = len(outcome) == 1 and isinstance(outcome[0], RejectedDelivery)
         outcomes.append(outcome[0] if is_whole else outcome)  # type: ignore[arg-type]  # just checked
-    note("crash_point", {"point": "crash-1"})
+    on_event("crash_point", {"point": "crash-1"})
     return outcomes
 
 
@@ -452,7 +452,7 @@ def receive_in_transaction(
     headers: Headers,
     body: bytes,
     *,
-    note: EventCallback,
+    on_event: EventCallback,
 ) -> DeliveryResponse:
     """Verify and store a delivery in the caller's transaction, without committing.
 
@@ -462,17 +462,17 @@ def receive_in_transaction(
     admitted = verifier.admit(Delivery(headers=headers, body=body), namespace)
     if isinstance(admitted, UnadmittedDelivery):
         return admitted.rejected
-    return store_in_transaction(db, admitted, note=note)
+    return store_in_transaction(db, admitted, on_event=on_event)
 
 
 def store_in_transaction(
-    db: AppConnection, admitted: AdmittedDelivery, *, note: EventCallback
+    db: AppConnection, admitted: AdmittedDelivery, *, on_event: EventCallback
 ) -> DeliveryResponse:
     """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
     require_durable_commit(db.conn)
     try:
         with bounded_waits(db.conn, GROUP_WAIT_MS):
-            (outcome,) = store_deliveries(db, [admitted], note=note)
+            (outcome,) = store_deliveries(db, [admitted], on_event=on_event)
     except DBAPIError as e:
         if not is_held(e):
             raise
@@ -526,7 +526,7 @@ class Receiver:
     Args:
         engine: The application's database.
         registry: The registered sources and handlers.
-        note: The callback for log events and metrics.
+        on_event: The callback for log events and metrics.
         bounds: The request limits.
         is_grouping: Whether concurrent requests share one commit.
         notify: Wakes this process's workers after an event was stored.
@@ -538,7 +538,7 @@ class Receiver:
         app_context: AppContext,
         registry: Registry,
         *,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         bounds: ReceiverLimits | None = None,
         is_grouping: bool = True,
         notify: Notify = silent,
@@ -546,7 +546,7 @@ class Receiver:
         self.bounds = bounds or ReceiverLimits()
         self.registry = registry
         self.engine = engine
-        self.note = note
+        self.on_event = on_event
         self._app_context = app_context
         self._verifier: DeliveryVerifier | None = None
         self._verifier_pool = ThreadPoolExecutor(
@@ -555,12 +555,12 @@ class Receiver:
         self._groups = ReceiptGroups(
             engine,
             app_context,
-            note=note,
+            on_event=on_event,
             sizes=self.bounds.sizes,
             is_grouping=is_grouping,
             notify=notify,
         )
-        self._rejections = RejectionCounter(engine, app_context, note=note)
+        self._rejections = RejectionCounter(engine, app_context, on_event=on_event)
         self._rates = TokenBuckets(app_context.clock)
         self._maintenance: asyncio.Task[None] | None = None
         self._writing: Future[None] | None = None
@@ -600,10 +600,10 @@ class Receiver:
                 partial(verifier.admit, Delivery(headers=headers, body=body), endpoint),
             )
         except LandedError as e:
-            self.note("intake.failed", {"error": str(e), "members": 1})
+            self.on_event("intake.failed", {"error": str(e), "members": 1})
             return unavailable()
         except Exception as e:  # noqa: BLE001  # the sender should retry after a bug in Landed
-            self.note("intake.failed", {"error": type(e).__name__, "members": 1})
+            self.on_event("intake.failed", {"error": type(e).__name__, "members": 1})
             return unavailable()
         if isinstance(admitted, UnadmittedDelivery):
             return self.reject(admitted.rejected, admitted.namespace)
@@ -626,7 +626,7 @@ class Receiver:
             if isinstance(item, RejectedDelivery):
                 self.reject(item, admitted.source_config.namespace)
             else:
-                self.note(
+                self.on_event(
                     "intake.received",
                     {
                         "namespace": admitted.source_config.namespace,
@@ -650,7 +650,7 @@ class Receiver:
             elif (rate_limited := self._throttle(admitted)) is not None:
                 response = rate_limited
             elif conn is not None:
-                response = store_in_transaction(context.on(conn), admitted, note=self.note)
+                response = store_in_transaction(context.on(conn), admitted, on_event=self.on_event)
             else:
                 response = self._commit_alone(admitted)
             _trace(update_span, response)
@@ -666,11 +666,11 @@ class Receiver:
             response = transact(
                 self.engine,
                 lambda conn: store_in_transaction(
-                    self._app_context.on(conn), admitted, note=self.note
+                    self._app_context.on(conn), admitted, on_event=self.on_event
                 ),
             )
         except LandedError as e:
-            self.note("intake.failed", {"error": str(e), "members": 1})
+            self.on_event("intake.failed", {"error": str(e), "members": 1})
             return rejection_for(e)
         self._notify()
         return response
@@ -756,7 +756,7 @@ class Receiver:
                 wait_ms=ALONE_WAIT_MS,
             )
         except LandedError as e:
-            self.note("intake.failed", {"error": str(e), "members": 0})
+            self.on_event("intake.failed", {"error": str(e), "members": 0})
 
 
 def _trace(update_span: SpanUpdater, response: DeliveryResponse) -> None:

@@ -300,7 +300,7 @@ class Source:
         try:
             app = self._intake.app_sync()
         except StorageError as e:
-            self._intake.runtime.note("intake.failed", {"error": str(e), "members": 1})
+            self._intake.runtime.on_event("intake.failed", {"error": str(e), "members": 1})
             return _response(problem(unavailable()))
         return _response(
             app.respond_sync(self.name, method, headers.items(), query, read, self._receive_sync)
@@ -564,7 +564,7 @@ class Intake:
                     runtime.engine,
                     runtime.app_context,
                     runtime.registry,
-                    note=runtime.note,
+                    on_event=runtime.on_event,
                     is_grouping=is_grouping,
                     notify=runtime.notify,
                 )

@@ -163,7 +163,7 @@ class Housekeeper(ConditionalLoop):
 
         settled, erased = await worker_context.transact(_work)
         if erased:
-            worker_context.note("retention.erased", {"rows": erased})
+            worker_context.on_event("retention.erased", {"rows": erased})
         elif settled < retention.BATCH:  # after a full batch, the next poll continues
             self._erased_ms = self._now_ms()
         return erased
@@ -184,11 +184,11 @@ class Housekeeper(ConditionalLoop):
 
         ages, alert_us = await worker_context.transact(_work, is_durable=False)
         self.alert_age_s = alert_us / 1_000_000
-        worker_context.note("landed.alert.age.max", {"seconds": self.alert_age_s})
+        worker_context.on_event("landed.alert.age.max", {"seconds": self.alert_age_s})
         found = {age.recipient: age for age in ages}
         for recipient in sorted({*effects_of(worker_context.registry).recipients, *found}):
             age = found.get(recipient)
-            worker_context.note(
+            worker_context.on_event(
                 "landed.unknown.age.max",
                 {
                     "recipient": recipient,

@@ -290,7 +290,7 @@ class RunContext:
     engine: Engine
     app_context: AppContext
     registry: Registry
-    note: EventCallback = ignore_event
+    on_event: EventCallback = ignore_event
     batch: int = BATCH
 
     def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
@@ -389,7 +389,7 @@ def step(
     except CeilingReachedError:
         _take_singly(run_context, replay_id, items, cursor)
     except ActionRejectedError:
-        run_context.note("replay.superseded", {"run": str(replay_id)})
+        run_context.on_event("replay.superseded", {"run": str(replay_id)})
     run = _load(run_context, replay_id)
     return RunProgress(int(run["cursor"]), source.total, run["state"], run["pause_reason"])
 
@@ -439,7 +439,7 @@ def store_admitted(
     """Store one delivery's events like live traffic. Return the results and the rejections."""
     if isinstance(admitted, UnadmittedDelivery):
         return [], [admitted.rejected]
-    (outcome,) = store_deliveries(db, [admitted], note=run_context.note)
+    (outcome,) = store_deliveries(db, [admitted], on_event=run_context.on_event)
     items = (outcome,) if isinstance(outcome, RejectedDelivery) else outcome
     return (
         [item for item in items if not isinstance(item, RejectedDelivery)],
@@ -482,7 +482,7 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
             stored, rejections = take(db)
             taken += stored
             rejected += len(rejections)
-        run_context.note("crash_point", {"point": "crash-27"})
+        run_context.on_event("crash_point", {"point": "crash-27"})
         runs.count_items(
             db,
             replay_id,
@@ -586,7 +586,7 @@ class ReplayAgent(ConditionalLoop):
             engine=worker_context.engine,
             app_context=worker_context.app_context,
             registry=worker_context.registry,
-            note=worker_context.note,
+            on_event=worker_context.on_event,
         )
         self._started: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
 

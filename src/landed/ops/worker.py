@@ -57,14 +57,14 @@ def create_worker(
         app_context=runtime.app_context,
         registry=runtime.registry,
         worker=f"{socket.gethostname()}/{os.getpid()}",
-        note=runtime.note,
+        on_event=runtime.on_event,
         rng=runtime.rng,
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
     return Worker(
         create_loops(context, queues=queues, slots=concurrency),
         context.database,
-        note=runtime.note,
+        on_event=runtime.on_event,
         grace_s=grace_s,
         runtime=runtime,
         serves_all_queues=queues is None,
@@ -91,7 +91,7 @@ def create_loops(
             worker_context.registry,
             LOADERS,
             owner=worker_context.worker,
-            note=worker_context.note,
+            on_event=worker_context.on_event,
             rng=worker_context.rng,
             settings=None if slots is None else HandlingSettings(concurrency=slots),
         ),
@@ -100,7 +100,7 @@ def create_loops(
             worker_context.registry,
             owner=worker_context.worker,
             rng=worker_context.rng,
-            note=worker_context.note,
+            on_event=worker_context.on_event,
         ),
     ]
     if worker_context.registry.schedules:
@@ -114,7 +114,7 @@ def create_loops(
             clock=worker_context.app_context.clock,
             rng=worker_context.rng,
             worker_settings=worker_context.worker_settings,
-            note=worker_context.note,
+            on_event=worker_context.on_event,
             type_limits={
                 kind.name: kind.limits.concurrency
                 for kind in effects_of(worker_context.registry).effect_types_of(recipient)
@@ -163,7 +163,7 @@ class Worker:
         agents: Sequence[Loop],
         database: WorkerDatabase,
         *,
-        note: EventCallback,
+        on_event: EventCallback,
         grace_s: float = GRACE_S,
         runtime: Runtime | None = None,
         serves_all_queues: bool = False,
@@ -173,7 +173,7 @@ class Worker:
         self._database = database
         self._runtime = runtime
         self._serves_all_queues = serves_all_queues
-        self._note = note
+        self._on_event = on_event
         self._worker_run = WorkerRun(grace_s=grace_s)
 
     def wake(self) -> None:
@@ -182,19 +182,19 @@ class Worker:
 
     def stop(self) -> None:
         """Claim no more tasks. ``run`` returns when the running ones have finished or the grace period ends."""
-        self._note("worker.stopping", {"grace_s": self._worker_run.grace_s})
+        self._on_event("worker.stopping", {"grace_s": self._worker_run.grace_s})
         self._worker_run.stop()
 
     async def run(self) -> None:
         """Run tasks until ``stop`` is called."""
-        self._note("worker.started", {"queues": [loop.name for loop in self.agents]})
+        self._on_event("worker.started", {"queues": [loop.name for loop in self.agents]})
         self._worker_run.poll_s = self.poll_s
         wakeup = Wakeup() if self._runtime is None else self._runtime.wakeup
         dispatcher = Dispatcher(
             self.agents,
             self._database,
             self._worker_run,
-            note=self._note,
+            on_event=self._on_event,
             notify_remote=wakeup.notify_remote,
         )
         try:
@@ -206,7 +206,7 @@ class Worker:
                 await dispatcher.run()
         finally:
             await self._close()
-        self._note("worker.stopped", {})
+        self._on_event("worker.stopped", {})
 
     def _listen(self, stack: ExitStack) -> None:
         runtime, engine = self._runtime, self._database.engine

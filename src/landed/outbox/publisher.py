@@ -81,13 +81,15 @@ class Publisher(QueueRunner[_Batch]):
         sink: AsyncSink,
         owner: str,
         rng: random.Random,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         settings: PublishingSettings | None = None,
         is_skipping: bool = False,
         limits: Limits | None = None,
     ) -> None:
         defaults = settings or PublishingSettings()
-        super().__init__(queue, database, owner=owner, lease_s=defaults.takeover_s, note=note)
+        super().__init__(
+            queue, database, owner=owner, lease_s=defaults.takeover_s, on_event=on_event
+        )
         self.queue = queue
         self._sink = sink
         self._rng = rng
@@ -165,7 +167,7 @@ class Publisher(QueueRunner[_Batch]):
         async with self._slots:
             if self._outage is not None and self.database.monotonic_ms() < self._paused_until_ms:
                 return _Sent(claim, row, self._outage)
-            self._note("crash_point", {"point": "crash-9"})
+            self._on_event("crash_point", {"point": "crash-9"})
             self._check_dedup_window(claim, row)
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
@@ -177,7 +179,7 @@ class Publisher(QueueRunner[_Batch]):
                 self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
             elif isinstance(result, Delivered):
                 self._outage = None
-            self._note("crash_point", {"point": "crash-10"})
+            self._on_event("crash_point", {"point": "crash-10"})
             return _Sent(claim, row, result)
 
     def _outgoing(self, row: tasks.OutboxRow) -> OutgoingMessage:
@@ -199,7 +201,9 @@ class Publisher(QueueRunner[_Batch]):
             return
         age_s = (self.database.context.now_us() - row.created_at) / 1_000_000
         if age_s > window_s:
-            self._note("publish.outside_window", {"queue": self.queue, "message": row.message_id})
+            self._on_event(
+                "publish.outside_window", {"queue": self.queue, "message": row.message_id}
+            )
 
     # --- Storing results
 
@@ -209,9 +213,9 @@ class Publisher(QueueRunner[_Batch]):
         except StorageError as e:
             # The leases will expire, and the messages will be sent again.
             self.abandon(one.claim for one in sent)
-            self._note("publish.unrecorded", {"queue": self.queue, "why": str(e)})
+            self._on_event("publish.unrecorded", {"queue": self.queue, "why": str(e)})
         for one in sent:
-            self._note(
+            self._on_event(
                 "publish.attempted",
                 {
                     "queue": self.queue,
@@ -315,7 +319,7 @@ def publishers(
     *,
     owner: str,
     rng: random.Random,
-    note: EventCallback = ignore_event,
+    on_event: EventCallback = ignore_event,
     settings: PublishingSettings | None = None,
 ) -> list[Publisher]:
     """Return one publisher for each outbox, so that none delays another, and one for alerts."""
@@ -326,7 +330,7 @@ def publishers(
             sink=cast("AsyncSink", destination.sink),
             owner=owner,
             rng=rng,
-            note=note,
+            on_event=on_event,
             settings=settings,
             is_skipping=not destination.blocks_on_failure,
             limits=destination.limits,
@@ -341,7 +345,7 @@ def publishers(
             sink=AllSinks(sinks),
             owner=owner,
             rng=rng,
-            note=note,
+            on_event=on_event,
             settings=settings,
         )
     )

@@ -158,7 +158,7 @@ class Harness:
         lines = {name.lower(): [value] for name, value in headers.items()}
         receipt = await self._database.transact(
             lambda db: receive_in_transaction(
-                db, self._registry, source.name, lines, body, note=self._note
+                db, self._registry, source.name, lines, body, on_event=self._on_event
             )
         )
         assert not isinstance(receipt, RejectedDelivery), receipt.detail
@@ -189,7 +189,7 @@ class Harness:
         context = await _run(self._conn, self._create_tables)
         self._database = _SavepointDatabase(self._conn, context)
         stack.enter_context(runtime.borrow(self._database))
-        stack.enter_context(patch.object(runtime, "note", self._note))
+        stack.enter_context(patch.object(runtime, "on_event", self._on_event))
         # The same jitter in every run.
         stack.enter_context(patch.object(runtime, "rng", random.Random(0)))  # noqa: S311
         runtime.run_queue = self._run_queue
@@ -256,7 +256,7 @@ class Harness:
             times += [int(t.timestamp()) * 1_000_000 for t in islice(cron.ticks_after(self.now), 1)]
         return min(times)
 
-    def _note(self, name: str, fields: Mapping[str, object]) -> None:
+    def _on_event(self, name: str, fields: Mapping[str, object]) -> None:
         if name == "handling.failed":
             failed = cast("FailureLogEntry", fields["error"])
             self._errors.append(failed.cause or AssertionError(f"{failed.about}: {failed.error}"))

@@ -72,7 +72,7 @@ def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback
         )
     left = passes
 
-    def _note(name: str, fields: Mapping[str, object]) -> None:
+    def _on_event(name: str, fields: Mapping[str, object]) -> None:
         nonlocal left
         if name != "crash_point" or fields.get("point") != point:
             return
@@ -83,7 +83,7 @@ def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback
             os.kill(os.getpid(), signal.SIGKILL)
         raise Crash(point)
 
-    return _note
+    return _on_event
 
 
 # --- crash_test

@@ -64,7 +64,7 @@ class QueueRunner(ABC, Generic[T]):
         database: The worker's database.
         owner: Identifies the worker in leases.
         lease_s: The length of a lease. It is renewed while the task runs.
-        note: Receives failures.
+        on_event: Receives failures.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class QueueRunner(ABC, Generic[T]):
         *,
         owner: str,
         lease_s: float = LEASE_S,
-        note: EventCallback,
+        on_event: EventCallback,
     ) -> None:
         self.name = name
         self.database = database
@@ -84,7 +84,7 @@ class QueueRunner(ABC, Generic[T]):
         self.held: Counter[str] = Counter()
         """The tasks that are loaded and not finished, by ``task_name``."""
         self._lease_s = lease_s
-        self._note = note
+        self._on_event = on_event
         self._leases: set[Claim] = set()
         self._abandoned: list[Claim] = []
         self._is_loading = False
@@ -203,7 +203,7 @@ class QueueRunner(ABC, Generic[T]):
         try:
             await self.work(item)
         except Exception as e:  # noqa: BLE001  # one task's failure must not stop the others
-            report_failure(self._note, self.name, e)
+            report_failure(self._on_event, self.name, e)
             if isinstance(e, StorageError):
                 self.abandon(claims)
         finally:
@@ -253,7 +253,7 @@ class Dispatcher:
         loops: The queue runners, which share one database, and the other loops.
         database: The database on which the conditions of loops are checked.
         worker_run: The running worker.
-        note: Receives failures.
+        on_event: Receives failures.
         notify_remote: Wakes the workers of other processes, for which a task may have enqueued work.
     """
 
@@ -263,7 +263,7 @@ class Dispatcher:
         database: WorkerDatabase,
         worker_run: WorkerRun,
         *,
-        note: EventCallback,
+        on_event: EventCallback,
         notify_remote: Notify = silent,
     ) -> None:
         self._runners: list[QueueRunner[Any]] = [x for x in loops if isinstance(x, QueueRunner)]
@@ -271,7 +271,7 @@ class Dispatcher:
         self._loops += [loop for runner in self._runners for loop in runner.extra_loops()]
         self._database = database
         self._run = worker_run
-        self._note = note
+        self._on_event = on_event
         self._notify_remote = notify_remote
         self._batches: set[asyncio.Task[None]] = set()
         self._expire_from_s = 0.0
@@ -288,7 +288,7 @@ class Dispatcher:
                 running = run_loop(
                     loop,
                     self._run,
-                    note=self._note,
+                    on_event=self._on_event,
                     on_work=self._on_loop_work,
                     trigger=triggers[loop] if isinstance(loop, ConditionalLoop) else None,
                 )
@@ -311,7 +311,7 @@ class Dispatcher:
             try:
                 values = await self._database.query(lambda db: statement.execute(db).one())
             except Exception as e:  # noqa: BLE001  # the next check follows
-                report_failure(self._note, "dispatcher", e)
+                report_failure(self._on_event, "dispatcher", e)
                 continue
             for trigger, value in zip(triggers.values(), values, strict=True):
                 trigger.update(is_set=bool(value))
@@ -332,7 +332,7 @@ class Dispatcher:
         """Cancel what is still running. An effect's attempt stays open, and its outcome becomes unknown."""
         for runner in self._runners:
             if runner.held:
-                self._note(
+                self._on_event(
                     "worker.loop_left_open", {"queue": runner.name, "count": runner.held.total()}
                 )
         for batch in self._batches:
@@ -356,7 +356,7 @@ class Dispatcher:
             if requests:
                 claimed = await _claim(self._database, requests, self._runners[0].owner)
         except Exception as e:  # noqa: BLE001  # the next poll follows
-            report_failure(self._note, "dispatcher", e)
+            report_failure(self._on_event, "dispatcher", e)
         by_queue: dict[str, list[Claim]] = defaultdict(list)
         for claim in claimed.claims:
             by_queue[claim.queue].append(claim)
@@ -387,7 +387,7 @@ class Dispatcher:
             claims = await runner._isolate(claims)
             items = await runner._load(claims)
         except Exception as e:  # noqa: BLE001  # one queue's failure must not stop the others
-            report_failure(self._note, runner.name, e)
+            report_failure(self._on_event, runner.name, e)
             runner.abandon(claims)
             return
         finally:

@@ -143,13 +143,13 @@ class FailureRecorder:
         *,
         settings: HandlingSettings,
         rng: random.Random,
-        note: EventCallback,
+        on_event: EventCallback,
         abandon: Callable[[list[queue.Claim]], None],
     ) -> None:
         self._database = database
         self._settings = settings
         self._rng = rng
-        self._note = note
+        self._on_event = on_event
         self._abandon = abandon
 
     def keeps_crashing(self, task: LoadedTask) -> bool:
@@ -255,7 +255,7 @@ class FailureRecorder:
 
     def _report(self, task: LoadedTask, error: str, cause: BaseException | None = None) -> None:
         entry = FailureLogEntry(task.call.subject, error, cause)
-        self._note("handling.failed", {"handler": task.handler.name, "error": entry})
+        self._on_event("handling.failed", {"handler": task.handler.name, "error": entry})
 
     def _backoff_us(self, attempts: int) -> int:
         settings = self._settings
@@ -265,5 +265,5 @@ class FailureRecorder:
         try:
             await self._database.transact(write)
         except StorageError as e:
-            self._note("handling.unrecorded", {"why": str(e)})
+            self._on_event("handling.unrecorded", {"why": str(e)})
             self._abandon([task.claim])

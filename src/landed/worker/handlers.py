@@ -174,7 +174,7 @@ async def run_in_session(
     app_context: AppContext,
     *,
     timeout_s: float,
-    note: EventCallback,
+    on_event: EventCallback,
 ) -> bool:
     """Run one async handler and commit. The result and the errors are those of ``HandlerCaller.run``."""
     handler: Any = task.handler.function
@@ -200,7 +200,7 @@ async def run_in_session(
                     update_span(outcome="returned")
         await session.run_sync(lambda _: transaction.finish())
         if is_new:
-            note("crash_point", {"point": "crash-7"})
+            on_event("crash_point", {"point": "crash-7"})
         is_committing = True
         await session.run_sync(lambda _: begun.commit())
     except DBAPIError as e:
@@ -276,9 +276,9 @@ _GRACE_S: Final = 1.0
 class HandlerCaller:
     """Runs a handler and marks its work as done in the same transaction."""
 
-    def __init__(self, database: WorkerDatabase, *, note: EventCallback) -> None:
+    def __init__(self, database: WorkerDatabase, *, on_event: EventCallback) -> None:
         self._database = database
-        self._note = note
+        self._on_event = on_event
 
     async def run(self, task: LoadedTask, *, timeout_s: float) -> bool:
         """Run the handler and commit. Return ``False`` if an earlier commit had already done the work.
@@ -296,11 +296,11 @@ class HandlerCaller:
                     task,
                     self._database.context,
                     timeout_s=timeout_s,
-                    note=self._note,
+                    on_event=self._on_event,
                 )
             else:
                 has_run = await self._run_on_thread(task, timeout_s)
-        self._note("crash_point", {"point": "crash-8"})
+        self._on_event("crash_point", {"point": "crash-8"})
         return has_run
 
     async def _run_on_thread(self, task: LoadedTask, timeout_s: float) -> bool:
@@ -335,7 +335,7 @@ class HandlerCaller:
                     _call_sync(task, Tx(db, cause=task.call.cause, event=task.call.event))
             transaction.finish()
         if is_new:
-            self._note("crash_point", {"point": "crash-7"})
+            self._on_event("crash_point", {"point": "crash-7"})
         return is_new
 
 
@@ -420,7 +420,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         registry: The application's functions.
         loaders: By the kind of task, for all kinds except jobs.
         owner: Identifies the worker in leases.
-        note: Receives log events.
+        on_event: Receives log events.
         rng: For the jitter of retries.
         settings: The defaults of functions.
     """
@@ -432,13 +432,17 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         loaders: Mapping[str, Loader],
         *,
         owner: str,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         rng: random.Random,
         settings: HandlingSettings | None = None,
     ) -> None:
         self._settings = settings = settings or HandlingSettings()
         super().__init__(
-            tasks.HANDLE_QUEUE, database, owner=owner, lease_s=settings.takeover_s, note=note
+            tasks.HANDLE_QUEUE,
+            database,
+            owner=owner,
+            lease_s=settings.takeover_s,
+            on_event=on_event,
         )
         handlers = registry.all_handlers()
         is_serial = not is_postgres(database.engine.dialect)
@@ -446,9 +450,9 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         self._handlers = {name: handler for handler in handlers for name in handler.destinations}
         self._registry = registry
         self._loaders = loaders
-        self._caller = HandlerCaller(database, note=note)
+        self._caller = HandlerCaller(database, on_event=on_event)
         self._failures = FailureRecorder(
-            database, settings=settings, rng=rng, note=note, abandon=self.abandon
+            database, settings=settings, rng=rng, on_event=on_event, abandon=self.abandon
         )
 
     def capacity(self) -> queue.ClaimRequest:
@@ -535,7 +539,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             incidents.report_unrunnable(db, row.outbox_id, row.destination, error)
         tasks.record_failure(db.conn, row.outbox_id, error, attempts=0)
         queue.requeue(db, claim, delay_us=DEFER_US)
-        self._note("handling.deferred", {"row": str(row.outbox_id)})
+        self._on_event("handling.deferred", {"row": str(row.outbox_id)})
 
     async def work(self, item: LoadedTask) -> None:
         """Wait for a slot, then run the task. After a long wait, leave it to another worker instead."""
@@ -546,7 +550,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
                 return
             outcome = await self._attempt(item)
         seconds = (self.database.monotonic_ms() - started_ms) / 1000
-        self._note(
+        self._on_event(
             "handling.ended", {"handler": item.handler.name, "outcome": outcome, "seconds": seconds}
         )
 

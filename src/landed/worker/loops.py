@@ -196,7 +196,7 @@ async def run_loop(
     loop: Loop,
     worker_run: WorkerRun,
     *,
-    note: EventCallback,
+    on_event: EventCallback,
     on_work: Notify = silent,
     trigger: Trigger | None = None,
 ) -> None:
@@ -205,7 +205,7 @@ async def run_loop(
     Args:
         loop: The loop to run.
         worker_run: The running worker.
-        note: Receives failures.
+        on_event: Receives failures.
         on_work: Called after a round that did work, which may have enqueued tasks.
         trigger: While it is not set, the loop runs only once in the trigger's interval.
     """
@@ -221,7 +221,7 @@ async def run_loop(
             if not worker_run.is_stopping:
                 raise
         except Exception as e:  # noqa: BLE001  # one loop's failure must not stop the others
-            report_failure(note, loop.name, e)
+            report_failure(on_event, loop.name, e)
         if count:
             pause_s = BACKOFF_MIN_S
             on_work()
@@ -232,17 +232,17 @@ async def run_loop(
             pause_s = min(2 * pause_s, worker_run.poll_s)
 
 
-def report_failure(note: EventCallback, name: str, error: BaseException) -> None:
+def report_failure(on_event: EventCallback, name: str, error: BaseException) -> None:
     """Emit the event for a failed round or task.
 
     Only a database error is reported with its message. Any other message may contain a payload.
     """
     if isinstance(error, StorageError):
-        note("worker.storage_failed", {"queue": name, "detail": str(error)[:500]})
+        on_event("worker.storage_failed", {"queue": name, "detail": str(error)[:500]})
         return
     frames = traceback.extract_tb(error.__traceback__)
     line = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else ""
-    note("worker.loop_failed", {"queue": name, "error": type(error).__name__, "at": line})
+    on_event("worker.loop_failed", {"queue": name, "error": type(error).__name__, "at": line})
 
 
 async def shielded(work: Coroutine[object, object, T]) -> T:

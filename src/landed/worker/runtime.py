@@ -103,7 +103,7 @@ class Runtime:
         """Development mode: missing secrets are faked, and the dashboard is open to localhost."""
         self.clock: Clock = SystemClock()
         self.rng = random.Random()  # noqa: S311  # only for jitter
-        self.note: EventCallback = _log_event
+        self.on_event: EventCallback = _log_event
         self.wakeup = Wakeup(self._notify_remote)
         self.declarations: list[Callable[[Registry], object]] = []
         """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
@@ -207,14 +207,14 @@ class Runtime:
             transact(engine, partial(self._run_callbacks, self.on_open))
             behind_us = transact(engine, lambda conn: migrations.resume(self.app_context.on(conn)))
         for warning in self.registry.warnings:
-            self.note("app.warned", {"message": warning})
+            self.on_event("app.warned", {"message": warning})
         if behind_us > CLOCK_BEHIND_US:
             seconds = behind_us / 1_000_000
             message = (
                 f"The host's clock is {seconds:.0f} s behind the newest record. Landed continues from "
                 "that record's time, so its timestamps are ahead of the clock."
             )
-            self.note("app.clock_behind", {"seconds": seconds, "message": message})
+            self.on_event("app.clock_behind", {"seconds": seconds, "message": message})
         self._is_open = True
 
     @property

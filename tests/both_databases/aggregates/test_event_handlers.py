@@ -102,7 +102,7 @@ class Cards(Program):
             if name == "crash_point" and fields["point"] == point:
                 raise Killed
 
-        self.landed.runtime.note = on_event
+        self.landed.runtime.on_event = on_event
 
 
 @asynccontextmanager

@@ -51,7 +51,7 @@ def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[An
     landed = application(SimpleNamespace(url=f"sqlite:///{folder / 'ledger.db'}"))
     runtime = landed.runtime
     runtime.clock = host
-    runtime.note = lambda name, fields: None if told is None else told.append((name, fields))
+    runtime.on_event = lambda name, fields: None if told is None else told.append((name, fields))
     prepare(landed)
     try:
         yield runtime

@@ -205,7 +205,7 @@ async def test_a_worker_that_resumes_after_the_deadline_does_not_send(ledger_db)
         if fields.get("point") == "crash-15":
             clock.advance(worker_lives.REPLAYS.timeout_s + 1)
 
-    async with workers.acme(ledger_db, clock=clock, send=send, note=pause) as acme:
+    async with workers.acme(ledger_db, clock=clock, send=send, on_event=pause) as acme:
         effect_id = acme.ask("k1")
         await acme.executor.run_once()
         assert sent == []
@@ -260,7 +260,7 @@ async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(led
         if fields.get("point") == "crash-18":  # the sender has returned, nothing is written yet
             asyncio.current_task().cancel()
 
-    async with workers.acme(ledger_db, send=send, note=cancel) as acme:
+    async with workers.acme(ledger_db, send=send, on_event=cancel) as acme:
         effect_id = acme.ask("k1")
         with pytest.raises(asyncio.CancelledError):
             await acme.executor.run_once()

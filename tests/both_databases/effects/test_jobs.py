@@ -92,7 +92,7 @@ async def test_three_workers_that_crash_run_each_tick_once_across_daylight_savin
             for number, cron in enumerate(TICKS[start]):
                 add_cron_job(app, cron, name=f"job{number}")
             await stack.enter_async_context(app)
-            app.landed.runtime.note = crash_sometimes
+            app.landed.runtime.on_event = crash_sometimes
         workers = [new_worker(app, lambda: now) for app in apps]
         while now < start + timedelta(minutes=170):
             for index in rng.sample(range(3), 3):

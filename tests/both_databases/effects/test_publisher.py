@@ -64,11 +64,11 @@ def shop(db: LedgerDb) -> Iterator[Shop]:
                 landed.runtime.close()
 
 
-def agent_of(landed: Landed, queue: str, *, note: Any = None, clock: Any = None) -> Any:
+def agent_of(landed: Landed, queue: str, *, on_event: Any = None, clock: Any = None) -> Any:
     """Start the application and return one loop of its worker, for the test to step through."""
     landed.runtime.prepare()
-    if note is not None:
-        landed.runtime.note = note
+    if on_event is not None:
+        landed.runtime.on_event = on_event
     if clock is not None:
         object.__setattr__(landed.runtime.app_context, "clock", clock)
     (agent,) = landed.worker(queues=[queue]).agents
@@ -97,10 +97,12 @@ class Bus:
         return [message.type for message in self.reached]
 
 
-def publisher(made: Shop, bus: Any, *, note: Any = None, clock: Any = None, **options: Any) -> Any:
+def publisher(
+    made: Shop, bus: Any, *, on_event: Any = None, clock: Any = None, **options: Any
+) -> Any:
     landed = made.process()
     landed.outbox("bus", bus, **{"backoff": 0, "retries": RETRIES, **options})
-    return agent_of(landed, "publish:bus", note=note, clock=clock)
+    return agent_of(landed, "publish:bus", on_event=on_event, clock=clock)
 
 
 def publish(made: Shop, *messages: tuple[str, str | None]) -> None:
@@ -176,7 +178,7 @@ def test_a_message_is_resent_unchanged_after_a_crash_before_its_result_is_stored
         publish(made, ("a", "k"))
         bus = Bus()
         with pytest.raises(Killed):
-            once(publisher(made, bus, note=killing("crash-10")))
+            once(publisher(made, bus, on_event=killing("crash-10")))
         assert states(made) == {"a": "queued"}
         make_due(made)
         once(publisher(made, bus))
@@ -191,7 +193,7 @@ def test_a_message_claimed_before_a_crash_goes_out_later(ledger_db: LedgerDb):
         publish(made, ("a", None))
         bus = Bus()
         with pytest.raises(Killed):
-            once(publisher(made, bus, note=killing("crash-9")))
+            once(publisher(made, bus, on_event=killing("crash-9")))
         assert bus.reached == []
         make_due(made)
         once(publisher(made, bus))
@@ -216,7 +218,7 @@ def test_a_retry_after_the_deduplication_window_is_logged(ledger_db: LedgerDb):
         publish(made, ("a", None))
         bus = Bus(lambda _message: NotDelivered("no") if len(bus.reached) == 1 else None)
         bus.dedup_window_s = -1.0
-        agent = publisher(made, bus, note=lambda name, _fields: facts.append(name))
+        agent = publisher(made, bus, on_event=lambda name, _fields: facts.append(name))
         once(agent)
         assert "publish.outside_window" not in facts, "the first time is no repeat"
         once(agent)

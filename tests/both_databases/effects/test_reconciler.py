@@ -870,7 +870,7 @@ async def test_an_open_circuit_breaker_pauses_replays(ledger_db):
         worker = Worker(
             create_loops(acme.worker_context),
             acme.worker_context.database,
-            note=acme.worker_context.note,
+            on_event=acme.worker_context.on_event,
         )
         acme.ask_many(["k1"])
         await worker.run_until_idle(rounds_max=1)

@@ -112,12 +112,12 @@ async def run_worker(landed: Landed, *queues: str) -> int:
         app_context=runtime.app_context,
         registry=runtime.registry,
         worker="w",
-        note=runtime.note,
+        on_event=runtime.on_event,
         rng=random.Random(1),
         worker_settings=_AT_ONCE,
     )
     return await Worker(
-        create_loops(context, queues=queues or None), context.database, note=runtime.note
+        create_loops(context, queues=queues or None), context.database, on_event=runtime.on_event
     ).run_until_idle()
 
 
@@ -125,7 +125,7 @@ class Billing:
     """One run of the service, from its start to a stop or a crash."""
 
     def __init__(
-        self, engine: Engine, bank: FaultyRecipient, bus: Path, note: EventCallback
+        self, engine: Engine, bank: FaultyRecipient, bus: Path, on_event: EventCallback
     ) -> None:
         self.bank, self.bus = bank, bus
         self.sessions = sessionmaker(engine)
@@ -137,7 +137,7 @@ class Billing:
 
         async def trace(step: str, _info: object) -> None:
             if step.endswith("send_request_headers.complete"):  # the body is not written yet
-                note("crash_point", {"point": "crash-17"})
+                on_event("crash_point", {"point": "crash-17"})
 
         @landed.effect(acme)
         async def collect(api: ApiClient, id: str, cents: int) -> httpx.Response:
@@ -178,7 +178,7 @@ class Billing:
             set_terms.later(db, event.data.id, event.data.version, event.data.days)
 
         self.collect, self._set_terms = collect, set_terms
-        landed.runtime.note = note  # crash points are reported as log events
+        landed.runtime.on_event = on_event  # crash points are reported as log events
         self.client = httpx.AsyncClient(
             transport=httpx.ASGITransport(landed.asgi()), base_url="http://billing"
         )
@@ -245,13 +245,13 @@ class Billing:
 
 @asynccontextmanager
 async def billing(
-    db: LedgerDb, bank: FaultyRecipient, bus: Path, *, note: EventCallback = ignore_event
+    db: LedgerDb, bank: FaultyRecipient, bus: Path, *, on_event: EventCallback = ignore_event
 ) -> AsyncIterator[Billing]:
     """Start the service, and stop it at the end of the block."""
     with db.engine.begin() as conn:
         own.create_all(conn)
     engine = db.given or create_engine(db.url)
-    service = Billing(engine, bank, bus, note)
+    service = Billing(engine, bank, bus, on_event)
     try:
         with patch.dict(os.environ, LANDED_DIGEST_KEY=DIGEST_KEY.decode()):
             await service.landed.start()

@@ -72,7 +72,7 @@ async def _live(
     point, passes = crash
     bank = FaultyRecipient()
     bank.port = port  # it lives in the other process
-    async with billing(db, bank, bus, note=crash_at(point, passes=passes)) as service:
+    async with billing(db, bank, bus, on_event=crash_at(point, passes=passes)) as service:
         for number in range(invoices):
             answer = await service.invoice(f"e{number + 1}", id=f"{481 + number}")
             told.send(answer.status_code)
@@ -111,7 +111,7 @@ def asleep(
 def _sleeper(point: str, dialect: str, url: str, port: int, bus: str, terms: int | None) -> None:
     has_slept = False
 
-    def note(name: str, fields: Mapping[str, object]) -> None:
+    def on_event(name: str, fields: Mapping[str, object]) -> None:
         nonlocal has_slept
         if name == "crash_point" and fields["point"] == point and not has_slept:
             has_slept = True
@@ -121,7 +121,7 @@ def _sleeper(point: str, dialect: str, url: str, port: int, bus: str, terms: int
         db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
         bank = FaultyRecipient()
         bank.port = port
-        async with billing(db, bank, Path(bus), note=note) as service:
+        async with billing(db, bank, Path(bus), on_event=on_event) as service:
             if terms is None:
                 await service.invoice()
             else:

@@ -38,7 +38,7 @@ async def test_one_event_at_once_and_after_a_restart(behind, bank: FaultyRecipie
 
 
 async def test_a_publication_before_its_record(behind, bank: FaultyRecipient, bus: Path):
-    async with billing(behind, bank, bus, note=crash_at("crash-10", kill=False)) as service:
+    async with billing(behind, bank, bus, on_event=crash_at("crash-10", kill=False)) as service:
         await service.invoice()
         with pytest.raises(Crash):
             await service.work()

@@ -120,13 +120,13 @@ def test_lookups_and_tombstones_follow_the_recipients_capabilities(far, client):
 
 
 def test_a_crash_is_raised_at_the_requested_point():
-    note = crash_at("crash-16", passes=1, kill=False)
+    on_event = crash_at("crash-16", passes=1, kill=False)
     for _ in range(2):
-        note("crash_point", {"point": "crash-17"})
-        note("other", {"point": "crash-16"})
-    note("crash_point", {"point": "crash-16"})
+        on_event("crash_point", {"point": "crash-17"})
+        on_event("other", {"point": "crash-16"})
+    on_event("crash_point", {"point": "crash-16"})
     with pytest.raises(Crash, match="crash-16"):
-        note("crash_point", {"point": "crash-16"})
+        on_event("crash_point", {"point": "crash-16"})
     assert not issubclass(Crash, Exception)
     with pytest.raises(ConfigurationError, match="crash-n"):
         crash_at("16")

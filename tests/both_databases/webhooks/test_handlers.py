@@ -50,11 +50,11 @@ class Killed(BaseException):
 
 
 def killing(point: str) -> Any:
-    def note(name, fields):
+    def on_event(name, fields):
         if name == "crash_point" and fields["point"] == point:
             raise Killed(point)
 
-    return note
+    return on_event
 
 
 def expire_leases(made: Shop) -> None:
@@ -141,7 +141,7 @@ def test_a_handler_that_is_killed_before_its_commit_leaves_nothing_and_runs_agai
     with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
         with pytest.raises(Killed):
-            work(made, note=killing("crash-7"))
+            work(made, on_event=killing("crash-7"))
         assert made.billed() == {}
         assert row_of(made).state == "queued"
         expire_leases(made)
@@ -153,7 +153,7 @@ def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db
     with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
         with pytest.raises(Killed):
-            work(made, note=killing("crash-8"))
+            work(made, on_event=killing("crash-8"))
         again = QueueEntry(
             "handle", OUTBOX, row_of(made).outbox_id, task_name=row_of(made).destination
         )
@@ -546,7 +546,7 @@ def test_a_handler_that_hangs_is_left_behind_and_can_write_nothing_later(
         work(
             made,
             settings=HandlingSettings(backoff_us=0, limit_s=0.8),
-            note=lambda name, fields: facts.append((name, fields)),
+            on_event=lambda name, fields: facts.append((name, fields)),
         )
         (measured,) = [fields for name, fields in facts if name == "handling.ended"]
         assert measured["outcome"] == "overdue"

@@ -125,13 +125,13 @@ async def test_no_log_line_holds_a_key_a_subject_or_a_payload(
     facts: list[str] = []
     printed = log_lines.log_to(log_lines.LogFormat.JSON, SystemClock(), is_verbose=True)
 
-    def note(name: str, fields: Any) -> None:
+    def on_event(name: str, fields: Any) -> None:
         facts.append(f"{name} {dict(fields)}")
         printed(name, fields)
 
     for fault, n in (("lose", 0), ("status", 500), ("drop", 0), ("execute-and-status", 503)):
         bank.next(fault, n=n)
-    async with billing(ledger_db, bank, bus, note=note) as service:
+    async with billing(ledger_db, bank, bus, on_event=on_event) as service:
         for number in range(4):
             event = f"{secret}-e{number}"
             answer = await service.invoice(event, id=f"{secret}-i{number}", subject=secret)

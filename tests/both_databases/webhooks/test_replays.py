@@ -292,14 +292,14 @@ def test_killed_replay_neither_skips_nor_recounts(shop: Shop):
     for _ in range(60):
         left = rng.randint(0, 12)
 
-        def note(name: str, _fields: Any) -> None:
+        def on_event(name: str, _fields: Any) -> None:
             nonlocal left
             if name == "crash_point":
                 left -= 1
                 if left < 0:
                     raise KilledError
 
-        worker = shop.run_context(note=note, batch=4)
+        worker = shop.run_context(on_event=on_event, batch=4)
         housekeeper = worker.verifier()
         transact(
             shop.landed.runtime.engine,

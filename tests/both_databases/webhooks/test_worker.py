@@ -114,7 +114,7 @@ async def test_all_queues_together_complete_the_enqueued_work(ledger_db):
             worker = Worker(
                 create_loops(acme.worker_context),
                 acme.worker_context.database,
-                note=acme.worker_context.note,
+                on_event=acme.worker_context.on_event,
             )
             assert worker.health()["is_healthy"]
             running = asyncio.ensure_future(worker.run())
@@ -136,7 +136,7 @@ async def test_a_schedule_lost_under_load_costs_no_effect(ledger_db):
             worker = Worker(
                 [acme.executor, acme.reconciler, acme.rescuer],
                 acme.worker_context.database,
-                note=acme.worker_context.note,
+                on_event=acme.worker_context.on_event,
             )
             running = asyncio.ensure_future(worker.run())
             await until(lambda: far.effects >= 5)
@@ -154,7 +154,9 @@ async def test_work_is_done_until_nothing_is_due(ledger_db):
         async with workers.acme(ledger_db, far) as acme:
             acme.ask_many(f"k{n}" for n in range(3))
             worker = Worker(
-                [acme.executor, acme.reconciler], acme.worker_context.database, note=ignore_event
+                [acme.executor, acme.reconciler],
+                acme.worker_context.database,
+                on_event=ignore_event,
             )
             assert await worker.run_until_idle() == 3
             assert far.effects == 3
@@ -188,7 +190,7 @@ def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(ledger_db):
 # --- Flow -------------------------------------------------------------------------------------
 
 
-def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
+def flow_of(clock, *, rate_per_s=None, worker_settings=None, on_event=ignore_event):
     return RateLimiter(
         "acme",
         replace(worker_lives.REPLAYS, rate_per_s=rate_per_s),
@@ -196,7 +198,7 @@ def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
         rng=random.Random(1),
         worker_settings=worker_settings
         or WorkerSettings(breaker_after=3, breaker_s=10.0, breaker_max_s=40.0),
-        note=note,
+        on_event=on_event,
     )
 
 

@@ -208,12 +208,12 @@ async def test_an_idle_worker_runs_at_most_three_statements_per_poll(ledger_db, 
         gauges: list[int] = []
         polls = 15
 
-        def note(name: str, _fields: object) -> None:
+        def on_event(name: str, _fields: object) -> None:
             if name == "landed.alert.age.max":
                 gauges.append(len(proxy.completed))
 
         async with app.started():
-            app.landed.runtime.note = note
+            app.landed.runtime.on_event = on_event
             worker = app.landed.worker()
             worker.poll_s = 0.03
             housekeeper = worker.agents[-1]
@@ -485,7 +485,7 @@ async def test_a_failover_loses_no_task_and_waits_for_no_lease(
                 proxy.switch_to(None)
 
         async with web.started(), app.started():
-            app.landed.runtime.note = lambda name, _: events.append(name)
+            app.landed.runtime.on_event = lambda name, _: events.append(name)
             async with app.working(poll_s=0.05, queues=["handle"]) as worker:
                 worker.agents[0]._lease_s = NEVER_S
                 await app.enqueue(interrupted, 1)

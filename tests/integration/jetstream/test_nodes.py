@@ -48,7 +48,7 @@ class Node:
 
 
 async def start(
-    servers: NatsServers, name: str, file: Path, note: EventCallback = ignore_event
+    servers: NatsServers, name: str, file: Path, on_event: EventCallback = ignore_event
 ) -> Node:
     (port,) = free_ports(1)
     address = f"127.0.0.1:{port}"
@@ -56,7 +56,7 @@ async def start(
         address_of(servers, name, file, advertise=address),
         limits=Limits(),
         clock=SystemClock(),
-        on_event=note,
+        on_event=on_event,
     )
     return Node(engine, await serve(engine, port=port, clock=SystemClock()), address)
 

@@ -78,7 +78,7 @@ def simulate(plan: RunPlan, *, is_told: bool = True) -> Finding:
         request.began_at = 0.0  # a plan can be run again
     finding = Finding(plan, history)
     loop = SimLoop(
-        plan.seed, faults=plan.faults, note=history.noter("network"), horizon_s=_HORIZON_S
+        plan.seed, faults=plan.faults, on_event=history.noter("network"), horizon_s=_HORIZON_S
     )
     loop.network.tells_arrivals = is_told
     begun_at = loop.time()

@@ -182,10 +182,10 @@ class History:
     def noter(self, host: str) -> Callable[[str, Mapping[str, object]], None]:
         """Where the product's own facts of one host go."""
 
-        def note(name: str, fields: Mapping[str, object]) -> None:
+        def on_event(name: str, fields: Mapping[str, object]) -> None:
             self.entries.append(TimelineEntry(self.now(), host, name, fields))
 
-        return note
+        return on_event
 
     def begin(self, request: CallerRequest, replica: str, *, is_last: bool) -> RecordedCall:
         """Open the record of a call."""

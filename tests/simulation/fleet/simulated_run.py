@@ -300,7 +300,7 @@ class SimulatedRun:
 
     async def _read_log(self) -> Truth:
         """What is on the disk, read by a new engine."""
-        engine = await self._disk.open(clock=sim_loop().clock("auditor"), note=ignore_event)
+        engine = await self._disk.open(clock=sim_loop().clock("auditor"), on_event=ignore_event)
         try:
             return await self._read(EmbeddedLog(engine))
         finally:

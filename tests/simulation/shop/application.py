@@ -63,7 +63,7 @@ class Shop:
         clock: SimulatedClock,
         recipients: FakeRecipients,
         *,
-        note: EventCallback,
+        on_event: EventCallback,
         before_handling: Callable[[str, str], None],
         take: Callable[[OutgoingMessage], SendResult],
     ) -> None:
@@ -90,7 +90,7 @@ class Shop:
             source.on(TERMS, name="change")(
                 self._change if scenario.is_async else self._change_sync
             )
-        self._start(clock, note)
+        self._start(clock, on_event)
 
     # --- The application's code
 
@@ -194,10 +194,10 @@ class Shop:
 
     # --- What the simulation replaces: time, randomness, crash points and the worker's loop
 
-    def _start(self, clock: SimulatedClock, note: EventCallback) -> None:
+    def _start(self, clock: SimulatedClock, on_event: EventCallback) -> None:
         runtime = self.landed.runtime
         runtime.app_context = AppContext(runtime.name, DIGEST_KEY, clock)
-        runtime.note = note
+        runtime.on_event = on_event
         runtime.engine = self.engine = database_file().engine
         runtime.rng.seed(0)
         # Hours instead of weeks, so that erasure happens within a run.
@@ -220,7 +220,7 @@ class Shop:
         )
         queues = ("handle", "effect", "reconcile", "rescue")
         self.other_worker = Worker(
-            create_loops(other, queues=queues, slots=1), other.database, note=ignore_event
+            create_loops(other, queues=queues, slots=1), other.database, on_event=ignore_event
         )
 
     async def close(self) -> None:

@@ -97,7 +97,7 @@ class SimulatedShop:
             self._scenario,
             self._clock,
             self._recipients,
-            note=self._note,
+            on_event=self._on_event,
             before_handling=self._crash_with,
             take=self._take,
         )
@@ -106,7 +106,7 @@ class SimulatedShop:
         await self._shop.close()
         self._open()
 
-    def _note(self, name: str, fields: Mapping[str, object]) -> None:
+    def _on_event(self, name: str, fields: Mapping[str, object]) -> None:
         """The process crashes here, if the step says so."""
         self._crash(name, fields)
 

@@ -141,9 +141,9 @@ def test_frequent_facts_are_called_as_those_who_note_them_call_them():
 def test_frequent_events_are_logged_only_with_verbose():
     for is_verbose, lines in ((False, 0), (True, len(FREQUENT))):
         out = io.StringIO()
-        note = log_to(LogFormat.TEXT, NoonClock(), is_verbose=is_verbose, out=out)
+        on_event = log_to(LogFormat.TEXT, NoonClock(), is_verbose=is_verbose, out=out)
         for name in FREQUENT:
-            note(name, {})
+            on_event(name, {})
         assert lines == out.getvalue().count("\n")
 
 
@@ -158,11 +158,11 @@ def test_closed_log_pipe_does_not_stop_the_server():
 def test_client_triggered_events_are_limited_to_one_line_per_second():
     """Guards against a disk full of lines, written by a stranger who sends garbage."""
     out, clock = io.StringIO(), ManualClock(0)
-    note = log_to(LogFormat.TEXT, clock, out=out)
+    on_event = log_to(LogFormat.TEXT, clock, out=out)
     for _ in range(100):
-        note("server.protocol_violated", {"reason": "garbage"})
+        on_event("server.protocol_violated", {"reason": "garbage"})
     clock.advance(1)
-    note("server.protocol_violated", {"reason": "garbage"})
+    on_event("server.protocol_violated", {"reason": "garbage"})
     first, second = out.getvalue().splitlines()
     assert first.endswith("reason=garbage")
     assert second.endswith("reason=garbage and_more=99")
@@ -174,9 +174,9 @@ def test_stalled_log_reader_blocks_nothing():
 import sys
 from landed.cli.options import LogFormat, log_to
 from landed._internal.clock import SystemClock
-note = log_to(LogFormat.TEXT, SystemClock())
+on_event = log_to(LogFormat.TEXT, SystemClock())
 for number in range(20_000):
-    note("server.closed", {"port": "x" * 100})
+    on_event("server.closed", {"port": "x" * 100})
 print("went on")
 """
     command = [sys.executable, "-c", program]
@@ -300,8 +300,8 @@ def test_running_out_of_file_descriptors_logs_one_line_a_second(monkeypatch):
         raise OSError(errno.EMFILE, "Too many open files")
 
     out, attempts, loop = io.StringIO(), [], asyncio.SelectorEventLoop()
-    note = log_to(LogFormat.TEXT, ManualClock(0), out=out)
-    loop.set_exception_handler(cli_serve._make_exception_handler(note))
+    on_event = log_to(LogFormat.TEXT, ManualClock(0), out=out)
+    loop.set_exception_handler(cli_serve._make_exception_handler(on_event))
     server = loop.run_until_complete(loop.create_server(asyncio.Protocol, "127.0.0.1", 0))
     with socket.create_connection(server.sockets[0].getsockname()):
         monkeypatch.setattr(socket.socket, "accept", accept)

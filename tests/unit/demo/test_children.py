@@ -40,7 +40,7 @@ async def test_whatever_hinders_a_restart_is_told_and_tried_further(
         lambda _port: next(commands),
         ready="ready",
         folder=tmp_path,
-        note=lambda name, fields: told.append((name, fields)),
+        on_event=lambda name, fields: told.append((name, fields)),
     )
     await child.start()
     try:
@@ -58,10 +58,10 @@ async def test_whatever_hinders_a_restart_is_told_and_tried_further(
 
 
 def test_people_are_told_once_of_a_part_that_does_not_come_back(capsys: pytest.CaptureFixture[str]):
-    note = _report_restart_failures(ignore_event)
+    on_event = _report_restart_failures(ignore_event)
     for error in ("no room", "no room", "no memory"):
-        note("child.failed", {"name": "log", "error": error})
-    note("child.ended", {"name": "log", "code": -9})
+        on_event("child.failed", {"name": "log", "error": error})
+    on_event("child.ended", {"name": "log", "code": -9})
     out, err = capsys.readouterr()
     assert out == ""
     assert [line.rpartition(" (")[0] for line in err.splitlines()] == [

@@ -33,13 +33,13 @@ class Scripted:
 
 async def run_for(seconds: float, loop: Any, run: WorkerRun, **options: Any) -> None:
     asyncio.get_running_loop().call_later(seconds, run.stop)
-    await run_loop(loop, run, **{"note": ignore_event, **options})
+    await run_loop(loop, run, **{"on_event": ignore_event, **options})
 
 
 async def test_a_failed_round_is_reported_and_the_loop_continues():
     events: list[str] = []
     loop = Scripted(None, None, 1)
-    await run_for(10, loop, WorkerRun(), note=lambda name, _: events.append(name))
+    await run_for(10, loop, WorkerRun(), on_event=lambda name, _: events.append(name))
     assert events == ["worker.storage_failed"] * 2
     assert 10 < loop.rounds < 25, "an idle loop backs off to the poll interval"
 

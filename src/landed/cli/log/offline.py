@@ -67,7 +67,7 @@ def sync(
     with Progress(console=console, transient=True, disable=not console.is_terminal) as bar:
         task = bar.add_task("sending", total=queued)
 
-        def note(name: str, fields: Any) -> None:
+        def on_event(name: str, fields: Any) -> None:
             if name == "offline.landed":
                 bar.update(task, advance=fields["events"], description="sending")
             elif name == "offline.held":
@@ -76,7 +76,7 @@ def sync(
         async def send(device: AsyncQueue, opened: Any) -> Synced:
             return await device.sync(opened, timeout_s=timeout or None)
 
-        synced: Synced = _with_queue(store, log, send, on_event=note)
+        synced: Synced = _with_queue(store, log, send, on_event=on_event)
     lines = [f"{synced.landed} landed, {synced.left} left", *map(_blocked_line, synced.blocked)]
     if any(synced.recovered):
         lines.append(

@@ -299,7 +299,7 @@ async def _serve(options: ServeOptions) -> None:
 
 
 def _make_exception_handler(
-    note: EventCallback,
+    on_event: EventCallback,
 ) -> Callable[[asyncio.AbstractEventLoop, dict[str, Any]], None]:
     """Return an event loop exception handler that logs errors with their traceback."""
 
@@ -307,10 +307,10 @@ def _make_exception_handler(
         error = context.get("exception")
         if isinstance(error, OSError) and "socket" in context:
             # asyncio reports every failed accept() when descriptors run out. This event is throttled.
-            note("server.accept_failed", {"error": str(error)})
+            on_event("server.accept_failed", {"error": str(error)})
             return
         trace = "".join(traceback.format_exception(error)) if error else ""
-        note("loop.failed", {"message": context.get("message", ""), "trace": trace})
+        on_event("loop.failed", {"message": context.get("message", ""), "trace": trace})
 
     return handle
 
@@ -395,7 +395,7 @@ async def _watch_files(
     server: Server,
     access: Access | None,
     tls: SSLContext | None,
-    note: EventCallback,
+    on_event: EventCallback,
 ) -> None:
     """Reload the callers file and the certificate whenever they change."""
     from landed._internal.errors import ConfigurationError
@@ -424,9 +424,9 @@ async def _watch_files(
             try:
                 take()
             except ConfigurationError as error:
-                note("server.files_rejected", {"error": str(error)})
+                on_event("server.files_rejected", {"error": str(error)})
             else:
-                note("server.files_reloaded", {"files": len(files)})
+                on_event("server.files_reloaded", {"files": len(files)})
 
 
 def _changed_ns(file: Path) -> int:

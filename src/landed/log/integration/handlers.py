@@ -327,7 +327,7 @@ class _FeedFollower:
             if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
                 store_receipts(db, list(self._build_receipts(db.conn, info, entries, backfills)))
                 receipts.save(db, SOURCE, _encode(cursor))
-                self._context.note("crash_point", {"point": "crash-1"})
+                self._context.on_event("crash_point", {"point": "crash-1"})
 
         await self._context.transact(store)
         return max(1, len(entries))

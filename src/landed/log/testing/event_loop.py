@@ -243,7 +243,7 @@ class SimLoop(base_events.BaseEventLoop):
     Args:
         seed: The source of all randomness. The same seed and code produce the same run.
         faults: The delays and faults to inject. By default there are no faults.
-        note: Receives network events, such as ``net.landed`` and ``net.lost_after``.
+        on_event: Receives network events, such as ``net.landed`` and ``net.lost_after``.
         horizon_s: The time limit of the run, in virtual seconds.
     """
 
@@ -257,13 +257,13 @@ class SimLoop(base_events.BaseEventLoop):
         seed: int | str = 0,
         *,
         faults: FaultSettings = CALM,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         horizon_s: float = HORIZON_S,
     ) -> None:
         super().__init__()
         self.seed = seed
         self.faults = faults
-        self.network = Network(self, self.stream("network"), faults, note)
+        self.network = Network(self, self.stream("network"), faults, on_event)
         self.unhandled: list[str] = []
         """Descriptions of the exceptions that were never retrieved."""
         self._now = START_S
@@ -547,7 +547,7 @@ def run(
     *,
     seed: int | str = 0,
     faults: FaultSettings = CALM,
-    note: EventCallback = ignore_event,
+    on_event: EventCallback = ignore_event,
     horizon_s: float = HORIZON_S,
 ) -> T:
     """Run a coroutine on a new ``SimLoop``, like ``asyncio.run``, and return its result.
@@ -556,7 +556,7 @@ def run(
         RunFailedError: A task is still pending, or an exception or a coroutine was dropped.
         SimulationStuckError: The coroutine can never finish.
     """
-    loop = SimLoop(seed, faults=faults, note=note, horizon_s=horizon_s)
+    loop = SimLoop(seed, faults=faults, on_event=on_event, horizon_s=horizon_s)
     try:
         return loop.run(main)
     finally:

@@ -557,12 +557,12 @@ class Network:
         loop: asyncio.AbstractEventLoop,
         rng: Random,
         faults: FaultSettings,
-        note: EventCallback,
+        on_event: EventCallback,
     ) -> None:
         self.loop = loop
         self.faults = faults
         self._rng = rng
-        self._note = note
+        self._on_event = on_event
         self._servers: dict[HostAndPort, SimServer] = {}
         self.ends: dict[SimTransport, None] = {}
         """All open transports, in order of creation."""
@@ -758,7 +758,7 @@ class Network:
         return delay
 
     def _tell(self, name: str, here: HostAndPort, there: HostAndPort, **fields: Any) -> None:
-        self._note(name, {"from": here, "to": there, **fields})
+        self._on_event(name, {"from": here, "to": there, **fields})
 
 
 def _resolve(host: str | None) -> str:

@@ -147,7 +147,9 @@ def test_orm_writes_beside_a_sessionmaker_fail_the_checks_and_never_commit(alone
     with sessions.begin() as session:
         mixed.later(session, 1)
     errors = []
-    app.runtime.note = lambda name, fields: errors.append(getattr(fields.get("error"), "error", ""))
+    app.runtime.on_event = lambda name, fields: errors.append(
+        getattr(fields.get("error"), "error", "")
+    )
 
     async def run():
         await app.start()

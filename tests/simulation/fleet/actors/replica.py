@@ -54,7 +54,7 @@ class SimulatedReplica:
 
     def _start(self) -> None:
         self._starts += 1
-        plan, note = self._plan, self._history.noter(self.name)
+        plan, on_event = self._plan, self._history.noter(self.name)
         rng = sim_loop().stream(f"{self.name}/{self._starts}")
         with on_host(self.name):
             options = PoolOptions(
@@ -63,7 +63,7 @@ class SimulatedReplica:
                 max_connections=plan.connections_max,
                 busy_retries=plan.busy_retries,
             )
-            self._pool: Log = Pool(options, jitter=rng, on_event=note)
+            self._pool: Log = Pool(options, jitter=rng, on_event=on_event)
         self._behind = DuplicatedWrites(
             rng, resend=plan.resend, copy=plan.copy, timeout_s=plan.policy.attempt_timeout_s
         )
@@ -74,7 +74,7 @@ class SimulatedReplica:
             domain=Accounts() if plan.subject is None else plan.subject.domain,
             policy=plan.policy,
             rng=rng,
-            on_event=note,
+            on_event=on_event,
         )
 
     def _projection(self, rng: Random) -> Projection[int]:

@@ -67,9 +67,9 @@ class Disk:
         """The log file of the latest server process; None if the log is in memory."""
         return None if self._root is None else self._root / str(self._starts) / _FILE
 
-    def insert(self, *, on_crash: Callable[[], None], note: EventCallback) -> SimStore:
+    def insert(self, *, on_crash: Callable[[], None], on_event: EventCallback) -> SimStore:
         """Make the store of a new server process. ``on_crash`` is called when the machine crashes."""
-        return SimStore(self._store(), self, on_crash=on_crash, note=note)
+        return SimStore(self._store(), self, on_crash=on_crash, on_event=on_event)
 
     def _store(self) -> LogStore:
         if self._memory is not None:
@@ -124,9 +124,11 @@ class Disk:
         """The next server process finds a commit half written."""
         self._image = tear_commit(before, after, self._rng)
 
-    async def open(self, *, clock: Clock, note: EventCallback) -> GroupCommitWriter:
+    async def open(self, *, clock: Clock, on_event: EventCallback) -> GroupCommitWriter:
         """Open the log to read it: this engine changes nothing and never crashes."""
-        writer = GroupCommitWriter(self._store(), limits=self.limits, clock=clock, on_event=note)
+        writer = GroupCommitWriter(
+            self._store(), limits=self.limits, clock=clock, on_event=on_event
+        )
         await writer.open()
         return writer
 

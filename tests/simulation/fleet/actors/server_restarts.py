@@ -33,7 +33,7 @@ class _ServerProcess:
         self._owner = owner
         self.ended = asyncio.Event()
         """The machine has crashed, or the engine has stopped itself."""
-        self.store: SimStore = owner.disk.insert(on_crash=self._crashed, note=owner.noted)
+        self.store: SimStore = owner.disk.insert(on_crash=self._crashed, on_event=owner.noted)
         self.writer: GroupCommitWriter
         self._server: Server
 
@@ -41,7 +41,7 @@ class _ServerProcess:
         """Open what is on the disk and serve it."""
         clock = sim_loop().clock(HOST)
         self.writer = GroupCommitWriter(
-            self.store, limits=self._owner.disk.limits, clock=clock, on_event=self._note
+            self.store, limits=self._owner.disk.limits, clock=clock, on_event=self._on_event
         )
         await self.writer.open()
         watched = WatchedEngine(self.writer, self._owner.history, HOST, self.store)
@@ -51,10 +51,10 @@ class _ServerProcess:
             port=PORT,
             limits=self._owner.disk.limits,
             clock=clock,
-            on_event=self._note,
+            on_event=self._on_event,
         )
 
-    def _note(self, name: str, fields: Mapping[str, object]) -> None:
+    def _on_event(self, name: str, fields: Mapping[str, object]) -> None:
         if self.store.is_dead:
             return
         self._owner.noted(name, fields)

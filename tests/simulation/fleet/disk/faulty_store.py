@@ -69,13 +69,13 @@ class SimStore:
         disk: SimulatedDisk,
         *,
         on_crash: Callable[[], None],
-        note: EventCallback,
+        on_event: EventCallback,
     ) -> None:
-        """``note`` takes ``disk.full``, ``disk.crash_torn`` and so on, when they happen."""
+        """``on_event`` takes ``disk.full``, ``disk.crash_torn`` and so on, when they happen."""
         self._store = store
         self._disk = disk
         self._on_crash = on_crash
-        self._note = note
+        self._on_event = on_event
         self.flaw: Flaw | None = None
         """What happens to the next commit."""
         self.is_dead = False
@@ -113,7 +113,7 @@ class SimStore:
         if flaw is None:
             self._flush(group)
             return
-        self._note(f"disk.{flaw}", {"changes": len(group)})
+        self._on_event(f"disk.{flaw}", {"changes": len(group)})
         match flaw:
             case Flaw.FULL:
                 raise StorageError("the disk is full, says the seed")

@@ -26,7 +26,7 @@ class Scene:
     def port(self) -> int:
         return self.server.port
 
-    def note(self, name: str, fields: Mapping[str, object]) -> None:
+    def on_event(self, name: str, fields: Mapping[str, object]) -> None:
         self.facts.append((name, fields))
 
     def count(self, name: str) -> int:
@@ -38,9 +38,9 @@ async def running(limits: Limits | None = None, **guard: Any) -> AsyncIterator[S
     limits = limits or Limits()
     scene = Scene()
     clock = SystemClock()
-    scene.engine = await open_memory(limits=limits, clock=clock, on_event=scene.note)
+    scene.engine = await open_memory(limits=limits, clock=clock, on_event=scene.on_event)
     scene.server = await serve(
-        scene.engine, limits=limits, clock=clock, on_event=scene.note, **guard
+        scene.engine, limits=limits, clock=clock, on_event=scene.on_event, **guard
     )
     try:
         yield scene

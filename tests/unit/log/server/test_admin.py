@@ -26,7 +26,7 @@ def get(path: str) -> bytes:
 
 async def test_the_pages_say_what_the_counters_and_the_facts_say():
     async with running() as scene, dial(scene.port) as peer:
-        facts = EventCounts(scene.note)
+        facts = EventCounts(scene.on_event)
         facts("writer.committed", {})
         admin = await serve_admin(pages(scene.server, facts), host="127.0.0.1", port=0)
         await peer.send(write(1), write(1), Probe())
@@ -53,7 +53,7 @@ async def test_the_pages_say_what_the_counters_and_the_facts_say():
 
 async def test_it_is_alive_from_the_start_and_ready_until_the_server_closes():
     async with running() as scene:
-        facts = EventCounts(scene.note)
+        facts = EventCounts(scene.on_event)
         admin = await serve_admin(pages(scene.server, facts), host="127.0.0.1", port=0)
         assert b" 200 " in await ask(admin.port, get("/healthz"))
         assert b" 200 " in await ask(admin.port, get("/readyz?probe=1"))
@@ -76,7 +76,7 @@ async def test_it_is_alive_from_the_start_and_ready_until_the_server_closes():
 async def test_what_it_does_not_serve_is_rejected(request_, status):
     async with running() as scene:
         admin = await serve_admin(
-            pages(scene.server, EventCounts(scene.note)), host="127.0.0.1", port=0
+            pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0
         )
         assert status in (await ask(admin.port, request_)).split(b"\r\n")[0]
         await admin.close()
@@ -85,7 +85,7 @@ async def test_what_it_does_not_serve_is_rejected(request_, status):
 async def test_a_request_that_never_ends_is_cut_off():
     async with running() as scene:
         admin = await serve_admin(
-            pages(scene.server, EventCounts(scene.note)), host="127.0.0.1", port=0
+            pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0
         )
         began = asyncio.get_running_loop().time()
         reader, writer = await asyncio.open_connection("127.0.0.1", admin.port)
@@ -100,7 +100,7 @@ async def test_connections_that_say_nothing_do_not_keep_health_checks_out():
     """Guards against a server that is taken for dead because a stranger holds its operator's port."""
     async with running() as scene:
         admin = await serve_admin(
-            pages(scene.server, EventCounts(scene.note)), host="127.0.0.1", port=0
+            pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0
         )
         silent = [await asyncio.open_connection("127.0.0.1", admin.port) for _ in range(100)]
         assert b" 200 " in await ask(admin.port, get("/healthz"))

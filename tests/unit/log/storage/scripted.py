@@ -76,7 +76,7 @@ class ScriptedStore(MemoryStore):
 
 
 class Recorded:
-    """A note that keeps the names."""
+    """An event callback that records the names."""
 
     def __init__(self) -> None:
         self.names: list[str] = []

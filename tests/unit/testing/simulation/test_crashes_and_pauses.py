@@ -81,7 +81,7 @@ async def test_a_crashed_machine_is_seen_by_a_reset_or_not_at_all(is_silent):
 
 
 async def opened(disk: Disk) -> tuple[GroupCommitWriter, SimStore]:
-    store = disk.insert(on_crash=lambda: None, note=lambda _name, _fields: None)
+    store = disk.insert(on_crash=lambda: None, on_event=lambda _name, _fields: None)
     writer = GroupCommitWriter(store, limits=Limits(), clock=testing.sim_loop().clock())
     await writer.open()
     return writer, store

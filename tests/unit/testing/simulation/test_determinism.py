@@ -64,7 +64,7 @@ def digest(seed: int) -> str:
     """A hash over every fact of the network and its moment."""
     seen = blake2b(digest_size=16)
     loop = testing.SimLoop(seed, faults=ROUGH)
-    loop.network._note = lambda name, fields: seen.update(
+    loop.network._on_event = lambda name, fields: seen.update(
         f"{loop.time()!r} {name} {sorted(fields.items())}\n".encode()
     )
     try:

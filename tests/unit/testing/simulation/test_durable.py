@@ -58,7 +58,7 @@ def disk(request):
 
 
 async def born(disk: Disk) -> Lifecycle:
-    store = disk.insert(on_crash=lambda: None, note=ignore_event)
+    store = disk.insert(on_crash=lambda: None, on_event=ignore_event)
     writer = GroupCommitWriter(store, limits=Limits(), clock=testing.sim_loop().clock("server"))
     await writer.open()
     return Lifecycle(writer, store, disk)

@@ -75,7 +75,7 @@ def outcomes(faults: testing.FaultSettings, seeds: int = 100) -> list[Seen]:
             exchange(seen),
             seed=seed,
             faults=faults,
-            note=lambda name, _, seen=seen: seen.facts.append(name),
+            on_event=lambda name, _, seen=seen: seen.facts.append(name),
         )
         every.append(seen)
     return every

@@ -34,12 +34,15 @@ async def test_a_generation_that_begins_while_the_feed_is_read_is_in_the_feed(
     """The commit is on the disk, and its heads are not in memory yet: the reader looks just then."""
     durable, seen, published = threading.Event(), threading.Event(), threading.Event()
 
-    def note(fact: str, _: object) -> None:
+    def on_event(fact: str, _: object) -> None:
         if fact == "writer.committed" and durable.is_set():
             published.set()
 
     writer = await open_sqlite(
-        tmp_path / "log.db", limits=Limits(inline_commit_ms=0), clock=SystemClock(), on_event=note
+        tmp_path / "log.db",
+        limits=Limits(inline_commit_ms=0),
+        clock=SystemClock(),
+        on_event=on_event,
     )
     assert isinstance(await submit_request(writer, write(1)), Appended)
     await submit_request(writer, Delete(CLIENT, (DeletePart(KEY, ANY, True, False),)))
