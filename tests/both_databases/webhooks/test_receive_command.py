@@ -28,7 +28,7 @@ from landed.worker import queue as stopped_queues
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.delivering import SECRET, TYPE, sign
-from tests.both_databases.webhooks.test_todo import doubt
+from tests.both_databases.webhooks.test_incidents import doubt
 from tests.support import forked
 from tests.support.async_drivers import async_url
 from tests.support.lines import next_line

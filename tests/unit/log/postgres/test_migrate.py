@@ -34,7 +34,7 @@ def test_four_processes_that_boot_together_make_the_tables_once(postgres_url: st
         replicas = [
             stack.enter_context(
                 subprocess.Popen(
-                    [sys.executable, "-m", "tests.unit.shared.postgres.booting"],
+                    [sys.executable, "-m", "tests.unit.log.postgres.booting"],
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=subprocess.PIPE,

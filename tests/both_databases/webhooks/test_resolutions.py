@@ -46,7 +46,7 @@ from landed.worker.registry import ReceivedEvent
 from landed.worker.transactions import pause_replay
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
-from tests.both_databases.webhooks.test_todo import declared, parked_row
+from tests.both_databases.webhooks.test_incidents import declared, parked_row
 
 NOTHING = worker_lives.NOTHING
 Make = Callable[[Connection, LedgerDb], object]

@@ -1,4 +1,4 @@
-"""The rules, sentence by sentence (test_judge_model.py holds it against a naive model)."""
+"""Each validation rule separately. test_validation_model.py compares them with a naive model."""
 
 from __future__ import annotations
 

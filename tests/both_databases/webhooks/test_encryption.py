@@ -35,7 +35,7 @@ from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
-from tests.both_databases.webhooks.test_program import on_each_driver
+from tests.both_databases.webhooks.test_application import on_each_driver
 
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))
 PERSON = "ann.smith@example.org"

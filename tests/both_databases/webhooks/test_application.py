@@ -74,7 +74,7 @@ async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_ro
         assert program.notes() == ["ch_1"]
         assert set(loops) == {asyncio.get_running_loop()}
         assert "refunded/charge.refunded failed for evt_1: ValueError: not yet" in caplog.text
-        assert "test_program.py" in caplog.text
+        assert "test_application.py" in caplog.text
 
 
 async def test_sync_application_has_sync_handlers_and_effects(
