@@ -24,6 +24,9 @@ from tests.support import jetstream, postgres
 from tests.support.compiled import share_compiled_statements
 from tests.support.logs_on_postgres import LogDatabase
 
+# The suite asserts outside test modules, and its failures should be explained like a test's.
+pytest.register_assert_rewrite("tests.conformance.suite")
+
 # One commit, one verdict: what is drawn depends on the test alone, and nothing on how busy the machine
 # is. `make long` draws afresh, and leaves what it finds behind as an example.
 _PATIENT = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
