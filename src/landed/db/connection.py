@@ -44,7 +44,7 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import keyed_digest
 from landed._internal.process import OwnedByProcess, keep_open
 from landed._internal.task_errors import RetryTransactionError
-from landed.db.drivers import CancellableConnection
+from landed.db.drivers import CancellableConnection, run_in_place
 
 # --- Engines in forked processes
 
@@ -499,26 +499,32 @@ def read(engine: Engine, work: Callable[[Connection], T]) -> T:
         raise failure_of(e, is_committing=False) from e
 
 
-def autocommit(engine: Engine, work: Callable[[Connection], T]) -> T:
+def autocommit(engine: Engine, work: Callable[[Connection], T], *, in_place: bool = False) -> T:
     """Run ``work`` on PostgreSQL without BEGIN and COMMIT, so that each statement commits by itself.
+
+    Pass ``in_place`` if ``work`` only runs statements. See ``run_in_place``.
 
     Raises:
         StorageError: The database failed.
     """
+
+    def run(conn: Connection) -> T:
+        # Not isolation_level="AUTOCOMMIT": SQLAlchemy would then reset the connection to the level of the
+        # application's engine.
+        driver: Any = conn.connection.dbapi_connection
+        try:
+            driver.autocommit = True
+        except engine.dialect.loaded_dbapi.Error:
+            return work(conn)  # a listener of the application has begun a transaction
+        try:
+            return work(conn)
+        finally:
+            if not conn.invalidated:
+                driver.autocommit = False
+
     try:
         with engine.connect() as conn, conn.begin():
-            # Not isolation_level="AUTOCOMMIT": SQLAlchemy would then reset the connection to the level of the
-            # application's engine.
-            driver: Any = conn.connection.dbapi_connection
-            try:
-                driver.autocommit = True
-            except engine.dialect.loaded_dbapi.Error:
-                return work(conn)  # a listener of the application has begun a transaction
-            try:
-                return work(conn)
-            finally:
-                if not conn.invalidated:
-                    driver.autocommit = False
+            return run_in_place(conn, lambda: run(conn)) if in_place else run(conn)
     except DBAPIError as e:
         raise failure_of(e, is_committing=False) from e
 

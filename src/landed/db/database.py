@@ -22,6 +22,7 @@ from landed.db.connection import (
     read,
     transact,
 )
+from landed.db.drivers import run_in_place
 from landed.db.tables import ingest_clock
 
 # --- Transactions of a worker
@@ -71,24 +72,31 @@ class WorkerDatabase:
             )
 
     async def transact_by_key(self, work: Callable[[AppConnection], T]) -> T:
-        """Run a durable transaction whose statements all look up rows by key, whatever the statistics say."""
+        """Run a durable transaction whose statements all look up rows by key, whatever the statistics say.
+
+        ``work`` may run on an event loop, so it must not block or use another connection.
+        """
 
         def configured(db: AppConnection) -> T:
             if not self.runs_inline:  # in a test's transaction, the settings would outlast this one
                 configure_transaction(db.conn, by_key=True)
             return work(db)
 
-        return await self.transact(configured, is_durable=False)
+        return await self.transact(
+            lambda db: run_in_place(db.conn, partial(configured, db)), is_durable=False
+        )
 
-    async def query(self, work: Callable[[AppConnection], T]) -> T:
+    async def query(self, work: Callable[[AppConnection], T], *, in_place: bool = False) -> T:
         """Run statements that need no common transaction. On SQLite they must not write.
+
+        With ``in_place``, ``work`` may run on an event loop, so it must not block.
 
         Raises:
             StorageError: The database failed.
         """
         if self.runs_inline:
             return await self.transact(work)
-        run = autocommit if is_postgres(self.engine.dialect) else read
+        run = partial(autocommit, in_place=in_place) if is_postgres(self.engine.dialect) else read
         return await self._on_thread(
             lambda: run(self.engine, lambda conn: work(self.context.on(conn)))
         )

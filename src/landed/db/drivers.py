@@ -15,7 +15,7 @@ from functools import cache, partial
 from typing import Any, Final, TypeVar
 from weakref import WeakSet, WeakValueDictionary
 
-from sqlalchemy import Dialect
+from sqlalchemy import Connection, Dialect
 from sqlalchemy.util import greenlet_spawn
 
 from landed._internal.errors import StorageError
@@ -78,12 +78,13 @@ def run_on(loop: asyncio.AbstractEventLoop, function: Callable[[], R]) -> R:
 class BridgedConnection:
     """A DBAPI connection for one thread at a time, whose I/O runs on an event loop."""
 
-    __slots__ = ("_adapted", "_dialect", "_has_executed", "is_closed", "loop")
+    __slots__ = ("_adapted", "_dialect", "_has_executed", "_is_in_place", "is_closed", "loop")
 
     def __init__(self, adapted: Any, dialect: Dialect, loop: asyncio.AbstractEventLoop) -> None:
         self._adapted = adapted
         self._dialect = dialect
         self._has_executed = False
+        self._is_in_place = False
         self.is_closed = False
         self.loop = loop
 
@@ -101,10 +102,29 @@ class BridgedConnection:
         try:
             if self.is_closed:
                 raise ConnectionAbortedError("the connection is closed")
+            if self._is_in_place:
+                return function(*args, **kwargs)
             return run_on(self.loop, partial(function, *args, **kwargs))
         except OSError as e:
             self.terminate()
             raise operational_error(self._dialect, e) from e
+
+    def run_in_place(self, function: Callable[[], R]) -> R:
+        """Run a function that uses only this connection on its loop, which saves two thread switches per call.
+
+        The function must not block, since other connections share the loop.
+        """
+        if self.loop is not private_loop():
+            return function()
+
+        def run() -> R:
+            self._is_in_place = True
+            try:
+                return function()
+            finally:
+                self._is_in_place = False
+
+        return self.call(run)
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._adapted, name)
@@ -160,6 +180,12 @@ class BridgedConnection:
         else:
             with suppress(ConnectionAbortedError):
                 run_on(loop, close)
+
+
+def run_in_place(conn: Connection, function: Callable[[], R]) -> R:
+    """Call a function that only runs statements on ``conn``. See ``BridgedConnection.run_in_place``."""
+    driver: object = conn.connection.dbapi_connection
+    return driver.run_in_place(function) if isinstance(driver, BridgedConnection) else function()
 
 
 def operational_error(dialect: Dialect, error: Exception) -> Exception:

@@ -240,7 +240,7 @@ class QueueRunner(ABC, Generic[T]):
 async def _claim(database: WorkerDatabase, requests: queue.ClaimRequests, owner: str) -> Claimed:
     claim = partial(queue.claim_all, requests=requests, owner=owner)
     if is_postgres(database.engine.dialect):
-        return await database.query(claim)
+        return await database.query(claim, in_place=True)
     # An idle worker must not take SQLite's write lock.
     has_due, next_due_s = await database.query(partial(queue.peek, requests=requests))
     return await database.transact(claim, is_durable=False) if has_due else Claimed([], next_due_s)
