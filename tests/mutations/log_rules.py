@@ -32,8 +32,8 @@ class _StateWithout:
 
 
 @_rule(
-    rule="The version guard is judged before the sequence",
-    patch="the judge looks at the sequence first",
+    rule="The expected version is checked before the sequence",
+    patch="validation checks the sequence first",
     caught_by="taken_is_said_behind_the_guard",
 )
 def guard_after_sequence(swap: Swap) -> None:
@@ -49,8 +49,8 @@ def guard_after_sequence(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A write whose expected version is not the newest one is refused",
-    patch="the judge passes every version guard",
+    rule="A write is rejected unless its expected version is the current one",
+    patch="validation accepts every expected version",
     caught_by="every_success_is_in_the_log",
 )
 def guard_not_judged(swap: Swap) -> None:
@@ -64,8 +64,8 @@ def guard_not_judged(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The commonest write is judged like every other",
-    patch="one that goes on where its client stopped passes every version guard and sequence",
+    rule="The fast path validates a write like any other",
+    patch="a write with its client's next sequence skips the version and sequence checks",
     caught_by="every_success_is_in_the_log",
 )
 def common_write_not_judged(swap: Swap) -> None:
@@ -73,8 +73,8 @@ def common_write_not_judged(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A sequence that has landed is refused for ever",
-    patch="the judge sees no highest sequence",
+    rule="A sequence that was written is rejected permanently",
+    patch="validation sees no highest sequence",
     caught_by="an_unguarded_writer_lands_once",
 )
 def sequences_not_judged(swap: Swap) -> None:
@@ -89,8 +89,8 @@ def sequences_not_judged(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A sequence that is accepted and not durable yet is neither free nor taken (2013)",
-    patch="the judge sees nothing in flight",
+    rule="A sequence that is accepted but not yet durable is neither free nor taken",
+    patch="validation sees nothing in flight",
     caught_by="an_unguarded_writer_lands_once",
 )
 def flight_not_judged(swap: Swap) -> None:
@@ -105,8 +105,8 @@ def flight_not_judged(swap: Swap) -> None:
 
 
 @_rule(
-    rule="All parts of a write land, or none",
-    patch="the store keeps the first part of a flush",
+    rule="All parts of a write are applied, or none",
+    patch="the store saves only the first part of a flush",
     caught_by="a_transfer_lands_whole",
 )
 def half_a_transfer(swap: Swap) -> None:
@@ -120,7 +120,7 @@ def half_a_transfer(swap: Swap) -> None:
 
 @_rule(
     rule="Nothing is acknowledged before it is durable",
-    patch="a failed flush is answered with success",
+    patch="a failed flush is reported as a success",
     caught_by="every_success_is_in_the_log",
 )
 def acknowledged_before_durable(swap: Swap) -> None:
@@ -149,8 +149,8 @@ def nothing_rolled_back(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A mark rises when its batch becomes visible",
-    patch="publishing a group raises no highest sequence",
+    rule="The highest sequence is updated when its batch becomes visible",
+    patch="publishing a group does not update the highest sequences",
     caught_by="an_unguarded_writer_lands_once",
 )
 def sequences_not_raised(swap: Swap) -> None:
@@ -164,8 +164,8 @@ def sequences_not_raised(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A refused write consumes nothing: its sequence was never used",
-    patch="a conflict raises the mark of the sequence it refuses",
+    rule="A rejected write does not consume its sequence",
+    patch="a conflict raises the highest sequence",
     caught_by="taken_is_said_behind_the_guard",
 )
 def conflict_consumes_its_sequence(swap: Swap) -> None:
@@ -190,8 +190,8 @@ def conflict_consumes_its_sequence(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The feed tells every change once, in an order that agrees with each aggregate's",
-    patch="a page of the feed leaves out what is above the first entry of a flush",
+    rule="The feed reports every change once, in an order that agrees with each aggregate's",
+    patch="a feed page omits all but the first entry of a flush",
     caught_by="the_feed_agrees_with_the_log",
 )
 def feed_steps_over_a_change(swap: Swap) -> None:

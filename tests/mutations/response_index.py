@@ -18,8 +18,8 @@ _ONCE: Final = "a_request_lands_at_most_once"
 
 
 @_rule(
-    rule="Every attempt asks the index whether the request has landed",
-    patch="the projection never finds an answer",
+    rule="Every attempt checks the index for a stored result",
+    patch="the projection never finds a result",
     caught_by=_ONCE,
 )
 def index_not_asked(swap: Swap) -> None:
@@ -32,8 +32,8 @@ def index_not_asked(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The step that moves the cursor past an own write also indexes its answer",
-    patch="recording a write moves the cursor and keeps no answer",
+    rule="Recording a write stores its result together with the cursor",
+    patch="recording a write moves the cursor and stores no result",
     caught_by=_ONCE,
 )
 def write_not_indexed(swap: Swap) -> None:
@@ -46,8 +46,8 @@ def write_not_indexed(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The step that folds an event also indexes its answer",
-    patch="folding moves the cursor and keeps no answers",
+    rule="Folding an event stores its result together with the cursor",
+    patch="folding moves the cursor and stores no results",
     caught_by=_ONCE,
 )
 def fold_not_indexed(swap: Swap) -> None:
@@ -60,8 +60,8 @@ def fold_not_indexed(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The index lives where the cursor lives: half-shared, it writes twice",
-    patch="replicas share their cursors and keep their answers to themselves",
+    rule="The index and the cursor are stored together",
+    patch="replicas share their cursors but not their results",
     caught_by=_ONCE,
 )
 def half_shared(swap: Swap) -> None:
@@ -102,8 +102,8 @@ def half_shared(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The age of an answer is measured in server time, never on a host's wall clock",
-    patch="a folded event's age is this host's wall clock minus its stamp",
+    rule="A result's age is measured in server time, never on a host's wall clock",
+    patch="a folded event's age is the host's wall clock minus its timestamp",
     caught_by=_ONCE,
 )
 def age_by_wall_clock(swap: Swap) -> None:
@@ -114,8 +114,8 @@ def age_by_wall_clock(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An answer is kept for the whole window",
-    patch="answers live a quarter of the window",
+    rule="A result is retained for the whole window",
+    patch="results expire after a quarter of the window",
     caught_by=_ONCE,
 )
 def window_cut_short(swap: Swap) -> None:
@@ -124,8 +124,8 @@ def window_cut_short(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A hit is answered however old the event is",
-    patch="a request found while folding is looked for in the index only",
+    rule="A request found while folding gets its result, however old the event is",
+    patch="a request found while folding is looked up only in the index",
     caught_by=_ONCE,
 )
 def found_but_not_told(swap: Swap) -> None:

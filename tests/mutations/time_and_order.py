@@ -35,8 +35,8 @@ _MINUTE_US: Final = 60_000_000
 
 
 @_rule(
-    rule="A key's memory counts from its first sight at the recipient, not from the last",
-    patch="every attempt counts as the first sight of the key",
+    rule="A key's retention counts from its first use at the recipient, not its last",
+    patch="every attempt counts as the key's first use",
     caught_by=_ONCE,
 )
 def first_sight_renewed(swap: Swap) -> None:
@@ -44,8 +44,8 @@ def first_sight_renewed(swap: Swap) -> None:
 
 
 @_rule(
-    rule="In doubt nothing is sent again once the recipient may have forgotten the key",
-    patch="the end of the recipient's memory is not asked about",
+    rule="An effect with an unknown outcome is not resent once its key may have expired",
+    patch="the recipient's key retention is ignored",
     caught_by=_ONCE,
 )
 def resent_after_the_key_was_forgotten(swap: Swap) -> None:
@@ -57,8 +57,8 @@ def resent_after_the_key_was_forgotten(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Absence is judged by when the question was asked, not by when it was answered",
-    patch="the time of the answer counts",
+    rule="Absence is evaluated at the time of the lookup's request, not its response",
+    patch="the time of the response is used",
     caught_by="what_is_called_absent_never_acts",
 )
 def absence_by_the_answers_time(swap: Swap) -> None:
@@ -73,8 +73,8 @@ def absence_by_the_answers_time(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A look-up that is behind is believed only once its lag is over",
-    patch="every look-up is taken for one that shows everything at once",
+    rule="A lagging lookup is trusted only after its lag has passed",
+    patch="every lookup is treated as having no lag",
     caught_by="what_is_called_absent_never_acts",
 )
 def lag_not_waited(swap: Swap) -> None:
@@ -88,8 +88,8 @@ def lag_not_waited(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A final absence allows one attempt, and says nothing of that one",
-    patch="an absence once found final stays so for later attempts",
+    rule="A final absence allows one attempt, and proves nothing about that attempt",
+    patch="a final absence also applies to later attempts",
     caught_by=_ONCE,
 )
 def absence_outlives_its_attempt(swap: Swap) -> None:
@@ -100,8 +100,8 @@ def absence_outlives_its_attempt(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Doubt ends by evidence, never by its age",
-    patch="what can no longer be sent again is written off",
+    rule="An unknown outcome is resolved by evidence, never by its age",
+    patch="an effect that can no longer be resent is marked as failed",
     caught_by="doubt_ends_only_by_evidence",
 )
 def doubt_given_up(swap: Swap) -> None:
@@ -113,8 +113,8 @@ def doubt_given_up(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An attempt is closed once: an answer that comes later stands beside the closing",
-    patch="a late answer is written over what closed the attempt",
+    rule="An attempt is closed once, and a late response is stored separately",
+    patch="a late response overwrites the attempt's outcome",
     caught_by="what_is_written_stays",
 )
 def closing_overwritten(swap: Swap) -> None:
@@ -134,7 +134,7 @@ def closing_overwritten(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An old decision that comes after a newer one is sealed where the recipient cannot refuse it",
+    rule="An outdated version is tombstoned if the recipient cannot reject it",
     patch="it is sent",
     caught_by="an_order_never_goes_back",
 )
@@ -143,8 +143,8 @@ def old_decision_sent(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A tombstone is the recipient's: nothing is sealed before it says so",
-    patch="the seal is noted here, and not asked for",
+    rule="An effect is tombstoned only when the recipient confirms it",
+    patch="the tombstone is stored locally, and never requested",
     caught_by="what_is_sealed_never_acts",
 )
 def seal_not_placed(swap: Swap) -> None:
@@ -158,8 +158,8 @@ def seal_not_placed(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Nothing is erased before the longest chain by which it may still come is over",
-    patch="what is settled is erased after a minute",
+    rule="Nothing is erased while a duplicate can still arrive by any path",
+    patch="completed work is erased after a minute",
     caught_by="nothing_is_erased_too_early",
 )
 def erased_early(swap: Swap) -> None:
@@ -174,8 +174,8 @@ def erased_early(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A person's act that is repeated under its id is done once",
-    patch="every repeat is an act of its own",
+    rule="An operator's action that is retried with its id takes effect once",
+    patch="every retry is a separate action",
     caught_by="an_act_is_done_once",
 )
 def act_done_again(swap: Swap) -> None:

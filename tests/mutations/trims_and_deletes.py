@@ -26,8 +26,8 @@ _AT_ONCE: Final = "at_the_moment"
 
 
 @_rule(
-    rule="A trim moves the floor up, never down",
-    patch="the floor goes wherever a trim says",
+    rule="A trim never lowers the first readable version",
+    patch="a trim always sets the first readable version",
     caught_by=_AT_ONCE,
 )
 def floor_moves_down(swap: Swap) -> None:
@@ -48,8 +48,8 @@ def floor_moves_down(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A trim is acknowledged when its floor is durable, also one that changes nothing",
-    patch="a trim to a floor that is in flight is answered at once",
+    rule="A trim is acknowledged only when it is durable, even if it changes nothing",
+    patch="a trim to a version that is in flight is acknowledged immediately",
     caught_by=_AT_ONCE,
     ground=CROWDED,
 )
@@ -58,8 +58,8 @@ def trim_told_in_flight(swap: Swap) -> None:
 
 
 @_rule(
-    rule="What was below the floor is not shown again",
-    patch="a page may begin below the floor",
+    rule="Trimmed versions are never returned",
+    patch="a page may start below the first readable version",
     caught_by=_AT_ONCE,
 )
 def trimmed_is_shown(swap: Swap) -> None:
@@ -73,8 +73,8 @@ def trimmed_is_shown(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A delete frees no sequence: a write from before it, repeated, is refused as ever",
-    patch="a delete forgets the highest sequences of its aggregate",
+    rule="A delete frees no sequence, so an earlier write is still rejected as a duplicate",
+    patch="a delete forgets its aggregate's highest sequences",
     caught_by=_AT_ONCE,
 )
 def delete_forgets_sequences(swap: Swap) -> None:
@@ -92,8 +92,8 @@ def delete_forgets_sequences(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An aggregate that goes on after a delete never gives a version out again",
-    patch="every new life begins at version 1",
+    rule="An aggregate that continues after a delete never reuses a version",
+    patch="every recreated aggregate starts at version 1",
     caught_by=_AT_ONCE,
 )
 def life_begins_anew(swap: Swap) -> None:
@@ -106,8 +106,8 @@ def life_begins_anew(swap: Swap) -> None:
 
 
 @_rule(
-    rule="What is deleted for good is never written again",
-    patch="a write opens it",
+    rule="A permanently deleted aggregate is never written again",
+    patch="a write reopens it",
     caught_by=_AT_ONCE,
 )
 def closed_is_opened(swap: Swap) -> None:
@@ -120,8 +120,8 @@ def closed_is_opened(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Events of an earlier life are never shown again",
-    patch="the store keeps all lives of a key in one place",
+    rule="Events from before a delete are never returned",
+    patch="the store does not separate the generations of a key",
     caught_by=_AT_ONCE,
 )
 def old_life_is_shown(swap: Swap) -> None:
@@ -144,7 +144,7 @@ def old_life_is_shown(swap: Swap) -> None:
 
 
 @_rule(
-    rule="All events of a batch are numbered and kept",
+    rule="All events of a batch are numbered and stored",
     patch="the last of several events is left out",
     caught_by=_AT_ONCE,
 )
@@ -159,8 +159,8 @@ def batch_cut_short(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Space is taken back from what is dead, and from nothing else",
-    patch="reclaiming takes the first version that is kept as well",
+    rule="Only dead data is reclaimed",
+    patch="reclaiming also removes the first readable version",
     caught_by=_AT_ONCE,
 )
 def reclaimed_too_far(swap: Swap) -> None:
@@ -203,8 +203,8 @@ def _looked_up_without(swap: Swap, **lost: Any) -> None:
 
 
 @_in_a_file(
-    rule="A floor outlives a restart",
-    patch="a head that is looked up has no floor",
+    rule="The first readable version survives a restart",
+    patch="a head that is loaded has no first readable version",
     caught_by=_AT_ONCE,
 )
 def floor_forgotten(swap: Swap) -> None:
@@ -212,8 +212,8 @@ def floor_forgotten(swap: Swap) -> None:
 
 
 @_in_a_file(
-    rule="Whatever numbers the next event is found again with its aggregate",
-    patch="a head that is looked up does not know its last event_seq",
+    rule="The last event number is loaded with its aggregate",
+    patch="a head that is loaded lacks its last event_seq",
     caught_by="versions_have_no_gap",
 )
 def last_event_forgotten(swap: Swap) -> None:
@@ -221,8 +221,8 @@ def last_event_forgotten(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A head with a change in flight is not dropped: a look-up would bring back the past",
-    patch="heads are dropped by their age alone",
+    rule="A head with a change in flight is not evicted, because reloading it would return stale state",
+    patch="heads are evicted by age alone",
     caught_by=_AT_ONCE,
 )
 def head_dropped_in_flight(swap: Swap) -> None:

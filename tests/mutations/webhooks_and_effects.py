@@ -44,7 +44,7 @@ _rule: Final = partial(mutation, Half.HANDLING, ground=SHOP)
 
 
 @_rule(
-    rule="A delivery is authenticated before anything is done with it",
+    rule="A delivery is authenticated before it is processed",
     patch="every signature passes",
     caught_by="nothing_forged_is_taken",
 )
@@ -54,7 +54,7 @@ def signature_not_compared(swap: Swap) -> None:
 
 @_rule(
     rule="An event is acknowledged only after the commit of its receipt",
-    patch="the commit is left to the next delivery, the acknowledgement is not",
+    patch="the acknowledgement is sent, but the commit is deferred to the next delivery",
     caught_by="what_is_acknowledged_is_kept",
 )
 def acknowledged_before_commit(swap: Swap) -> None:
@@ -93,7 +93,7 @@ def receipt_without_outbox(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A repeated delivery is recognised by the event's identity",
+    rule="A redelivery is recognized by the event's identity",
     patch="every delivery counts as another event",
     caught_by="an_acknowledged_event_is_handled_once",
 )
@@ -106,8 +106,8 @@ def delivery_is_the_identity(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The identity of an event is kept for longer than it may come again",
-    patch="what identifies an event is deleted after half a minute",
+    rule="An event's identity is retained for longer than it may be redelivered",
+    patch="an event's identity is deleted after 30 seconds",
     caught_by="an_acknowledged_event_is_handled_once",
 )
 def identity_deleted_early(swap: Swap) -> None:
@@ -123,7 +123,7 @@ def identity_deleted_early(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An event's identity is scoped to its producer",
+    rule="An event's identity is scoped to its source",
     patch="the namespace is left out of the identity",
     caught_by="what_is_acknowledged_is_kept",
 )
@@ -136,8 +136,8 @@ def identity_without_producer(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The same event with another payload is an incident, and the first one stands",
-    patch="a repeat is never compared with the first",
+    rule="The same event with a different payload opens an incident, and the first payload remains",
+    patch="a redelivery is never compared with the first delivery",
     caught_by="a_changed_event_is_told_to_a_person",
 )
 def repeats_not_compared(swap: Swap) -> None:
@@ -148,8 +148,8 @@ def repeats_not_compared(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An authentic event of an unsupported type is kept and set aside",
-    patch="what is not understood is acknowledged and ignored",
+    rule="An authentic event of an unsupported type is stored and quarantined",
+    patch="an unsupported event is acknowledged and ignored",
     caught_by="what_is_not_understood_is_set_aside",
 )
 def unsupported_is_ignored(swap: Swap) -> None:
@@ -163,8 +163,8 @@ def unsupported_is_ignored(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Whatever is set aside opens a review, in the same transaction",
-    patch="no review is opened",
+    rule="A quarantine opens an incident in the same transaction",
+    patch="no incident is opened",
     caught_by="the_stored_records_are_consistent",
 )
 def nobody_is_told(swap: Swap) -> None:
@@ -175,8 +175,8 @@ def nobody_is_told(swap: Swap) -> None:
 
 
 @_rule(
-    rule="What a handler wrote and the mark that it is done commit together",
-    patch="the done-mark is left out of the handler's transaction",
+    rule="A handler's writes and its completion record commit together",
+    patch="the completion record is left out of the handler's transaction",
     caught_by="the_stored_records_are_consistent",
 )
 def done_mark_left_out(swap: Swap) -> None:
@@ -184,8 +184,8 @@ def done_mark_left_out(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A claim that never came back counts as a try",
-    patch="a lost claim counts as nothing",
+    rule="An expired lease counts as an attempt",
+    patch="an expired lease is not counted",
     caught_by="an_event_that_ends_its_worker_is_set_aside",
 )
 def lost_claims_not_counted(swap: Swap) -> None:
@@ -193,8 +193,8 @@ def lost_claims_not_counted(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An effect has one record for its meaning, whatever event asks for it",
-    patch="the event's receipt is made part of the effect's key",
+    rule="An effect has one record per key, whichever event enqueues it",
+    patch="the event's receipt becomes part of the effect's key",
     caught_by="an_effect_acts_at_most_once",
 )
 def effect_of_an_event(swap: Swap) -> None:
@@ -209,7 +209,7 @@ def effect_of_an_event(swap: Swap) -> None:
 
 @_rule(
     rule="The type of an effect is part of its identity",
-    patch="effects of one recipient are told apart by their key alone",
+    patch="effects of one recipient are distinguished by their key alone",
     caught_by="every_effect_asked_for_is_recorded",
 )
 def type_not_compared(swap: Swap) -> None:
@@ -223,8 +223,8 @@ def type_not_compared(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A changed payload under a known key is refused: it is a new decision",
-    patch="the effect on record is handed back for any payload",
+    rule="A different payload under a known key is rejected",
+    patch="the stored effect is returned for any payload",
     caught_by="a_changed_wish_is_told_to_a_person",
 )
 def changed_wish_passes(swap: Swap) -> None:
@@ -243,7 +243,7 @@ def changed_wish_passes(swap: Swap) -> None:
 
 @_rule(
     rule="A timeout is unknown, never a failure",
-    patch="an attempt without an answer counts as not executed",
+    patch="an attempt without a response counts as not executed",
     caught_by="an_effect_acts_at_most_once",
 )
 def timeout_is_failure(swap: Swap) -> None:
@@ -257,8 +257,8 @@ def timeout_is_failure(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Every attempt shows the recipient the same key",
-    patch="every attempt takes a fresh idempotency key",
+    rule="Every attempt sends the same idempotency key",
+    patch="every attempt uses a new idempotency key",
     caught_by="an_effect_keeps_its_key",
 )
 def fresh_key(swap: Swap) -> None:
@@ -273,8 +273,8 @@ def fresh_key(swap: Swap) -> None:
 
 
 @_rule(
-    rule="In doubt nothing is sent again unless the recipient makes repeats safe",
-    patch="every effect in doubt may be sent again",
+    rule="An effect with an unknown outcome is resent only if the recipient makes retries safe",
+    patch="every effect with an unknown outcome may be resent",
     caught_by="an_effect_acts_at_most_once",
 )
 def resent_regardless(swap: Swap) -> None:
@@ -285,7 +285,7 @@ def resent_regardless(swap: Swap) -> None:
 
 @_rule(
     rule="'Not found' proves nothing while the request may still arrive",
-    patch="every absence is taken for final",
+    patch="every absence is treated as final",
     caught_by="an_effect_acts_at_most_once",
 )
 def absence_is_proof(swap: Swap) -> None:
@@ -293,8 +293,8 @@ def absence_is_proof(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An attempt that nobody closed is unknown, and never sendable",
-    patch="an abandoned attempt is tried again",
+    rule="An abandoned attempt has an unknown outcome, and is not simply retried",
+    patch="an abandoned attempt is retried",
     caught_by="an_effect_acts_at_most_once",
 )
 def abandoned_is_retried(swap: Swap) -> None:
@@ -304,8 +304,8 @@ def abandoned_is_retried(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An answer that comes late is recorded, and counts",
-    patch="an answer to an attempt that was given up is dropped",
+    rule="A late response is recorded and takes effect",
+    patch="a response to an abandoned attempt is dropped",
     caught_by="an_answer_is_recorded",
 )
 def late_answer_dropped(swap: Swap) -> None:
@@ -318,7 +318,7 @@ def late_answer_dropped(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An ordered effect carries its version, and the recipient refuses an older one",
+    rule="An ordered effect carries its version, and the recipient rejects an older one",
     patch="the fence is not sent",
     caught_by="an_order_never_goes_back",
 )
@@ -334,8 +334,8 @@ def fence_not_sent(swap: Swap) -> None:
 
 
 @_rule(
-    rule="An attempt is durable before its first byte leaves",
-    patch="the attempt is written together with its answer",
+    rule="An attempt is durable before its first byte is sent",
+    patch="the attempt is stored together with its response",
     caught_by="an_effect_acts_at_most_once",
 )
 def sent_before_it_is_begun(swap: Swap) -> None:
@@ -362,8 +362,8 @@ def sent_before_it_is_begun(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A publication is done when the destination proves that it has it",
-    patch="a message counts as handed on whatever the destination says",
+    rule="A message is published only when the destination confirms it",
+    patch="a message counts as delivered regardless of the destination's response",
     caught_by="what_is_published_arrives",
 )
 def handed_on_without_proof(swap: Swap) -> None:
@@ -380,8 +380,8 @@ def handed_on_without_proof(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The schedule can be lost: everything due is found again",
-    patch="making it anew forgets the effects",
+    rule="The queue can be rebuilt without losing any due work",
+    patch="the rebuild omits the effects",
     caught_by="the_stored_records_are_consistent",
 )
 def rebuild_forgets_effects(swap: Swap) -> None:

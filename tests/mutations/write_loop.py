@@ -25,7 +25,7 @@ _rule: Final = partial(mutation, Half.LOG, ground=FLEET)
 
 
 @_rule(
-    rule="The pool never sends a change again after it may have been received",
+    rule="The pool never resends a change that may have been received",
     patch="the pool repeats a write whose outcome is unknown",
     caught_by="a_write_is_sent_at_most_once",
 )
@@ -42,8 +42,8 @@ def pool_sends_again(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Sent and unanswered is unknown, never a no",
-    patch="an unknown outcome is taken for 'not sent'",
+    rule="A request that was sent and got no response has an unknown outcome",
+    patch="an unknown outcome is treated as 'not sent'",
     caught_by="what_is_not_applied_has_no_event",
 )
 def unknown_is_not_sent(swap: Swap) -> None:
@@ -57,8 +57,8 @@ def unknown_is_not_sent(swap: Swap) -> None:
 
 
 @_rule(
-    rule="After unknown every retry looks first, and holds the sequence",
-    patch="a retry does not look for the request, and takes a fresh sequence",
+    rule="After an unknown outcome, a retry catches up first and keeps its sequence",
+    patch="a retry does not look for the request, and uses a new sequence",
     caught_by="a_request_lands_at_most_once",
 )
 def fresh_sequence_after_unknown(swap: Swap) -> None:
@@ -75,8 +75,8 @@ def fresh_sequence_after_unknown(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A 2002 is never taken at face value: the log says whose the sequence is",
-    patch="'taken' is taken for our own success",
+    rule="After error 2002, the log determines who owns the sequence",
+    patch="'taken' is treated as this request's success",
     caught_by="every_success_is_in_the_log",
 )
 def taken_is_believed(swap: Swap) -> None:
@@ -88,7 +88,7 @@ def taken_is_believed(swap: Swap) -> None:
 
 @_rule(
     rule="The event id decides who owns a sequence",
-    patch="any event of the fleet at that sequence counts as ours",
+    patch="any event of the fleet at that sequence counts as this request's",
     caught_by="key_reused_is_said_of_reused_keys",
 )
 def other_id_is_ours(swap: Swap) -> None:
@@ -113,7 +113,7 @@ def other_id_is_ours(swap: Swap) -> None:
 
 @_rule(
     rule="The ownership read is scoped to the service's own client id",
-    patch="events of every writer at that sequence are looked at",
+    patch="events of all writers at that sequence are considered",
     caught_by="key_reused_is_said_of_reused_keys",
     ground=BESIDE,
 )
@@ -133,8 +133,8 @@ def ownership_of_anyone(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Only the service's own batches answer its requests",
-    patch="the fold takes every writer's batch for its own",
+    rule="Only the service's own batches provide results for its requests",
+    patch="the fold treats every writer's batch as its own",
     caught_by="key_reused_is_said_of_reused_keys",
 )
 def answers_of_anyone(swap: Swap) -> None:
@@ -148,8 +148,8 @@ def answers_of_anyone(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A landed request is recognised before the business rules are asked",
-    patch="an order that the present state would refuse is refused, landed or not",
+    rule="A completed request is recognized before the business rules run",
+    patch="a request is rejected on the current state, even if it was already applied",
     caught_by="a_retry_gets_the_original_answer",
 )
 def rules_before_recognition(swap: Swap) -> None:
@@ -164,7 +164,7 @@ def rules_before_recognition(swap: Swap) -> None:
 
 
 @_rule(
-    rule="A key that is used for another wish is refused",
+    rule="A key that is reused for a different request is rejected",
     patch="fingerprints are not compared",
     caught_by="every_success_is_in_the_log",
 )
@@ -176,7 +176,7 @@ def fingerprints_not_compared(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Every write is guarded by the cursor of its own attempt's catch-up",
+    rule="Every write expects the version from its own attempt's catch-up",
     patch="writes carry no expected version",
     caught_by="every_success_is_in_the_log",
 )
@@ -194,8 +194,8 @@ def writes_without_guard(swap: Swap) -> None:
 
 
 @_rule(
-    rule="The business rules run anew on every attempt",
-    patch="what was decided on the first attempt is sent under the fresh guard",
+    rule="The business rules run again on every attempt",
+    patch="the first attempt's decision is sent with the new expected version",
     caught_by="balances_fold_from_the_log",
 )
 def decided_only_once(swap: Swap) -> None:
@@ -216,8 +216,8 @@ def decided_only_once(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Who gives up in doubt says so",
-    patch="a call that gives up says 'not applied', in doubt or not",
+    rule="A call that gives up after an unknown outcome reports it as unknown",
+    patch="a call that gives up always reports 'not applied'",
     caught_by="what_is_not_applied_has_no_event",
 )
 def doubt_not_told(swap: Swap) -> None:
@@ -228,8 +228,8 @@ def doubt_not_told(swap: Swap) -> None:
 
 
 @_rule(
-    rule="One client id names the service, for all replicas and restarts",
-    patch="every loop that starts takes a client id of its own",
+    rule="All replicas and restarts use one client id",
+    patch="every loop generates its own client id",
     caught_by="every_success_is_in_the_log",
 )
 def client_id_of_a_replica(swap: Swap) -> None:
@@ -242,7 +242,7 @@ def client_id_of_a_replica(swap: Swap) -> None:
 
 @_rule(
     rule="The event id is derived from the request, and the same on every retry",
-    patch="every call mints an event id of its own",
+    patch="every call generates a new event id",
     caught_by="every_success_is_in_the_log",
 )
 def event_id_of_a_call(swap: Swap) -> None:
