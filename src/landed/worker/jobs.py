@@ -37,6 +37,7 @@ from landed.worker.functions import (
     inspect_function,
     pop_delay,
 )
+from landed.worker.queue import WORKER_DIED
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.transactions import Tx
@@ -276,8 +277,10 @@ class Job(Task[JobStatus], Generic[P]):
         if row is None:
             return None
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
+        # The attempt that parks a job is not in its counter, unless it killed the worker.
+        failures = row.attempts + (row.state == "parked" and row.last_error != WORKER_DIED)
         return JobStatus(
-            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=row.attempts
+            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=failures
         )
 
 

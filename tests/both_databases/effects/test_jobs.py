@@ -205,11 +205,11 @@ async def test_a_failed_run_does_not_end_the_schedule(ledger_db):
     first = datetime(2027, 1, 4, tzinfo=UTC)
     async with app:
         await run_at(app, first - HOUR, first, first + DAY)
-        states = [(await nightly.get(tick)).state for tick in (first, first + DAY)]
+        statuses = [await nightly.get(tick) for tick in (first, first + DAY)]
         async with app.sessions.begin() as db:
             same_tick = datetime.fromisoformat("2027-01-05T01:00+01:00")
             assert not (await nightly.later(db, same_tick)).created
-    assert states == ["parked", "done"]
+    assert [(one.state, one.failures) for one in statuses] == [("parked", 1), ("done", 0)]
 
 
 @ON_SQLITE
