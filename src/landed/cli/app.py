@@ -12,6 +12,7 @@ from __future__ import annotations
 import json
 import os
 import sys
+from contextvars import ContextVar
 from importlib import import_module
 from typing import Annotated, Any, Final
 
@@ -60,6 +61,9 @@ COMMANDS: Final = {
 
 Commands are imported on demand, because importing all of them takes longer than running most.
 """
+
+PROGRAM: Final = ContextVar("landed_program", default="landed")
+"""The start of a suggested command line, such as ``manage.py landed``."""
 
 _BY_NAME: Final = {name: entry for section in COMMANDS.values() for name, entry in section.items()}
 
@@ -119,6 +123,7 @@ def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
         return _failed("Landed relies on assertions. Run it without -O.", EXIT_FAILED)
     if arguments == ["--version"]:
         arguments = ["version"]
+    PROGRAM.set(name)
     try:
         left = (command or app).main(args=arguments, prog_name=name, standalone_mode=False)
         return left if isinstance(left, int) else 0

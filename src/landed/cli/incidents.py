@@ -10,6 +10,7 @@ from uuid import UUID
 import typer
 
 from landed._internal.errors import ConfigurationError
+from landed.cli.app import PROGRAM
 from landed.cli.operator import CommandResult, OpenedDatabase, command, done, when
 
 if TYPE_CHECKING:
@@ -85,9 +86,9 @@ def list_(
         document = db.read(lambda conn: _incident_list(db, conn, devices).document(name, "", after))
     total = document["total"]
     lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
-    lines += [line for incident in document["incidents"] for line in _format(incident)]
+    lines += _format_all(document["incidents"])
     if document["next"]:
-        lines.append(f"Next page: landed incidents list --after {document['next']}")
+        lines.append(f"Next page: {PROGRAM.get()} incidents list --after {document['next']}")
     if document["retrying"]:
         lines += ["", "Retried automatically, and not counted:"]
         lines += [
@@ -348,8 +349,15 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
         for effect in effects
     ]
     if len(ids) == SHOWN:
-        lines.append(f"Next page: landed incidents list --unknown --after {ids[-1]}")
+        lines.append(f"Next page: {PROGRAM.get()} incidents list --unknown --after {ids[-1]}")
     return CommandResult(document, lines or ["No effect has an unknown outcome"])
+
+
+def _format_all(found: list[Json]) -> list[str]:
+    """Format incidents. If several have the same subject, their commands name them by id."""
+    names = [one["name"] for one in found]
+    unique = [one if names.count(one["name"]) == 1 else {**one, "name": one["id"]} for one in found]
+    return [line for one in unique for line in _format(one)]
 
 
 def _format(incident: Json) -> list[str]:
@@ -368,7 +376,7 @@ def _format(incident: Json) -> list[str]:
         lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
     queue = "".join(incident["command"].partition(" --queue ")[1:])
     commands = [
-        (resolve_command(incident["name"], option) + queue, option["label"])
+        (resolve_command(incident["name"], option, PROGRAM.get()) + queue, option["label"])
         for option in incident["actions"]
     ]
     width = max((len(text) for text, _ in commands), default=0)

@@ -338,11 +338,11 @@ class Decision(NamedTuple):
         return {**document, "resolution": PAST_TENSE[self.action], "reason": reason}
 
 
-def resolve_command(name: str, option: Json) -> str:
+def resolve_command(name: str, option: Json, program: str = "landed") -> str:
     """Return the command line that applies one of an incident's resolutions."""
     reason = ' --reason "…"' if option.get("prompt") else ""
     approver = " --approver NAME" if option.get("needs_approver") else ""
-    return f"landed incidents resolve {name} {RESOLUTIONS[option['action']]}{reason}{approver}"
+    return f"{program} incidents resolve {name} {RESOLUTIONS[option['action']]}{reason}{approver}"
 
 
 def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, now_us: int) -> Json:

@@ -4,6 +4,7 @@ import asyncio
 import io
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -228,6 +229,18 @@ def test_a_handler_that_cannot_commit_leaves_nothing_and_opens_an_incident(how, 
     assert (Entry.objects.count(), Order.objects.using("other").count(), refunds) == (0, 0, {})
     (incident,) = incidents()
     assert error in json.dumps(incident).lower()
+
+
+def test_the_listed_commands_resolve_incidents_of_one_subject():
+    for job in (effects.orphan, effects.deadlocked):
+        job.later(0)  # there is no such order
+    work()
+    assert len(incidents()) == 2
+    with suppress(CommandError):
+        call_command("landed", "incidents", "list", stdout=(out := io.StringIO()))
+    for name in re.findall(r"manage.py landed incidents resolve (\S+) discard", out.getvalue()):
+        call_command("landed", "incidents", "resolve", name, "discard", "--reason", "Test")
+    assert incidents() == []
 
 
 def test_effects_in_rolled_back_savepoints_never_run(refunds):

@@ -69,6 +69,11 @@ def expire(order: int):
     Entry.objects.create(order_id=order, what="job")
 
 
+@landed.job(retries=0)
+def orphan(order: int):
+    Order.objects.get(pk=order)
+
+
 @landed.job(cron="0 3 * * *")
 def nightly(tick: datetime):
     Order.objects.filter(state="stale").update(state=f"closed at {tick.hour}")
