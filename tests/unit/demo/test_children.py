@@ -65,7 +65,7 @@ def test_people_are_told_once_of_a_part_that_does_not_come_back(capsys: pytest.C
     out, err = capsys.readouterr()
     assert out == ""
     assert [line.rpartition(" (")[0] for line in err.splitlines()] == [
-        "demo: log did not start again, which is tried further: no room",
-        "demo: log did not start again, which is tried further: no memory",
+        "demo: log failed to restart and will be retried: no room",
+        "demo: log failed to restart and will be retried: no memory",
     ]
     assert "log.log" in err
