@@ -344,8 +344,9 @@ def pause(
     Example: landed replay pause 0198… --database sqlite:///app.db
     """
     from landed.inbox import runs
+    from landed.worker.transactions import pause_replay
 
-    paused = db.act(runs.pause, id, because=f"{actor_of(by)}: {why}")
+    paused = db.act(pause_replay, id, because=f"{actor_of(by)}: {why}")
     state = db.read(lambda conn: runs.load(conn, id))["state"]
     line = f"replay {id} is paused" if paused else f"replay {id} was not running: it is {state}"
     return CommandResult({"replay_id": id, "state": state}, [line])

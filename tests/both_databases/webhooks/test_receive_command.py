@@ -276,6 +276,8 @@ def test_paused_replay_is_resumed_with_a_reason(cli: Cli, tmp_path: Path, ledger
     lines = [stored("i1", cents=7), stored("i2")]
     paused = backfilled(cli, path, *lines, label="again")
     assert (paused["state"], "a different payload" in paused["pause_reason"]) == ("paused", True)
+    again = cli.json("replay", "pause", paused["replay_id"], "--database", cli.url)
+    assert again["state"] == "paused"
     resume = ["replay", "resume", paused["replay_id"], "--app", cli.target, "--actor", "ann"]
     assert cli(*resume)[0] == 2, "a reason is part of it"
     assert cli.json(*resume, "--reason", "the conflict is looked into")["state"] == "completed"
