@@ -29,10 +29,10 @@ from landed.inbox import receiver as group_commit
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.inbox.receiver import ReceiptGroups, store_deliveries
 from landed.ops import invariants
-from landed.ops import invariants as rebuild
 from landed.outbox.publisher import Publisher
 from landed.outbox.sinks import Delivered, NotDelivered
 from landed.worker import incidents as reviews
+from landed.worker import queue as task_queue
 from landed.worker import tasks as outbox
 from tests.mutations.hunt_in_shops import SHOP
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
@@ -385,7 +385,12 @@ def handed_on_without_proof(swap: Swap) -> None:
     caught_by="the_stored_records_are_consistent",
 )
 def rebuild_forgets_effects(swap: Swap) -> None:
-    swap(rebuild, "effect_work", lambda conn: [])
+    replace_all = task_queue.replace_all
+
+    def without_effects(db: Any, entries: Any) -> Any:
+        return replace_all(db, [entry for entry in entries if entry.kind != "effect"])
+
+    swap(task_queue, "replace_all", without_effects)
 
 
 HANDLING: Final[tuple[Mutation, ...]] = (

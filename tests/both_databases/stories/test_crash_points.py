@@ -84,13 +84,13 @@ async def test_a_seal_whose_answer_is_lost_is_asked_for_again_and_is_one_seal(
         with service.sessions.begin() as db:
             assert service.collect.cancel(db, "481") is False, "it may have been executed"
     killed("crash-24", ledger_db, bank, bus)
-    assert bank._seal(key).state == "tombstoned", "the seal was there, and its answer lost"
+    assert bank._tombstone(key).state == "tombstoned", "the seal was there, and its answer lost"
     async with billing(ledger_db, bank, bus) as service:
         assert (await service.charge()).state == "unknown"
         await service.recover()
         assert (await service.charge()).state == "cancelled"
         assert bank.effects == 0
-        assert bank._seal(key).state == "tombstoned"
+        assert bank._tombstone(key).state == "tombstoned"
         service.check()
 
 
