@@ -12,7 +12,7 @@ SEEDS: Final[dict[str, int]] = {
     "abandoned-is-retried": 12,
     "absence-by-the-answers-time": 5,
     "absence-is-proof": 2,
-    "absence-outlives-its-attempt": 27,
+    "absence-outlives-its-attempt": 38,
     "acknowledged-before-commit": 0,
     "acknowledged-before-durable": 13,
     "act-done-again": 37,

@@ -768,4 +768,4 @@ def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(ledger
         deadline = made.app_context.clock.monotonic_ms() + 20_000
         while not (found := asyncio.run(second.take(9))):
             assert made.app_context.clock.monotonic_ms() < deadline
-        assert found[0].event.data.id == "i2"
+        assert found[0].call.event.data.id == "i2"
