@@ -95,7 +95,7 @@ class NatsReader:
         except NotFoundError:
             raise LookupError(f"No stream stores the subject {self._subject}.") from None
         try:
-            state = await js.consumer_info(stream, durable)
+            state: api.ConsumerInfo = await js.consumer_info(stream, durable)
         except NotFoundError:
             retention = (await js.stream_info(stream)).config.retention
             is_work_queue = retention == api.RetentionPolicy.WORK_QUEUE  # requires explicit acks
