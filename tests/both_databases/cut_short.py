@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import os
 import signal
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 from uuid import UUID
@@ -17,14 +19,16 @@ from landed.db.connection import AppContext, open_engine, transact
 from landed.inbox import retention
 from landed.inbox.classification import EventType, SourceConfig
 from landed.inbox.registry import add_source
+from landed.inbox.source import read_provider_events
 from landed.ops import audit as actions
 from landed.ops.replay import DeliveryFile, RunContext, run_replay
+from landed.providers import StandardWebhooks
 from landed.testing import crash_at
 from landed.worker.registry import Handler, Registry
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.declarations import bills, shop
-from tests.both_databases.delivering import TYPE
+from tests.both_databases.delivering import SECRET, TYPE
 
 Act = Callable[..., object]
 AFTER = "after the commit"
@@ -72,8 +76,12 @@ def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> N
 
 # --- Acts ----------------------------------------------------------------------------------------
 
+_PROVIDER = StandardWebhooks(f"whsec_{base64.b64encode(SECRET).decode()}")
+_PROVIDER.load({})
 SHOP = SourceConfig(
     namespace="shop",
+    authentication=_PROVIDER,
+    parse=partial(read_provider_events, _PROVIDER),
     types={TYPE: EventType(name=TYPE)},
 )
 

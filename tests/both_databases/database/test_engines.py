@@ -255,7 +255,8 @@ async def test_worker_engine_provides_the_settings_and_the_size_of_the_pool(host
     engine = engine_for("asyncpg", f"{hosted.address}?ssl=disable", **ONE_CONNECTION)
     async with Shop(engine, worker_engine=worker_engine).running() as shop:
         await asyncio.gather(*(shop.handle_one_event() for _ in range(4)))
-        assert sorted(hosted.sessions()) == [(False, None, ""), (True, "/CN=shop", "worker")]
+        pooled = listener = (True, "/CN=shop", "worker")
+        assert sorted(hosted.sessions()) == [(False, None, ""), pooled, listener]
 
 
 @pytest.mark.parametrize(
