@@ -240,7 +240,10 @@ class Landed(Registrations):
 
         def declared(found: Callable[..., Any]) -> Any:
             if not callable(found):
-                raise ConfigurationError(f"Write @landed.once or @landed.once(key={found!r}).")
+                raise ConfigurationError(
+                    f"@landed.once takes no positional options, but got {found!r}. Write "
+                    f"@landed.once or @landed.once(key={found!r})."
+                )
             options: Options = {"key": key, "wait": wait, "name": name, "fence": fence}
             if _is_django_project():
                 from landed.django.views import decorate_method

@@ -343,8 +343,8 @@ def test_what_is_no_place_for_a_copy_is_one_line(new_log, capsys, tmp_path):
         ((source, source), "are the same"),
         ((source, "memory:"), "The log URL must be"),
         ((source, "landed://host"), "The log URL must be"),
-        ((f"sqlite:///{tmp_path}/none.db", new_log("sqlite")), "there is no log"),
-        ((new_log("postgres"), new_log("sqlite")), "there is no log"),
+        ((f"sqlite:///{tmp_path}/none.db", new_log("sqlite")), "There is no log"),
+        ((new_log("postgres"), new_log("sqlite")), "There is no log"),
     ):
         code, out, err = copy(capsys, *arguments)
         assert (2, "") == (code, out)

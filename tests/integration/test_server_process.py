@@ -115,7 +115,7 @@ def test_a_port_in_use_is_one_line_and_exit_code_1():
         address = f"127.0.0.1:{serving.port}"
         ended = run_to_end("log", "serve", "--engine", "memory:", "--listen", address)
         assert (1, "") == (ended.returncode, ended.stdout)
-        assert f"landed: cannot listen on {address}: address already in use\n" == ended.stderr
+        assert f"landed: Cannot listen on {address}: address already in use\n" == ended.stderr
 
 
 def test_a_file_in_use_is_one_line_and_exit_code_1(tmp_path):

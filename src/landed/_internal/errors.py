@@ -74,7 +74,7 @@ class ListenFailedError(LandedError):
 
     def __init__(self, host: str, port: int, reason: str) -> None:
         address = host if host.startswith("/") else f"{host}:{port}"
-        super().__init__(f"cannot listen on {address}: {reason}")
+        super().__init__(f"Cannot listen on {address}: {reason}")
         self.host = host
         self.port = port
 

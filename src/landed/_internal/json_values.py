@@ -35,7 +35,7 @@ def to_plain(value: Any) -> Any:
         return value.model_dump(mode="json", by_alias=not accepts_field_names())
     raise ConfigurationError(
         f"{type(value).__name__} cannot be stored as JSON. Use strings, numbers, lists, dicts, "
-        "dataclasses or Pydantic models"
+        "dataclasses or Pydantic models."
     )
 
 
@@ -49,5 +49,5 @@ def from_plain(kind: type, value: Any) -> Any:
         # Without by_name, an aliased field would silently fall back to its default.
         return kind.model_validate(value, **({"by_name": True} if accepts_field_names() else {}))
     raise ConfigurationError(
-        f"{kind.__name__} cannot be read from JSON. Use a dataclass or a Pydantic model"
+        f"{kind.__name__} cannot be read from JSON. Use a dataclass or a Pydantic model."
     )

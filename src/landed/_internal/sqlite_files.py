@@ -145,7 +145,7 @@ def back_up(source: Path, target: Path) -> int:
         draft.rename(target)
         _flush(target.parent)
     except (sqlite3.Error, OSError) as error:
-        raise StorageError(f"cannot copy {source} to {target}: {error}") from error
+        raise StorageError(f"Cannot copy {source} to {target}: {error}") from error
     finally:
         with suppress(OSError):
             draft.unlink(missing_ok=True)

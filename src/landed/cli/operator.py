@@ -219,7 +219,9 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
     elif database is not None:
         engine = open_engine(database)
     else:
-        raise ConfigurationError("Pass --app MODULE:APP or --database URL.")
+        raise ConfigurationError(
+            "No database was specified. Pass --app MODULE:APP or --database URL."
+        )
     try:
         yield engine, loaded
     finally:
@@ -337,7 +339,9 @@ def digest_in(text: str, flag: str) -> bytes:
     try:
         return bytes.fromhex(text)
     except ValueError:
-        raise ConfigurationError(f"{flag} takes the digest that was printed: {text!r}") from None
+        raise ConfigurationError(
+            f"{flag} must be the hexadecimal digest that Landed printed, not {text!r}."
+        ) from None
 
 
 def plain(value: object) -> object:

@@ -350,7 +350,7 @@ async def _serve(app: WebhookApp, address: ListenAddress) -> None:
     try:
         listening = bind(address.host, address.port)
     except OSError as e:
-        raise ConfigurationError(f"cannot listen on {address}: {e}") from None
+        raise ConfigurationError(f"Cannot listen on {address}: {e}") from None
     with listening:
         bound = ListenAddress(address.host, listening.getsockname()[1])
         await serve(
@@ -416,7 +416,7 @@ def dev(
         _send(port, send, data)
         return
     if data != "{}":
-        raise typer.BadParameter("it applies only with --send", param_hint="--data")
+        raise typer.BadParameter("This option requires --send.", param_hint="--data")
     import uvicorn
 
     os.environ["LANDED_DEV"] = "1"

@@ -623,4 +623,4 @@ def ping(engine: Engine) -> None:
         with engine.connect() as conn:
             conn.execute(text("SELECT 1"))
     except DBAPIError as e:
-        raise StorageError(f"the database cannot be reached: {_first_line(e)}") from e
+        raise StorageError(f"Cannot reach the database: {_first_line(e)}") from e

@@ -72,7 +72,7 @@ def run_on(loop: asyncio.AbstractEventLoop, function: Callable[[], R]) -> R:
                     future.exception(_LOOP_CHECK_S)
             if future.done():
                 return future.result()
-    raise ConnectionAbortedError("the event loop of this connection shut down")
+    raise ConnectionAbortedError("The event loop of this database connection has shut down.")
 
 
 class BridgedConnection:
@@ -101,7 +101,7 @@ class BridgedConnection:
         """
         try:
             if self.is_closed:
-                raise ConnectionAbortedError("the connection is closed")
+                raise ConnectionAbortedError("The database connection is closed.")
             if self._is_in_place:
                 return function(*args, **kwargs)
             return run_on(self.loop, partial(function, *args, **kwargs))

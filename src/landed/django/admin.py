@@ -58,7 +58,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
             title = "You need the permission landed.change_incident."
             return JsonResponse({"title": title}, status=403)
         if int(number) >= len(found := applications()):
-            raise Http404("No such application.")
+            raise Http404(f"There is no Landed application number {number}.")
         query = request.META.get("QUERY_STRING", "")
         # Django has checked the origin, and knows about proxies and CSRF_TRUSTED_ORIGINS.
         headers = {name: value for name, value in request.headers.items() if name != "Origin"}

@@ -57,7 +57,7 @@ class Request(Protocol):
         """Return whether the view's exception becomes a response before it leaves any atomic block."""
 
     def asks_for_correction(self, response: StoredResponse) -> bool:
-        """Return whether the response displays the submitted form again."""
+        """Return whether the response displays the submitted form again, as after a validation error."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -219,7 +219,7 @@ def _begin(keyed: KeyedTransaction[HeldAtomic], request: IdempotentRequest, wait
 
 @contextmanager
 def _hold(db: Wrapper, *, is_atomic_request: bool) -> Iterator[HeldAtomic]:
-    """Open an ``atomic()`` block, or use that of ``ATOMIC_REQUESTS``, which saves a savepoint."""
+    """Yield the call's ``atomic()`` block. The block of ``ATOMIC_REQUESTS`` is reused if possible."""
     is_autocommit = db.get_autocommit()
     shares_block = is_atomic_request and len(db.atomic_blocks) == 1 and db.commit_on_exit
     block = transaction.atomic(db.alias)
@@ -329,7 +329,7 @@ class HeldAtomic:
     # --- For DjangoFunction ---------------------------------------------------------------------
 
     def release_if_unchanged(self) -> None:
-        """Keep what an atomic request wrote before the call, if the call has nothing to roll back."""
+        """Skip the rollback if the call wrote nothing, so that the request keeps its earlier writes."""
         if self._shares_block and not self.has_writes() and self._status() == _IN_TRANSACTION:
             self.release()
 
@@ -416,7 +416,7 @@ class HeldAtomic:
         self._has_writes |= rowcount != 0 or not sql.startswith(("UPDATE", "DELETE"))
 
     def begin_block(self) -> str | None:
-        """Give a savepoint to a block that would have been a transaction of its own."""
+        """Create a savepoint for the function's outermost ``atomic()`` block, and return its id."""
         self._db.needs_rollback = self._is_rollback_requested
         return None if self._is_rollback_requested else self._db.savepoint()
 

@@ -30,7 +30,7 @@ def webhook(request: HttpRequest, source: str) -> HttpResponse:
             return HttpResponse(
                 response.body, status=response.status_code, headers=response.headers
             )
-    raise Http404("No such webhook source.")
+    raise Http404("No webhook source is registered for this URL.")
 
 
 _view = csrf_exempt(without_atomic_requests(webhook))

@@ -90,7 +90,10 @@ _FORM_MESSAGES: Final[dict[str, str]] = {
 
 
 def is_view(once: OnceFunction) -> bool:
-    """Return whether a function uses the ORM, or has the signature of a Django view."""
+    """Return whether a ``once`` function must be wrapped as a Django view.
+
+    That is the case if it runs in Django's transaction, or if its first parameter is a request.
+    """
     if isinstance(once, DjangoFunction):
         return True
     first = next((p for p in once.parameters if p.name != "self"), None)
@@ -150,7 +153,7 @@ def decorate_method(
     caller: Caller,
     declared: dict[object, OnceFunction],
 ) -> Any:
-    """Decorate what ``method_decorator`` passes, or return ``None`` for any other function.
+    """Apply ``@landed.once`` through Django's ``method_decorator``. Return ``None`` for any other use.
 
     It passes a placeholder at startup, and a bound method at every request. ``declared`` caches those.
     """
@@ -179,7 +182,7 @@ def decorate_method(
 
 
 class _Hook:
-    """A decorated ``perform_create`` or ``form_valid``, which protects the handler that calls it."""
+    """A ``perform_create`` or ``form_valid`` with ``@landed.once``. It makes the calling view method idempotent."""
 
     def __init__(self, once: OnceFunction, caller: Caller) -> None:
         self._once, self._caller = once, caller
@@ -326,7 +329,7 @@ def respond(
 
 
 def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str) -> None:
-    """Protect the handler instead of ``dispatch``, which also runs the access checks."""
+    """Make the view's HTTP method idempotent instead of ``dispatch``, so that a retry still runs the access checks."""
     if not any(hasattr(view, each) for each in ("post", "put", "patch", "delete", "get")):
         raise _not_a_handler(view.dispatch)
     handler = getattr(view, method, None) if method in view.http_method_names else None
@@ -342,7 +345,7 @@ def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str)
 
 
 def _check_nesting(outer: OnceFunction, inner: OnceFunction) -> None:
-    """Reject an inner view with a protection that the outer view does not give it."""
+    """Raise an error if one ``once`` view calls another whose options it does not enforce."""
     if inner.store is not outer.store:
         option = "Landed object"
     elif inner.key not in ("optional", outer.key) and (
@@ -360,7 +363,7 @@ def _check_nesting(outer: OnceFunction, inner: OnceFunction) -> None:
 
 
 def _report_overrides(view: Any, name: str, method: str) -> None:
-    """Warn if the application's own handler is around the protected method, because a retry runs it."""
+    """Warn if an undecorated view method calls the idempotent one, because its own code runs on every retry."""
     for handler in (getattr(view, method, None), getattr(view, name, None)):
         if handler is None or hasattr(handler, _PROTECTED):
             return
@@ -374,7 +377,7 @@ def _report_overrides(view: Any, name: str, method: str) -> None:
 
 
 def _report_safe_writes(once: DjangoFunction, raw: HttpRequest) -> AbstractContextManager[None]:
-    """Warn if a request that passes through has a key and writes, as a payment's return URL may."""
+    """Warn if a request with a safe method, such as GET, has a key and writes. ``once`` does not protect it."""
     has_key = callable(once.key) or "Idempotency-Key" in raw.headers
     if once.is_async or not (has_key or once.function.__name__ == "get"):
         return nullcontext()
@@ -436,7 +439,7 @@ class _Exchange:
         return self._send(response)
 
     def _check_first_use(self, identity: IdempotentRequest, result: Result) -> None:
-        """Keep a second operation of one request from being skipped as a retry of the first."""
+        """Check that a request does not use its key twice, since the second call would be mistaken for a retry."""
         # A test may pass one request object to a view twice, to simulate a retry.
         if callable(self._once.key) or getattr(self._raw, "resolver_match", None) is None:
             return

@@ -77,7 +77,7 @@ class Api:
         contract: Contract | None = None,
     ) -> None:
         if max_response_bytes < 1:
-            raise ConfigurationError(f"Api {name}: max_response_bytes must be positive")
+            raise ConfigurationError(f"Api {name}: max_response_bytes must be positive.")
         self.name = name
         self.url = url or ""
         self.headers = headers or {}
@@ -96,7 +96,7 @@ class Api:
         if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
             raise ConfigurationError(
                 f"Api {name}: sends_max limits retries at a provider that deduplicates. Set "
-                "idempotency_ttl, or remove it"
+                "idempotency_ttl, or remove it."
             )
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
@@ -237,7 +237,7 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
     if key.retention_s not in (None, ttl_s):
         raise ConfigurationError(
             f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "
-            f"retention_s={key.retention_s:g}. Remove one of them"
+            f"retention_s={key.retention_s:g}. Remove one of them."
         )
     same_key = SameKey.REPLAYS if key.same_key is SameKey.UNSAFE else key.same_key
     is_series_set = contract.retry_window_s != _DEFAULT_CONTRACT.retry_window_s

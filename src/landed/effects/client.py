@@ -178,7 +178,10 @@ class Recorder:
 
     def _check_open(self, request: httpx.Request) -> None:
         if self._is_closed:
-            raise BlockedWriteError(f"{request.method} {request.url.path}: the attempt has ended")
+            raise BlockedWriteError(
+                f"{request.method} {request.url.path} was not sent, because the attempt has "
+                "ended. Use the client only while the effect's function runs."
+            )
 
     def _find_objection(self, request: httpx.Request) -> str:
         contract = self.contract
@@ -392,7 +395,7 @@ def _to_builtins(value: Any) -> Any:
         return value.model_dump(mode="json")
     if hasattr(value, "to_dict"):  # Stripe, and many generated SDKs
         return value.to_dict()
-    raise TypeError(f"cannot encode {type(value).__name__}")
+    raise TypeError(f"A value of type {type(value).__name__} cannot be stored as JSON.")
 
 
 def _read_claim(error: BaseException | None) -> AttemptOutcome | None:

@@ -339,7 +339,7 @@ def contract_of(declaration: bytes) -> Contract:
     """
     document = parse_json(declaration)
     if not isinstance(document, dict):
-        raise ValueError("a contract must be a JSON object")  # noqa: TRY004  # bytes are bad
+        raise ValueError("A contract must be a JSON object.")  # noqa: TRY004  # bytes are bad
     fields = dict(document)
     for name, part in _PARTS.items():
         if fields.get(name) is not None:
@@ -383,7 +383,7 @@ def _rebuilt(part: type, fields: Any) -> Any:
     try:
         return part(**values)
     except TypeError as e:
-        raise ValueError(f"the contract has an unsupported field: {e}") from None
+        raise ValueError(f"The contract has an unsupported field: {e}") from None
 
 
 _KEY_LENGTH: Final = 36
@@ -541,7 +541,7 @@ def parse_fence(text: str) -> FenceText:
     """
     parts = text.split("/")
     if len(parts) != 3 or not parts[2].isascii() or not parts[2].isdecimal():
-        raise ValueError(f"a fence must be DOMAIN/KEY/VERSION, not {text[:100]!r}")
+        raise ValueError(f"A fence must have the form DOMAIN/KEY/VERSION, not {text[:100]!r}.")
     return FenceText(unquote(parts[0]), unquote(parts[1]), int(parts[2]))
 
 
@@ -558,7 +558,7 @@ def parse_expires(text: str) -> int:
     """
     if not text.isascii() or not text.isdecimal():
         raise ValueError(
-            f"a deadline must be milliseconds since the Unix epoch, not {text[:100]!r}"
+            f"A deadline must be milliseconds since the Unix epoch, not {text[:100]!r}."
         )
     return int(text) * 1000
 

@@ -95,10 +95,12 @@ class Result:
         succeeded: ``True`` if the effect succeeded. ``False`` if it was not executed and never will be.
             ``None`` if the outcome is not known, so do not enqueue it under a new key. ``done``
             receives ``None`` only if an operator gave up on an unknown outcome.
-        value: The function's return value. If that was ``None`` or a response, the response's JSON.
+        value: The function's return value. If the function returned ``None`` or an HTTP response,
+            this is the JSON body of the provider's response.
         arguments: The arguments by name, as their annotated types. Empty after they are erased.
-        state: ``confirmed``, ``rejected``, ``cancelled`` or ``fenced`` (a newer version won) when it has
-            ended. Before that, as in ``Enqueued``.
+        state: For a finished effect, ``confirmed``, ``rejected``, ``cancelled`` or ``fenced``
+            (superseded by a newer version). Otherwise ``pending``, ``sending``, ``retry``,
+            ``accepted``, ``unknown`` or ``parked``.
     """
 
     key: str
@@ -130,7 +132,7 @@ class Effect(Task[Result], Generic[P]):
         if spec.session is not None:
             raise ConfigurationError(
                 f"effect {spec.name} takes a session, but no transaction may be open while another system "
-                f"is called. Write to your database in `@{spec.name}.done`"
+                f"is called. Write to your database in `@{spec.name}.done`."
             )
         super().__init__(runtime, spec, Arguments(spec.name, spec.parameters[1:], key))
         self.api = api
@@ -157,7 +159,8 @@ class Effect(Task[Result], Generic[P]):
     def _check_function(self) -> None:
         if self._on_unknown not in ("incident", "retry"):
             raise ConfigurationError(
-                f'effect {self.name}: on_unknown is "incident" or "retry", not {self._on_unknown!r}'
+                f'effect {self.name}: on_unknown must be "incident" or "retry", not '
+                f"{self._on_unknown!r}."
             )
         function, api = self.function.function, self.function.parameters[0].name
         needs_key = self._provider.contract.is_same_key_safe and self._on_unknown != "retry"
@@ -179,12 +182,12 @@ class Effect(Task[Result], Generic[P]):
         if needs_headers and (self._single_write or not uses_parameter(function, api)):
             raise ConfigurationError(
                 f"effect {self.name}: the fence and expiry headers of {self._provider.name} are added "
-                f"only to a write through `{api}`. Use {api}.post(path, ...), without single_write=True"
+                f"only to a write through `{api}`. Use {api}.post(path, ...), without single_write=True."
             )
         for parameter in self.function.parameters[1:]:
             if parameter.name in ("deadline", "replaces"):
                 raise ConfigurationError(
-                    f"effect {self.name}: `{parameter.name}` is an option of later(). Rename the parameter"
+                    f"effect {self.name}: `{parameter.name}` is an option of later(). Rename the parameter."
                 )
 
     async def __call__(self, api: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
@@ -288,7 +291,7 @@ class Effect(Task[Result], Generic[P]):
         if len(correlation) > _CORRELATION_CHARS_MAX:
             raise ConfigurationError(
                 f"effect {self.name}: the arguments in its key have more than {_CORRELATION_CHARS_MAX} "
-                "characters, which is too long to match them with events. Use a shorter key"
+                "characters, which is too long to match them with events. Use a shorter key."
             )
         payload = canonical_json(document)
         request = records.EffectRequest(
@@ -319,7 +322,7 @@ class Effect(Task[Result], Generic[P]):
         if tx.event is not None and not tx.event.is_unique_occurrence and key == tx.event.id:
             raise ConfigurationError(
                 f"effect {self.name}: its key {key!r} is the event's id, and a provider can report one "
-                "occurrence under several ids. Use the id of the business object, such as the order"
+                "occurrence under several ids. Use the id of the business object, such as the order."
             )
 
     def _order_of(self, document: Mapping[str, Any]) -> records.Ordered | None:
@@ -390,7 +393,7 @@ class Effect(Task[Result], Generic[P]):
         with suppress(RuntimeError):
             asyncio.get_running_loop()
             raise ConfigurationError(
-                f"{self.name}.now_sync would block the event loop. Write `await {self.name}.now(...)`"
+                f"{self.name}.now_sync would block the event loop. Write `await {self.name}.now(...)`."
             )
         if self._runtime.has_implicit_transaction(include_tests=self._runtime.borrowed is None):
             raise ConfigurationError(
@@ -437,7 +440,7 @@ class Effect(Task[Result], Generic[P]):
         given: object = final_after
         if given is not None and not (isinstance(given, timedelta) and given >= timedelta(0)):
             raise ConfigurationError(
-                f"{self.name}.lookup: final_after={final_after!r} must be a timedelta of 0 or more"
+                f"{self.name}.lookup: final_after={final_after!r} must be a timedelta of 0 or more."
             )
         if final_after is not None and self._provider.contract.lookup is not None:
             raise ConfigurationError(
@@ -467,12 +470,13 @@ class Effect(Task[Result], Generic[P]):
     ) -> FunctionSpec:
         self._runtime.check_not_started(f"@{self.name}.{role}")
         if known is not None:
-            raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one")
+            raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one.")
         found = inspect_function(function)
         own = [parameter.name for parameter in self.function.parameters]
         if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
             raise ConfigurationError(
-                f"@{self.name}.{role} takes the effect's parameters: write `{found.name}({', '.join(own)})`"
+                f"A @{self.name}.{role} function must have the same parameters as the effect. "
+                f"Write `{found.name}({', '.join(own)})`."
             )
         return found
 
@@ -516,7 +520,7 @@ class Effect(Task[Result], Generic[P]):
             name, call = f"{self.name}.{function.name}", partial(self._call_done, function)
             if name in self.done_handlers:
                 raise ConfigurationError(
-                    f"@{self.name}.done has two functions named {function.name}. Rename one"
+                    f"@{self.name}.done has two functions named {function.name}. Rename one."
                 )
             self.done_handlers[name] = self._runtime.wrap_handler(function, call)
             registry.done_handlers[name] = Handler(name=name, function=self.done_handlers[name])
@@ -700,9 +704,11 @@ class Effect(Task[Result], Generic[P]):
         self, role: str, function: FunctionSpec | None, effect: EffectView, contract: Contract
     ) -> object:
         if function is None:
-            raise LookupError(f"this release has no @{self.name}.{role} function")
+            raise LookupError(f"The running application has no @{self.name}.{role} function.")
         if (payload := if_readable(effect.payload)) is None:
-            raise LookupError("the effect's arguments cannot be decrypted")
+            raise LookupError(
+                "The effect's arguments cannot be decrypted. Check LANDED_ENCRYPTION_KEYS."
+            )
         recorder = Unrestricted(
             self._provider, contract, key=effect.idempotency_key, timeout_s=contract.timeout_s
         )

@@ -34,8 +34,9 @@ class EffectRegistry:
             for event in contract.evidence_events:
                 if (recipient, event.proves) not in self.effect_types:
                     raise ConfigurationError(
-                        f"Api {recipient}: its event {event.type} proves {event.proves!r}, but it has no "
-                        "such effect. Set proves= to the name of one"
+                        f"Api {recipient}: the event {event.type} has proves={event.proves!r}, "
+                        "but this API has no such effect. Set proves= to the name of one of "
+                        "its effects."
                     )
         for effect in self.effect_types.values():
             self.contracts[effect.contract.digest()] = effect.contract

@@ -34,15 +34,20 @@ def pin_public_address(request: httpx.Request) -> httpx.Request:
     """
     url = request.url
     if url.scheme not in ("http", "https") or not url.host:
-        raise httpx.UnsupportedProtocol("only http and https URLs are called")
+        raise httpx.UnsupportedProtocol(
+            "The URL must start with http:// or https:// and have a host."
+        )
     name = url.raw_host.decode("ascii")
     try:
         found = socket.getaddrinfo(name, url.port, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError) as e:
-        raise httpx.ConnectError(f"{name} cannot be resolved: {e}") from e
+        raise httpx.ConnectError(f"The host {name} cannot be resolved: {e}") from e
     addresses = [str(entry[4][0]) for entry in found]
     if private := [address for address in addresses if not is_public(address)]:
-        raise httpx.ConnectError(f"{name} points to {', '.join(private)}, which is not public")
+        raise httpx.ConnectError(
+            f"The host {name} resolves to {', '.join(private)}, which is not public. "
+            "public_only=True allows only public addresses."
+        )
     return httpx.Request(
         request.method,
         url.copy_with(host=addresses[0]),

@@ -77,7 +77,7 @@ class FlaskDatabase:
         return session
 
     def add_app(self, app: flask.Flask) -> None:
-        """Register an application, and make it the one that Landed works for."""
+        """Register a Flask application, and use its database from now on."""
         if app.extensions.get("sqlalchemy") is not self.db:
             raise ConfigurationError("Call db.init_app(app) before landed.init_app(app).")
         engine = self.db._app_engines[app].get(None)  # `db.engine` would run the app's teardown
@@ -234,7 +234,7 @@ class FlaskRuntime(Runtime):
         self._is_opened_early = False
 
     def check_not_started(self, name: str) -> None:
-        """Accept registrations after a factory's first query, which does not start the application."""
+        """Raise an error if Landed has started. A query in an application factory does not count as a start."""
         if self._is_opened_early and not self.is_prepared:
             self.reopen()
         super().check_not_started(name)

@@ -26,7 +26,7 @@ _END_REQUEST: Final = "landed.end_request"
 
 
 class Extension:
-    """One ``Landed`` object's part of one Flask application.
+    """The hooks, routes and command that one ``Landed`` object adds to a Flask application.
 
     Args:
         landed: The application object, for ``flask landed``.

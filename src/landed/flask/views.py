@@ -129,7 +129,7 @@ class _SkipView(HTTPException):  # type: ignore[misc]
 
 
 class Exchange:
-    """The state of one request."""
+    """The idempotency state of one Flask request: its transaction and its response."""
 
     def __init__(self) -> None:
         self.is_claimed = False
@@ -151,7 +151,7 @@ class Exchange:
     def calling(
         self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
     ) -> Iterator[dict[str, Any]]:
-        """Surround the view's call, and yield its session argument. Raises if the view must not run."""
+        """Run the view's call in Landed's transaction, and yield its session argument. Raises if the view must not run."""
         self.is_claimed = True
         if flask.request.method in SAFE_METHODS:
             with self._without_key(once) as given:
@@ -352,7 +352,7 @@ class Exchange:
 
 
 class _TeardownMiddleware:
-    """WSGI middleware that commits after the teardown, which decides about uncommitted writes."""
+    """WSGI middleware that delays the commit until Flask's teardown functions have committed or rolled back."""
 
     def __init__(self, app: flask.Flask) -> None:
         self._app, self._wsgi_app = app, app.wsgi_app
@@ -387,7 +387,7 @@ class _TeardownMiddleware:
                     exchanges[0].close()
 
     def _app_context(self) -> AbstractContextManager[Any]:
-        """Flask-SQLAlchemy finds its engine through the context, which has ended by now."""
+        """Return an application context if none is active. Flask-SQLAlchemy needs one to find its engine."""
         return nullcontext() if flask.has_app_context() else self._app.app_context()
 
 

@@ -294,7 +294,10 @@ class Guard:
 
     def _store_response(self, conn: Connection) -> None:
         if self._operation.response is None:
-            raise ConfigurationError("A guarded request must end with a response. Set op.response.")
+            raise ConfigurationError(
+                "The guard() block ended without a response to store for retries. In `with "
+                "guard(...) as op`, set op.response = StoredResponse(...)."
+            )
         self.store(conn, self._operation.response)
 
     def _record(self, response: StoredResponse) -> dict[str, object]:

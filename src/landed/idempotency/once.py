@@ -90,7 +90,7 @@ class OnceFunction:
     def __post_init__(self) -> None:
         check(self.function, self.parameters, self.required_type, key=self.key, fence=self.fence)
         if not self.wait >= 0:
-            raise ConfigurationError(f"The wait must be 0 seconds or more, not {self.wait!r}.")
+            raise ConfigurationError(f"wait= must be 0 seconds or more, not {self.wait!r}.")
 
     @property
     def required_type(self) -> Any:
@@ -178,9 +178,10 @@ class OnceFunction:
         )
 
     def replays_despite(self, status: int) -> bool:
-        """Return whether the retry of a completed request is replayed although a check rejects it.
+        """Return whether a retry gets its stored response even if validation now rejects it with ``status``.
 
-        A derived key is no secret, so it must not get past a check that rejects with 400 or 404.
+        Never for a key that ``key=`` computes from the arguments. Anyone can guess such a key, and
+        could use it to bypass a check that responds with 400 or 404.
         """
         return is_final(status) and not callable(self.key)
 
@@ -248,7 +249,10 @@ class OnceFunction:
             case (key, int(version)) if 0 <= version <= _VERSION_MAX:
                 return FenceText(self.stable_name, _digest(*_key_parts(key, source)), version)
             case (_, int()):
-                raise IdempotencyError(RejectionReason.MALFORMED, "The version is out of range.")
+                raise IdempotencyError(
+                    RejectionReason.MALFORMED,
+                    f"The fence version must be from 0 to {_VERSION_MAX}.",
+                )
             case _:
                 raise ConfigurationError(
                     f"{source} must return (key, version) with an int version."

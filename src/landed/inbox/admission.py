@@ -274,7 +274,7 @@ class DeliveryVerifier:
 
 
 def beyond_retention(namespace: str) -> RejectedDelivery:
-    """Return the rejection of an event that is older than its source's replay floor."""
+    """Return the 400 rejection for an event that is too old to be checked for duplicates."""
     return RejectedDelivery(
         status=400,
         reason="beyond_retention",

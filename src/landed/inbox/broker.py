@@ -195,7 +195,10 @@ class Inbox(Source):
         )
 
     def _identified_by_content(self, message: Message, *, type: str) -> DeliveredEvent:
-        """Return an event whose id is the same in a redelivery. Brokers add headers to one, so most are left out."""
+        """Return an event whose id is a digest of the message, so that a redelivery has the same id.
+
+        Most headers are left out of the digest, because brokers add headers to a redelivery.
+        """
         attributes = sorted(_attributes(message).items())
         origin = ascii((message.id, message.type, message.key, message.position, attributes))
         return DeliveredEvent(
@@ -321,7 +324,7 @@ def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> Delivere
 
 
 class _StandIn(Provider):
-    """Lets the harness and ``landed dev`` deliver messages in the way that they deliver webhooks.
+    """A fake provider through which the test harness and ``landed dev`` deliver broker messages.
 
     Only ``sign`` reveals the token that ``verify`` requires, so no request from outside this process is accepted.
     """

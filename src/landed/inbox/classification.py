@@ -166,7 +166,7 @@ def is_ignored(type: str, patterns: frozenset[str]) -> bool:
 
 
 def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
-    """Return whether an event's own time is before ``floor_us``, so that a duplicate may go undetected (rule H40)."""
+    """Return whether an event is older than ``floor_us``, and so too old to be checked for duplicates (rule H40)."""
     return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
 
 

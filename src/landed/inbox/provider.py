@@ -381,7 +381,7 @@ def members(body: bytes) -> tuple[bytes, ...]:
         found.append(sent[at:end].encode())
         at = end
     if not found:
-        raise ValueError("the batch is empty")
+        raise ValueError("The body is an empty JSON array, so the batch has no events.")
     return tuple(found)
 
 
@@ -431,6 +431,7 @@ def text(value: object) -> str:
     """
     if isinstance(value, bool) or not isinstance(value, str | int) or value == "":
         raise ValueError(
-            f"an id or a type must be a non-empty string or an integer, not {value!r:.50}"
+            "An event's id and type must each be a non-empty string or an integer, not "
+            f"{value!r:.50}."
         )
     return str(value)

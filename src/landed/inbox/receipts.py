@@ -136,7 +136,10 @@ def new_receipt(
 
 
 def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
-    """Add the handlers that only other releases have, and accept the events that those handle (rule H50)."""
+    """Add the handlers that other deployed versions of the application have registered (rule H50).
+
+    An event that only those versions handle is accepted too.
+    """
 
     def topics(a: NewReceipt) -> set[str]:
         versions = (None, a.event.schema_version)
@@ -564,7 +567,7 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> boo
 def handling(
     receipt_id: UUID, handler: str, *, event_type: str, origin: str, position: Position | None
 ) -> tasks.OutboxMessage:
-    """Return the outbox message that delivers one receipt to one handler."""
+    """Return the outbox message that delivers one stored event to one handler."""
     domain, key, seq = position or (None, None, None)
     return tasks.OutboxMessage(
         kind="handle",

@@ -125,7 +125,7 @@ class RejectionCounter:
         self._counts: dict[_Key, tuple[int, str]] = {}
 
     def count(self, namespace: str | None, reason: str, detail: str) -> None:
-        """Count one rejection. ``detail`` must not quote the delivery."""
+        """Count one rejected delivery. ``detail`` must not contain data from the request."""
         key = _Key(namespace or receipts.UNVERIFIED, reason)
         with self._lock:
             if key in self._counts or len(self._counts) < REASONS_MAX:

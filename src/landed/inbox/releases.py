@@ -149,7 +149,7 @@ GRACE_US: Final = 60_000_000
 
 
 def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -> int:
-    """Open incidents for overdue work whose destination is not ``known``. Return how many were opened."""
+    """Open incidents for overdue tasks whose function is not in ``known``. Return how many were opened."""
     names = {name for of, name in task_names(db) if of == HANDLE_QUEUE} - {*known, ""}
     if not names:
         return 0

@@ -350,7 +350,7 @@ def replay_floor(conn: Connection, namespace: str) -> int | None:
 
 
 def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) -> None:
-    """Raise a source's replay floor. Only digests of events before the floor may be deleted.
+    """Advance the oldest event time that a source accepts. Only digests of older events may be deleted.
 
     Raises:
         ActionRejectedError: The source signs no event time, or the new floor is lower.
@@ -388,7 +388,7 @@ _Age = Callable[[int], ColumnElement[bool]]
 
 
 def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
-    """Return a builder of age conditions.
+    """Return a function that builds the SQL condition for rows of at least a given age.
 
     Payloads age by the wall clock. Identities age only while the receiver is running, because
     duplicates may be waiting while it is down.

@@ -148,7 +148,7 @@ def start(db: AppConnection, replay_id: UUID) -> None:
 
 
 def is_for_workers(namespaces: Sequence[str]) -> ColumnElement[bool]:
-    """Return the condition that a replay is approved or running, and reads no file."""
+    """Return the SQL condition for replays that a worker can run: approved or running, and not read from a file."""
     return and_(
         replays.c.state.in_(("approved", "running")),
         replays.c.kind != BACKFILL,

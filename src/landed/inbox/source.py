@@ -231,8 +231,9 @@ class Source:
             self._intake.runtime.check_not_started(spec.name)
             if len(spec.parameters) != 1:
                 raise ConfigurationError(
-                    f"{spec.name} handles an event: write `{spec.name}(event: ReceivedEvent, "
-                    f"db: {'AsyncSession' if spec.is_async else 'Session'})`"
+                    f"The handler {spec.name} must take exactly one parameter besides the "
+                    f"session. Write `{spec.name}(event: ReceivedEvent, db: "
+                    f"{'AsyncSession' if spec.is_async else 'Session'})`."
                 )
             check = _model_check(spec)
             self._handlers += [
@@ -394,7 +395,9 @@ class Source:
         assert self._order_by is not None, "declared only with order_by"
         key = self._order_by(self._decode(None, self._unstored(event)))
         if key is not None and type(key) not in (str, int, UUID):
-            raise Invalid(f"the key is a {type(key).__name__}, not a str, an int, a UUID or None")
+            raise Invalid(
+                f"The order key must be a str, an int, a UUID or None, not {type(key).__name__}."
+            )
         return None if key is None else str(key)
 
     def _unstored(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
@@ -418,7 +421,7 @@ class Source:
 
 
 async def _skip() -> None:
-    """Stand in for an async handler whose condition is false."""
+    """Do nothing. This replaces the call of an async handler whose condition is false."""
 
 
 def check_strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
@@ -497,7 +500,9 @@ def value_at(document: Any, path: str) -> object:
             )
         document = document[name]
     if isinstance(document, dict | list):
-        raise Invalid(f"the field {path!r} is not a string or a number")
+        raise Invalid(
+            f"The field {path!r} is not a string or a number, so it cannot be used as a key."
+        )
     return document
 
 

@@ -273,7 +273,9 @@ class ProtocolError(LandedError):
 
     def __init__(self, message: str = "") -> None:
         if type(self) is ProtocolError:
-            raise TypeError("raise LocalProtocolError or RemoteProtocolError")
+            raise TypeError(
+                "ProtocolError is abstract. Raise LocalProtocolError or RemoteProtocolError."
+            )
         super().__init__(message)
 
 

@@ -73,7 +73,10 @@ class StandardWebhooks(Provider):
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:  # noqa: ARG002
         field = next((name for name in self._type_fields if name in document), None)
         if field is None:
-            raise ValueError(f"the body has no field {self._type_fields[0]!r}; set type_field=")
+            raise ValueError(
+                f"The body has no field {self._type_fields[0]!r}. Set type_field= to the "
+                "field that holds the event type."
+            )
         return ProviderEvent(line(_standard(headers), "webhook-id"), text(document[field]))
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
@@ -125,7 +128,10 @@ class CloudEvents(StandardWebhooks):
     def _structured(self, headers: Headers, body: bytes) -> bytes:
         """Convert binary mode to structured mode, so that handlers see one shape."""
         if not self._accepts_binary:
-            raise ValueError("binary mode is not signed; accept it with CloudEvents(binary=True)")
+            raise ValueError(
+                "The CloudEvent is in binary mode, where the signature does not cover its "
+                "attributes. To accept it, use CloudEvents(binary=True)."
+            )
         found = cloudevents.read(headers, body)
         if isinstance(found, RejectedDelivery):
             raise ValueError(found.detail)  # noqa: TRY004

@@ -120,7 +120,10 @@ def _define_adapter() -> Any:
             self, method: str, url: str, headers: Any, post_data: Any = None, **_: Any
         ) -> Any:
             if not isinstance(self._client, httpx.Client):
-                raise TypeError("In an `async def` effect, await the SDK's `…_async` methods")
+                raise TypeError(
+                    "A synchronous Stripe method was called in an `async def` effect. Await "
+                    "the SDK's `…_async` method instead."
+                )
             with raise_as_sdk():
                 response = self._client.request(method, url, headers=headers, content=post_data)
             return response.content, response.status_code, response.headers
@@ -129,7 +132,7 @@ def _define_adapter() -> Any:
             self, method: str, url: str, headers: Any, post_data: Any = None
         ) -> Any:
             if not isinstance(self._client, httpx.AsyncClient):
-                raise TypeError("The SDK's `…_async` methods require an `async def` effect")
+                raise TypeError("The Stripe SDK's `…_async` methods require an `async def` effect.")
             with raise_as_sdk():
                 response = await self._client.request(
                     method, url, headers=headers, content=post_data

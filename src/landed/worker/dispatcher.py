@@ -160,13 +160,16 @@ class QueueRunner(ABC, Generic[T]):
         self._backlog = {name for name, limit in request.limits.items() if counts[name] >= limit}
 
     def _can_refill(self) -> bool:
-        """Return whether there is capacity for tasks that the last claim left behind."""
+        """Return whether this worker has room for due tasks that did not fit into its last claim."""
         if self._backlog == set() or (request := self._request()) is None:
             return False
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
 
     async def _isolate(self, claims: Sequence[Claim]) -> Sequence[Claim]:
-        """Release claims so that a task whose lease expired runs alone, since it may kill the process."""
+        """Return the claims to run, and release the others.
+
+        A task whose lease has expired may have crashed its worker, so it runs alone.
+        """
         kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
         self._is_isolated = bool(claims) and not kept and not self.held
         if self._is_isolated:

@@ -58,7 +58,7 @@ class HandlingSettings:
 
 
 class Call(Struct, frozen=True, kw_only=True):
-    """The input of one handler run, as the feature that enqueued it has loaded it."""
+    """The argument and the tracing context for one call of a handler."""
 
     argument: Any
     cause: Cause
@@ -153,7 +153,7 @@ class FailureRecorder:
         self._abandon = abandon
 
     def keeps_crashing(self, task: LoadedTask) -> bool:
-        """Return whether so many workers died with this task that it must not run again.
+        """Return whether this task has crashed so many workers that it must not run again.
 
         A low ``retries`` does not count here: a worker may die for another reason, or before the task starts.
         """
@@ -161,7 +161,7 @@ class FailureRecorder:
         return task.claim.expired_leases > 0 and task.row.attempts >= attempts_max
 
     async def record_crashes(self, task: LoadedTask) -> str:
-        """Park a task that kills its worker each time."""
+        """Park a task that repeatedly crashes its worker, so that it waits for an operator."""
         return await self._park(task, _POISON, self._report_message(task, queue.WORKER_DIED))
 
     async def record_timeout(self, task: LoadedTask, timeout_s: float) -> str:
@@ -173,7 +173,7 @@ class FailureRecorder:
         return "overdue"
 
     async def record_error(self, task: LoadedTask, error: BaseException) -> str:
-        """Record an exception. One that a retry would only repeat parks the task at once."""
+        """Record a handler's exception. Park the task at once if a retry would fail in the same way."""
         failure = describe_failure(error, task.handler.name)
         self._report(task, failure.error, error)
         match error:

@@ -353,7 +353,7 @@ def inspect_function(
     inner = inspect.unwrap(function)
     if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
         raise ConfigurationError(
-            f"{function.__name__} is a generator, so its body would never run. Remove `yield`"
+            f"{function.__name__} is a generator, so its body would never run. Remove `yield`."
         )
     # A decorator's synchronous wrapper may return the coroutine of an `async def`.
     is_async = inspect.iscoroutinefunction(function) or (
@@ -501,7 +501,7 @@ class Arguments:
         return found
 
     def mismatch(self, stored: bytes) -> str | None:
-        """Return why this release cannot call the function with stored arguments, or ``None`` if it can."""
+        """Return why the stored arguments do not fit the function's current signature, or ``None`` if they fit."""
         try:
             self._signature.bind(**self.decode(json.loads(stored)))
         except TypeError as e:
@@ -525,7 +525,7 @@ def pop_delay(given: MutableMapping[str, Any]) -> timedelta | None:
 
 
 class _NoKey:
-    """Stands for a value whose string form may differ between processes."""
+    """A placeholder for an argument that cannot be in a key, since its string form is not stable."""
 
     def __format__(self, _: str) -> str:
         raise TypeError(

@@ -340,7 +340,7 @@ class HandlerCaller:
 
 
 class _Cancellation:
-    """Lets the event loop stop a handler's transaction. Python cannot stop its thread."""
+    """A handle with which the event loop aborts a handler's transaction, since Python cannot stop a thread."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -456,7 +456,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         )
 
     def capacity(self) -> queue.ClaimRequest:
-        """Return each function's share."""
+        """Return how many more tasks may be claimed for each function."""
         return self._slots.request(self.held)
 
     def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
@@ -481,7 +481,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         return loaded
 
     def _is_self_contained(self, row: tasks.OutboxRow) -> bool:
-        """Return whether a task needs no further read, and its validators may run on the event loop."""
+        """Return whether a task can be loaded on the event loop, without another query."""
         is_async = isinstance(self._handlers[row.destination].function, AsyncHandler)
         return is_async and row.kind == "job" and row.not_before is None
 

@@ -116,7 +116,7 @@ class Task(ABC, Generic[S]):
     @overload
     def reschedule(self, key: object, /, *, after: timedelta) -> bool: ...
     def reschedule(self, /, *args: Any, after: timedelta) -> Any:
-        """Move the next attempt to ``after`` from now. With an ``AsyncSession``, await the call.
+        """Make the next attempt due after the delay ``after``. With an ``AsyncSession``, await the call.
 
         Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If a job is
         running, the call waits for its transaction to end.
@@ -346,7 +346,10 @@ def _enqueue(
 
 
 def _reject_another_time(tx: Tx, found: tasks.OutboxRow, first_us: int, after_us: int) -> None:
-    """Accept a duplicate that computed its delay from a fixed time, as in ``after=visit - now``."""
+    """Raise an error if a job is enqueued again with a different due time.
+
+    Nearly equal times count as the same, so that ``after=visit - now`` can be repeated.
+    """
     now_us = tx.db.now_us()
     requested_us = now_us + max(0, after_us)
     for due_us in (found.created_at + first_us, found.not_before or found.created_at):
@@ -371,7 +374,7 @@ def _reject_running_job(tx: Tx, job: str, key: str) -> None:
 
 
 def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
-    """Move a pending job to ``after`` from now. Return whether there was one."""
+    """Make a pending job due after the delay ``after``. Return ``False`` if no job is pending."""
     _reject_running_job(tx, job, key)
     return tx.run(
         lambda: tasks.reschedule(

@@ -28,7 +28,7 @@ Notify = Callable[[], None]
 
 
 def silent() -> None:
-    """Notify no worker."""
+    """Do nothing. This is the ``Notify`` callback for callers that have no worker to wake."""
 
 
 class _Subscriber(NamedTuple):
@@ -96,12 +96,12 @@ class Signal:
         woken.set()
 
     def wake_later(self) -> None:
-        """Wake them within ``DEBOUNCE_S``."""
+        """Wake the waiting coroutines within ``DEBOUNCE_S``."""
         if self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(DEBOUNCE_S, self.wake)
 
     def wake_debounced(self) -> None:
-        """Wake them now, or later if this was called within the last ``DEBOUNCE_S``."""
+        """Wake the waiting coroutines now, or later if this was called within the last ``DEBOUNCE_S``."""
         now_s = asyncio.get_running_loop().time()
         if now_s < self._quiet_from_s:
             self.wake_later()

@@ -253,7 +253,7 @@ def _claim_on_sqlite(
 
 
 def peek(db: AppConnection, requests: ClaimRequests) -> tuple[bool, float | None]:
-    """Return whether ``claim_all`` would find a task, and its ``next_due_s``. Only reads."""
+    """Return whether a task is due, and the seconds until the next one is, without claiming any."""
     heads = _requested_heads(db, requests)
     return any(head.has_due for head in heads), _next_due_s(heads)
 
@@ -372,7 +372,7 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
 
 
 def finish(conn: Connection, claims: Sequence[Claim]) -> int:
-    """Delete the entries of finished tasks. Return how many were still held."""
+    """Delete the entries of finished tasks. Return how many of them this worker still had leased."""
     return _FINISH.execute(conn, **_held(claims)).rowcount if claims else 0
 
 
@@ -394,7 +394,7 @@ def requeue(
     queue: str | None = None,
     keep_expired_leases: bool = False,
 ) -> bool:
-    """End a lease, and make the entry due after a delay. Return whether it was still held.
+    """End a lease, and make the entry due after a delay. Return ``False`` if the lease was already lost.
 
     Args:
         db: The connection.
@@ -575,7 +575,7 @@ def replace_all(db: AppConnection, entries: Sequence[QueueEntry]) -> Rebuilt:
 
 
 def stop_claims(conn: Connection) -> None:
-    """Block all claims until this transaction ends. On SQLite, a writer does so anyway."""
+    """Block all claims until this transaction ends. On SQLite, the write lock already blocks them."""
     if is_postgres(conn.dialect):
         conn.exec_driver_sql(f"LOCK TABLE {queue_rows.fullname} IN EXCLUSIVE MODE")
 

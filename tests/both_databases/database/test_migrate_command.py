@@ -38,8 +38,8 @@ def test_migrate_applies_what_is_missing_once(url, capsys):
         ("mysql://x/y", 2, "sqlite:///PATH or postgresql://"),
         ("postgresql://x:secret@host:port/y", 2, "sqlite:///PATH or postgresql://"),
         ("sqlite:y", 2, "sqlite:///PATH or postgresql://"),
-        ("postgresql://nobody@127.0.0.1:1/x", 1, "cannot be reached"),
-        ("sqlite:////no/such/folder/x.db", 1, "cannot be reached"),
+        ("postgresql://nobody@127.0.0.1:1/x", 1, "Cannot reach the database"),
+        ("sqlite:////no/such/folder/x.db", 1, "Cannot reach the database"),
     ],
 )
 def test_a_mistake_is_one_line_and_no_traceback(database, code, said, capsys):

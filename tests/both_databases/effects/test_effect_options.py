@@ -537,7 +537,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
         (with_contract(lookup=Lookup()), r"@set_plan\.lookup"),
         (
             lambda landed: with_effect()(landed).lookup(lambda api, user: None),
-            "effect's parameters",
+            "same parameters as the effect",
         ),
         (
             lambda landed: [

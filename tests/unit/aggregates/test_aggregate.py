@@ -154,7 +154,9 @@ def test_an_event_whose_arguments_cannot_be_stored_fails_at_registration():
         @event
         def happened(self, what: list[EmbeddedLog]) -> None: ...
 
-    with pytest.raises(ConfigurationError, match="EmbeddedLog is neither a dataclass nor a model"):
+    with pytest.raises(
+        ConfigurationError, match="EmbeddedLog is neither a dataclass nor a Pydantic model"
+    ):
         Odd.check()
 
     class Empty(Aggregate):

@@ -106,7 +106,7 @@ def test_damaged_log_reports_each_finding_and_fails(path, capsys):
 def test_file_that_is_not_a_log_is_a_one_line_error(tmp_path, capsys):
     code, out, err = run(capsys, "verify", tmp_path / "nothing.db")
     assert (2, "") == (code, out)
-    assert err.startswith("landed: there is no log at ")
+    assert err.startswith("landed: There is no log at ")
     assert err.count("\n") == 1
 
 

@@ -586,7 +586,7 @@ def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
         models = [one.cls for one in nested if isinstance(one, msgspec.inspect.CustomType)]
         for model in models:
             if not hasattr(model, "model_validate"):
-                raise TypeError(f"{model.__name__} is neither a dataclass nor a model")  # noqa: TRY301
+                raise TypeError(f"{model.__name__} is neither a dataclass nor a Pydantic model")  # noqa: TRY301
         has_fields = bool(models) or any(hasattr(one, "fields") for one in nested)
         decode = msgspec.json.Decoder(arguments, dec_hook=from_plain).decode
         return _EventType(b"{%b:" % _ENCODE(name), declared, arguments, decode, has_fields)

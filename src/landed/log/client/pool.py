@@ -231,7 +231,9 @@ class Cluster:
         if timeout_s is None:
             return PoolCall(policy, ends_at=math.inf, guess=self.book.leader)
         if not timeout_s > 0:
-            raise PoolExhaustedError(f"The call has no time left (timeout_s={timeout_s}).")
+            raise PoolExhaustedError(
+                f"The call timed out before it was sent, because timeout_s is {timeout_s}."
+            )
         return PoolCall(policy, ends_at=self.now() + timeout_s, guess=self.book.leader)
 
     async def exchange(

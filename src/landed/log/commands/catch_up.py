@@ -376,6 +376,8 @@ async def _first(
 def _from(read: Read, version: int) -> Read:
     if version <= read.filters.from_version:
         raise ReadFailedError(
-            f"A page of aggregate {read.key} does not advance: its next version is {version}."
+            f"Cannot finish reading aggregate {read.key}: the log returned {version} as the "
+            "next version, which is not after the requested version "
+            f"{read.filters.from_version}."
         )
     return Read(read.key, read.filters._replace(from_version=version))

@@ -121,20 +121,22 @@ class Projection(Protocol[S]):
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """Return a consistent view of each key, in order, including any result for ``event_id``.
+        """Return the stored state of each aggregate, in the order of ``keys``.
+
+        If the command with ``event_id`` has already run, its stored result is included.
 
         An unknown key has the initial state at version 0.
         """
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """Store the result of folding events from the log.
+        """Store an aggregate's new state and version after events from the log were applied.
 
-        The results are stored before the cursor moves, and the cursor never moves back. If a result
-        is already stored, the higher version and the later expiry win.
+        The command results in ``step.entries`` are stored first. If one is already stored, the
+        higher version and the later expiry win. The aggregate's version never decreases.
 
         Returns:
-            False if the cursor is below ``base`` because the aggregate was evicted. Nothing is
-            stored then, and the catch-up must restart.
+            False if the stored version is below ``step.base``, because the aggregate was evicted.
+            Nothing is stored then, and the caller must read the events again.
         """
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:

@@ -385,7 +385,7 @@ class ServerConnection:
         return FIXED_BODY_MAX if type in REQUESTS_FIXED else self.request_max
 
     def _reject(self, header: Header) -> ProtocolViolation:
-        """Return the violation for an invalid header or unknown message type."""
+        """Return the protocol error for an invalid header or an unknown message type."""
         flaw = header.flaw(body_max=self._body_max(header.type))
         arrived = len(self._buffer) - HEADER_SIZE
         still_to_come = max(0, header.length - arrived)

@@ -229,8 +229,8 @@ class LogStore(Protocol):
     def commit(self, group: Sequence[Staged]) -> None:
         """Store a group atomically and durably, with one flush.
 
-        Transaction: every batch, head, highest sequence, first version and tombstone of the group,
-        or none.
+        One transaction stores every batch, head, highest sequence, first version and tombstone of
+        the group.
 
         Raises:
             StorageError: The commit failed. If ``is_outcome_known`` is true, nothing was stored.

@@ -173,7 +173,7 @@ class MemoryStore:
             return AggregateMissing(read.key)
         if read.filters.from_version < now.first_version:
             return BelowFirstVersion(read.filters.from_version, now.first_version)
-        raise StorageDamagedError(f"version {version} of {read.key} is missing")
+        raise StorageDamagedError(f"Version {version} of aggregate {read.key} is missing.")
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
         """Return the entries after a position. See ``LogStore.feed``.
@@ -210,7 +210,9 @@ class MemoryStore:
             return None
         batch = self._generations.get((entry.key, entry.generation), {}).get(entry.version)
         if batch is None:
-            raise StorageDamagedError(f"version {entry.version} of {entry.key} is missing")
+            raise StorageDamagedError(
+                f"Version {entry.version} of aggregate {entry.key} is missing."
+            )
         return FeedEntry(entry.position, entry.key, entry.kind, batch, entry.version)
 
     def reclaim(self) -> int:

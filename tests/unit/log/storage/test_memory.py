@@ -97,9 +97,9 @@ async def test_a_page_with_a_hole_that_nothing_explains_is_damage_and_so_is_such
     store = await filled(3)
     head = store._heads[key(1)]
     del store._generations[key(1), head.generation][2]
-    with pytest.raises(StorageDamagedError, match="version 2 of"):
+    with pytest.raises(StorageDamagedError, match="Version 2 of"):
         store.read(Read(key(1)), head, 1_000_000)
-    with pytest.raises(StorageDamagedError, match="version 2 of"):
+    with pytest.raises(StorageDamagedError, match="Version 2 of"):
         store.feed(FeedRead(0), 1_000_000)
     assert store.feed(FeedRead(2), 1_000_000).is_at_end
 

@@ -169,7 +169,7 @@ _WAKE_TIMEOUT_S: Final = 0.0005
 
 
 class Committer:
-    """Runner for one commit at a time. It uses recent timings to pick the cheapest thread."""
+    """Runs one commit at a time: on the event loop if recent commits were fast, or else on the writer thread."""
 
     def __init__(
         self, store: LogStore, thread: Executor, gate: FlushGate, *, clock: Clock, inline_ms: float

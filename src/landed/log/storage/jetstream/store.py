@@ -225,7 +225,7 @@ def next_message(stream: Stream, sequence: int) -> GroupMessage:
         if found := stream.read(sequence, 1):
             return decode(found[0].data)
         time.sleep(TRY_AGAIN_S)
-    raise StorageError(f"no server has message {sequence} of the stream {stream.name}")
+    raise StorageError(f"No NATS server has message {sequence} of the stream {stream.name}.")
 
 
 # --- A ``LogStore`` that commits to a replicated stream and reads from a local SQLite file.

@@ -485,7 +485,7 @@ class Snapshots:
                 file.with_name(file.name + end).unlink(missing_ok=True)
             draft.replace(file)
         except OSError as error:
-            raise StorageError(f"cannot write {file}: {error.strerror}") from error
+            raise StorageError(f"Cannot write {file}: {error.strerror}") from error
         finally:
             draft.unlink(missing_ok=True)
 
@@ -517,7 +517,7 @@ class Snapshots:
                 following += 1
             reads = 0 if following > before else reads + 1
             if reads == _READS_MAX:
-                raise StorageError(f"no server has part {following} of the snapshot")
+                raise StorageError(f"No NATS server has part {following} of the snapshot.")
         if digest.digest() != snapshot.digest:
             raise StorageDamagedError("The snapshot does not match its digest.")
 

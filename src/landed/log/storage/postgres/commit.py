@@ -380,7 +380,7 @@ class Committer:
     def commit(self, validated: ValidatedGroup) -> CommitResult:
         """Write and commit the accepted changes (second round trip). Never raises.
 
-        Transaction: every entry, head, highest sequence and dead range of the group, or none.
+        One transaction stores every entry, head, highest sequence and dead range of the group.
         """
         try:
             self._gate.raise_if_failing()
@@ -551,7 +551,9 @@ class Committer:
             else:
                 key = found.key
             if found.key != key:
-                raise StorageDamagedError("the index of aggregate keys points to another aggregate")
+                raise StorageDamagedError(
+                    f"The log is corrupt: the index entry of aggregate {key} points to another aggregate."
+                )
             heads[key] = found.head
             numbers[key.packed] = found.number
         self._numbers = numbers
@@ -676,7 +678,7 @@ _DONE: Final = "DELETE FROM landed.landed_log_dead WHERE position = %s"
 def reclaim(connection: psycopg.Connection[Any]) -> int:
     """Remove batches from one dead range, and delete the range once it is empty.
 
-    Transaction: the removed batches and the range's row.
+    One transaction removes the batches and updates the range's row.
 
     Returns:
         The number of batches removed, or 0 if there is no unlocked range.

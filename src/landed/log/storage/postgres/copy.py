@@ -232,7 +232,7 @@ class TablesSource(SourceTables):
         found = self._found()
         if found is None or not found[2]:
             what = "no log" if found is None else "only an incomplete copy of a log"
-            raise ConfigurationError(f"there is {what} in {self.name}")
+            raise ConfigurationError(f"There is {what} in {self.name}. Check the URL.")
         return found[:2]
 
     def count(self) -> int:

@@ -246,7 +246,9 @@ def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
 def _head(key: AggregateKey, row: Sequence[Any]) -> Head:
     found = decode_head(row[:HEAD_WIDTH])
     if found.key != key:
-        raise StorageDamagedError("the index of aggregate keys points to another aggregate")
+        raise StorageDamagedError(
+            "The log is corrupt: the index entry of an aggregate key points to another aggregate."
+        )
     return found.head
 
 

@@ -266,7 +266,8 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
 
     Called for each new write connection, and after a transaction detects a failover or restore.
 
-    Transaction: the row and the new shift, or nothing.
+    After a failover or restore, the same transaction raises the offset of feed positions
+    (``shift``), so that new positions are higher than all earlier ones.
 
     Raises:
         IncompatibleStorageError: The sharding settings differ (rule G3), the log is an incomplete

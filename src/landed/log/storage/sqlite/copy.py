@@ -163,13 +163,13 @@ class SourceFile:
             for row in whole_packs(self._connection, after):
                 yield from DecodedPack(row).after(after)
         except sqlite3.Error as error:
-            raise translate_error(error, f"cannot read {self._path}") from error
+            raise translate_error(error, f"Cannot read {self._path}") from error
 
     def _rows(self, query: str, values: tuple[int, ...] = ()) -> Iterator[Any]:
         try:
             yield from self._connection.execute(query, values)
         except sqlite3.Error as error:
-            raise translate_error(error, f"cannot read {self._path}") from error
+            raise translate_error(error, f"Cannot read {self._path}") from error
 
 
 class FileSource(SourceFile):
@@ -185,7 +185,7 @@ class FileSource(SourceFile):
         """
         real = resolve(path)
         if not real.exists():
-            raise ConfigurationError(f"there is no log at {real}")
+            raise ConfigurationError(f"There is no log at {real}. Check the path.")
         self._lock = FileLock(real, advice=_LOCK_ADVICE)
         self._lock.acquire()
         try:
@@ -323,9 +323,9 @@ class FileTarget(SourceFile):
             finally:
                 os.close(descriptor)
         except sqlite3.Error as error:
-            raise translate_error(error, f"cannot finish {self._draft}") from error
+            raise translate_error(error, f"Cannot finish {self._draft}") from error
         except OSError as error:
-            raise StorageError(f"cannot finish {self._draft}: {error.strerror}") from error
+            raise StorageError(f"Cannot finish {self._draft}: {error.strerror}") from error
         return self._identity
 
     def close(self) -> None:
@@ -353,7 +353,7 @@ class FileTarget(SourceFile):
 
 def _opened(path: Path) -> sqlite3.Connection:
     if not check_header(path):
-        raise ConfigurationError(f"{path} is empty")
+        raise ConfigurationError(f"The file {path} is empty, so it is not a log. Check the path.")
     check_wal_recovery(path)
     return connect(path, cache_kib=_CACHE_KIB)
 

@@ -218,9 +218,9 @@ def create(path: Path, limits: Limits, *, log_id: UUID | None = None) -> None:
         finally:
             os.close(descriptor)
     except sqlite3.Error as error:
-        raise translate_error(error, f"cannot create {path}") from error
+        raise translate_error(error, f"Cannot create {path}") from error
     except OSError as error:
-        raise StorageError(f"cannot create {path}: {error.strerror}") from error
+        raise StorageError(f"Cannot create {path}: {error.strerror}") from error
     finally:
         draft.unlink(missing_ok=True)
 
@@ -274,7 +274,7 @@ def connect(
             cached_statements=64,
         )
     except sqlite3.Error as error:
-        raise translate_error(error, f"cannot open {path}") from error
+        raise translate_error(error, f"Cannot open {path}") from error
     try:
         _set_durable(connection)
         connection.execute(f"PRAGMA cache_size = -{cache_kib}")
@@ -290,7 +290,7 @@ def connect(
             connection.execute("PRAGMA query_only = ON")
     except DRIVER_ERRORS as error:
         connection.close()
-        raise translate_error(error, f"cannot open {path}") from error
+        raise translate_error(error, f"Cannot open {path}") from error
     return connection
 
 
@@ -325,7 +325,7 @@ def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
         rows = connection.execute("SELECT name, value, row_check FROM meta").fetchall()
         extra = connection.execute(_EXTRA).fetchall()
     except DRIVER_ERRORS as error:
-        raise translate_error(error, f"cannot read {path}") from error
+        raise translate_error(error, f"Cannot read {path}") from error
     if extra:
         names = ", ".join(str(name) for (name,) in extra)
         raise IncompatibleStorageError(
@@ -361,7 +361,7 @@ def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
     try:
         os.fsync(descriptor)
     except OSError as error:
-        raise StorageError(f"cannot flush {path.name}-wal: {error.strerror}") from error
+        raise StorageError(f"Cannot flush {path.name}-wal: {error.strerror}") from error
     finally:
         os.close(descriptor)
     try:
@@ -450,7 +450,7 @@ def check_wal_recovery(path: Path) -> None:
             connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
             _check_frames(path)
     except sqlite3.Error as error:
-        raise translate_error(error, f"cannot open {path}") from error
+        raise translate_error(error, f"Cannot open {path}") from error
 
 
 def _check_frames(path: Path) -> None:

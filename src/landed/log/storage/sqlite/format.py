@@ -739,7 +739,10 @@ def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> Non
 
 
 def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
-    """Write heads, ordered by aggregate number, in the current transaction."""
+    """Store each aggregate's head (the summary of its state) in the current transaction.
+
+    ``rows`` must be ordered by aggregate number.
+    """
     for at in range(0, len(rows), _AT_ONCE):
         # One short loop per field lets the CPU overlap the cache misses on dirty heads.
         some = rows[at : at + _AT_ONCE]

@@ -103,18 +103,20 @@ def verify(
     real = resolve(path)
     lock = FileLock(real)
     if not real.exists():
-        raise ConfigurationError(f"there is no log at {real}")
+        raise ConfigurationError(f"There is no log at {real}. Check the path.")
     lock.acquire()
     try:
         if not check_header(real):
-            raise ConfigurationError(f"{real} is empty")
+            raise ConfigurationError(
+                f"The file {real} is empty, so it is not a log. Check the path."
+            )
         check_wal_recovery(real)
         connection = connect(real, cache_kib=_CACHE_KIB)
         try:
             until = int(read_meta(connection, real)[HEADS_UNTIL])
             return _Check(connection, progress).run(until)
         except DRIVER_ERRORS as error:
-            raise translate_error(error, f"cannot check {real}") from error
+            raise translate_error(error, f"Cannot check {real}") from error
         finally:
             connection.close()
     finally:
@@ -308,7 +310,7 @@ def lower_sequence(
     Sequences above ``to`` can be used again, including those of trimmed or deleted batches. ``to``
     cannot be lower than the sequence of a readable batch.
 
-    Transaction: the highest sequence and the record of the repair.
+    One transaction changes the sequence and records the repair.
 
     Args:
         path: Path of the closed log.
@@ -334,7 +336,9 @@ def lower_sequence(
     with _closed_log(path) as connection:
         row = find_head(connection, key.packed)
         if row is None:
-            raise ConfigurationError(f"{key} was never written")
+            raise ConfigurationError(
+                f"Aggregate {key} was never written to this log. Check the key."
+            )
         client = client_id.bytes
         is_last = client == row.last_writer
         highest_seq = (
@@ -371,7 +375,7 @@ def raise_restore_epoch(
 ) -> Change:
     """Increment the restore epoch, so that projections detect that the log was restored.
 
-    Transaction: the epoch and the record of the repair.
+    One transaction changes the epoch and records the repair.
 
     Returns:
         The epoch before and after the repair.
@@ -415,19 +419,21 @@ def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
     """Lock a closed log and yield a write connection to it."""
     real = resolve(path)
     if not real.exists():
-        raise ConfigurationError(f"there is no log at {real}")
+        raise ConfigurationError(f"There is no log at {real}. Check the path.")
     lock = FileLock(real)
     lock.acquire()
     try:
         if not check_header(real):
-            raise ConfigurationError(f"{real} is empty")
+            raise ConfigurationError(
+                f"The file {real} is empty, so it is not a log. Check the path."
+            )
         check_wal_recovery(real)
         connection = connect(real, cache_kib=_REPAIR_CACHE_KIB, is_writer=True)
         try:
             _recover(connection, real)
             yield connection
         except sqlite3.Error as error:
-            raise translate_error(error, f"cannot repair {real}") from error
+            raise translate_error(error, f"Cannot repair {real}") from error
         finally:
             connection.close()
     finally:

@@ -315,7 +315,7 @@ def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool
 def _reject_stale_read(
     read: Read, head: Head, stored: HeadRow
 ) -> BelowFirstVersion | AggregateMissing:
-    """Return the rejection for batches that were removed after ``head`` was read (rule R11)."""
+    """Return the error for a read whose events were trimmed or deleted while it ran (rule R11)."""
     now = stored.head
     if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
         return AggregateMissing(read.key)
@@ -347,7 +347,7 @@ def _with_events(connection: sqlite3.Connection, entry: PackedEntry, body: objec
         events = decode_events(check_body(entry, body))
     except ValueError:
         raise StorageDamagedError(
-            f"the payload at position {entry.position} cannot be decoded"
+            f"The payload at position {entry.position} cannot be decoded."
         ) from None
     return entry.batch()._replace(events=events)
 

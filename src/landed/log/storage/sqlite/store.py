@@ -140,7 +140,7 @@ class SqliteStore(OwnedByProcess):
             self._dirty = DirtyHeads(dirty, until=until, changes_max=self._limits.replayed_max)
             self._appender = Appender(writer, self._dirty, position=ends[0])
         except sqlite3.Error as error:
-            raise translate_error(error, f"cannot open {self._path}") from error
+            raise translate_error(error, f"Cannot open {self._path}") from error
         return ends
 
     def load(
@@ -214,7 +214,7 @@ class SqliteStore(OwnedByProcess):
             connection.execute("BEGIN")
             return work(connection)
         except sqlite3.Error as error:
-            raise translate_error(error, "cannot read") from error
+            raise translate_error(error, "Cannot read the log") from error
         finally:
             self._give_back(connection)
 

@@ -216,8 +216,8 @@ class Appender:
     def append(self, group: Sequence[Staged]) -> None:
         """Write a group if it is not already prepared, and commit it.
 
-        Transaction: every entry, new head, displaced highest sequence, anchor and dead range of the
-        group, and some previously dirty heads; or none.
+        One transaction stores every entry, new head, displaced highest sequence, anchor and dead
+        range of the group, and some heads that earlier commits changed.
 
         Raises:
             StorageError: Nothing was written (``is_outcome_known``), or COMMIT failed with an
@@ -245,11 +245,11 @@ class Appender:
         try:
             draft = self._draft(group)
         except sqlite3.Error as error:
-            raise translate_error(error, "cannot prepare a commit") from error
+            raise translate_error(error, "Cannot prepare a commit") from error
         except (TypeError, ValueError, OverflowError) as error:
             # An unstorable value passed validation. Nothing was written, so report a known outcome.
             # An unknown outcome would stop the engine.
-            raise StorageError(f"cannot prepare a commit: {error}") from error
+            raise StorageError(f"Cannot prepare a commit: {error}") from error
         heads_due = self._dirty.slice(len(group), self._position)
         self._is_outcome_unknown = True
         with Transaction(self._connection, stays_open=True):
@@ -261,7 +261,7 @@ class Appender:
     def write_back(self) -> None:
         """Write all dirty heads, so that the next open needs no replay.
 
-        Transaction: all dirty heads and the new ``heads_until`` position.
+        One transaction stores all changed heads and the new ``heads_until`` position.
 
         Raises:
             StorageError: As for ``append``. The heads remain dirty.
@@ -455,7 +455,7 @@ class Transaction:
         try:
             self._connection.execute("BEGIN IMMEDIATE")
         except sqlite3.Error as error:
-            raise translate_error(error, "cannot begin a commit") from error
+            raise translate_error(error, "Cannot begin a commit") from error
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         if error is None:
@@ -464,14 +464,17 @@ class Transaction:
             return
         self._roll_back()
         if isinstance(error, sqlite3.Error):
-            raise translate_error(error, "cannot write") from error
+            raise translate_error(error, "Cannot write to the log") from error
         if isinstance(error, TypeError | ValueError | OverflowError):
-            raise StorageError(f"cannot write: {error}") from error
+            raise StorageError(f"Cannot write to the log: {error}") from error
 
     def commit(self) -> None:
         """Commit and flush the connection's transaction."""
         if not self._connection.in_transaction:  # the driver would report success
-            raise StorageError("the transaction ended before its commit", is_outcome_known=False)
+            raise StorageError(
+                "The SQLite transaction ended before it was committed, so its outcome is unknown.",
+                is_outcome_known=False,
+            )
         try:
             # ``execute("COMMIT")`` would reacquire the GIL before the flush.
             self._connection.commit()
@@ -479,7 +482,7 @@ class Transaction:
             is_known = _code_of(failure) in {sqlite3.SQLITE_FULL, sqlite3.SQLITE_BUSY}
             self._roll_back()
             raise translate_error(
-                failure, "the commit failed", is_outcome_known=is_known
+                failure, "The commit failed", is_outcome_known=is_known
             ) from failure
 
     def _roll_back(self) -> None:
@@ -489,7 +492,7 @@ class Transaction:
                 self._connection.execute("ROLLBACK")
             except sqlite3.Error as error:
                 raise translate_error(
-                    error, "the rollback failed", is_outcome_known=False
+                    error, "The rollback failed", is_outcome_known=False
                 ) from error
 
 
@@ -532,8 +535,8 @@ def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
 
     Dirty heads are written back first, because replay would need the removed batches.
 
-    Transaction: the removed batches, their anchors, and the position to continue from. An empty
-    range is deleted in its own transaction.
+    One transaction removes the batches and their anchors, and stores the position to continue
+    from. An empty range is deleted in its own transaction.
 
     Returns:
         The number of batches removed.
@@ -561,7 +564,7 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
             appender.write_back()
         obsolete, start = _walk(connection, dead)
     except sqlite3.Error as error:
-        raise translate_error(error, "cannot find batches to reclaim") from error
+        raise translate_error(error, "Cannot find batches to reclaim") from error
     with Transaction(connection):
         drop(connection, [entry.position for entry in obsolete])
         if obsolete:
@@ -579,7 +582,7 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
     try:
         _vacuum(connection)
     except sqlite3.Error as error:
-        raise translate_error(error, "cannot release free pages") from error
+        raise translate_error(error, "Cannot release free pages") from error
     return len(obsolete)
 
 

@@ -97,7 +97,7 @@ def test_a_check_changes_nothing_and_needs_the_log_closed(path: Path) -> None:
 
 
 def test_verify_rejects_a_file_that_is_not_a_log(tmp_path: Path) -> None:
-    with pytest.raises(ConfigurationError, match="there is no log"):
+    with pytest.raises(ConfigurationError, match="There is no log"):
         verify(tmp_path / "log.db")
     (tmp_path / "log.db").touch()
     with pytest.raises(ConfigurationError, match="is empty"):
