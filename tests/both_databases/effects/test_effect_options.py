@@ -508,7 +508,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
     ("register", "message"),
     [
         (with_effect(order_by="user"), r'Write order_by="\{user\}"'),
-        (with_effect(order_by="{account}"), "no parameter"),
+        (with_effect(order_by="{account}"), "unknown parameter"),
         (with_effect(version="{revision}"), "need order_by="),
         (with_effect(order_by="{user}", version="{revision}"), "reject an old version"),
         (with_effect(order_by="{user}", latest_wins=True), "reject older versions"),
