@@ -69,7 +69,7 @@ test-oldest: $(VENV)/oldest/.ready ## The differential test of routes, on the ol
 PYTHON_DJANGO6 ?= python3.12
 $(VENV)/django6/.ready: Makefile pyproject.toml $(VENV)/.ready
 	$(PYTHON_DJANGO6) -m venv --clear $(@D)
-	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -e '.[django,postgres]' 'django>=6,<7' psycopg2-binary pytest-django
+	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -e '.[django,postgres]' 'django>=6,<7' psycopg2-binary pytest-django django-ninja djangorestframework
 	@touch $@
 
 test-django6: $(VENV)/django6/.ready ## The tests of the Django app on Django 6; option: PYTHON_DJANGO6=PATH

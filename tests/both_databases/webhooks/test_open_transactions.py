@@ -53,7 +53,7 @@ async def test_open_transaction_blocks_only_its_own_event(program: Program):
             assert [response.status_code for response in responses] == [503, 200, 503, 200, 200]
             assert [response.status_code for response in later] == [503, 200]
             assert responses[0].headers["retry-after"] == "5"
-            assert b"still open" in responses[0].body
+            assert b"Another open transaction" in responses[0].body
     async with program:  # a restart, because a receiver remembers a held event for a few seconds
         again = await stripe.receive(*deliveries["held"])
         assert again.headers["landed-disposition"] == "duplicate"
