@@ -71,7 +71,7 @@ class Extension:
             app.add_url_rule(rule, _EXTENSION, _serve, methods=["GET", "POST", "OPTIONS"])
         app.before_request_funcs.setdefault(None, []).insert(0, self._before_request)
         app.teardown_request(_end_request)
-        app.add_template_global(landed_once)
+        app.add_template_global(idempotency_key)
         app.cli.add_command(command)
 
     def _before_request(self) -> Any:
@@ -131,7 +131,7 @@ def _end_request(_error: BaseException | None) -> None:
         end()
 
 
-def landed_once() -> Markup:
+def idempotency_key() -> Markup:
     """Return a hidden form field with a new idempotency key. This is a template function."""
     return Markup('<input type="hidden" name="{}" value="{}">').format(FORM_FIELD, uuid4())
 

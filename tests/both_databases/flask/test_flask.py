@@ -131,7 +131,7 @@ def test_a_form_is_corrected_with_its_key_and_a_double_click_gets_the_first_redi
     @shop.landed.once
     def checkout():
         if not request.form.get("item"):
-            return render_template_string("{{ landed_once() }}")
+            return render_template_string("{{ idempotency_key() }}")
         row = shop.add(request.form["item"])
         shop.db.session.commit()
         return redirect(f"/orders/{row.id}")
