@@ -163,6 +163,21 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
     return derived
 
 
+def grow_pool(engine: Engine, connections: int) -> None:
+    """Let a derived engine's pool open this many connections, and ``POOL_SIZE_MIN`` more."""
+    pool = engine.pool
+    if isinstance(pool, QueuePool) and pool._max_overflow >= 0:
+        pool._max_overflow = max(pool._max_overflow, connections + POOL_SIZE_MIN - pool.size())
+
+
+def pool_limit(engine: Engine) -> int | None:
+    """Return the most connections that an engine opens at once, or ``None`` if there is no limit."""
+    pool = engine.pool
+    if not isinstance(pool, QueuePool) or pool._max_overflow < 0 or not pool.size():
+        return None
+    return pool.size() + pool._max_overflow
+
+
 def _pool_options(source: Engine, *, is_dedicated: bool) -> dict[str, Any]:
     pool = source.pool
     size, overflow = POOL_SIZE_MIN, POOL_SIZE_MIN

@@ -61,8 +61,12 @@ def create_worker(
         rng=runtime.rng,
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
+    loops = create_loops(context, queues=queues, slots=concurrency)
+    for loop in loops:
+        if isinstance(loop, HandlerRunner) and borrowed is None:
+            runtime.reserve_connections(loop.connections_needed())
     return Worker(
-        create_loops(context, queues=queues, slots=concurrency),
+        loops,
         context.database,
         on_event=runtime.on_event,
         grace_s=grace_s,

@@ -110,6 +110,19 @@ class QueueRunner(ABC, Generic[T]):
     def claims_of(self, item: T) -> Sequence[Claim]:
         """Return the claims that an item covers."""
 
+    def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Return the claims to load now. The others are released.
+
+        By default a task whose lease has expired runs alone, since it may kill the process.
+        """
+        kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
+        self._is_isolated = bool(claims) and not kept and not self.held
+        return claims[:1] if self._is_isolated else kept
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Learn that the worker is stopping, or has stopped. Tasks that have not started may be released."""
+        del is_stopping
+
     def paused_for_s(self) -> float | None:
         """Return the seconds until a pause or a rate limit ends, or ``None`` if there is none."""
         return None
@@ -166,15 +179,10 @@ class QueueRunner(ABC, Generic[T]):
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
 
     async def _isolate(self, claims: Sequence[Claim]) -> Sequence[Claim]:
-        """Return the claims to run, and release the others.
-
-        A task whose lease has expired may have crashed its worker, so it runs alone.
-        """
-        kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
-        self._is_isolated = bool(claims) and not kept and not self.held
-        if self._is_isolated:
-            kept = [claims[0]]
-        if released := claims[len(kept) :]:
+        """Return the chosen claims, and release the others."""
+        kept = self.choose(claims)
+        if len(kept) < len(claims):
+            released = [claim for claim in claims if claim not in kept]
             await self.database.transact(
                 lambda db: queue.release(db.conn, released), is_durable=False
             )
@@ -328,6 +336,9 @@ class Dispatcher:
             while not self._run.is_stopping:
                 woken = self._run.dispatcher.next
                 await self._run.sleep(await self._dispatch(), until=woken)
+            for runner in self._runners:
+                runner.set_stopping(is_stopping=True)
+                stack.callback(runner.set_stopping, is_stopping=False)
             if self._batches:
                 await asyncio.wait(self._batches, timeout=self._run.grace_s)
 

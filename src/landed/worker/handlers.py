@@ -404,6 +404,11 @@ Loader = Callable[[AppConnection, Registry, Sequence[tasks.OutboxRow]], CallBuil
 _Write = Callable[[AppConnection], object]
 
 
+def _is_suspect(claim: queue.Claim) -> bool:
+    """Return whether a task may be what kills its workers. One expired lease is usual after a deployment."""
+    return claim.expired_leases > 1
+
+
 def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
     arguments = readable(row.body)
     if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
@@ -455,9 +460,33 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             database, settings=settings, rng=rng, on_event=on_event, abandon=self.abandon
         )
 
+    def connections_needed(self) -> int:
+        """Return the most connections of the worker's pool that handlers hold at once."""
+        return self._slots.count_for(
+            handler
+            for handler in self._handlers.values()
+            if not isinstance(handler.function, AsyncHandler)
+        )
+
     def capacity(self) -> queue.ClaimRequest:
         """Return how many more tasks may be claimed for each function."""
         return self._slots.request(self.held)
+
+    def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
+        """Keep at most one task that repeatedly outlived its lease, since it may kill the process.
+
+        A task that merely ran beside it is then not interrupted again. All other tasks continue, because a job
+        may run for hours.
+        """
+        suspects = [claim for claim in claims if _is_suspect(claim)]
+        if not suspects:
+            return claims
+        allowed = None if any(map(_is_suspect, self._leases)) else suspects[0]
+        return [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Start no more tasks while the worker stops, since they might not finish within its grace period."""
+        self._slots.set_closed(is_closed=is_stopping)
 
     def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
         """Return the claim of a task."""
@@ -543,7 +572,12 @@ class HandlerRunner(QueueRunner[LoadedTask]):
 
     async def work(self, item: LoadedTask) -> None:
         """Wait for a slot, then run the task. After a long wait, leave it to another worker instead."""
-        async with self._slots.occupy(item.handler):
+        async with self._slots.occupy(item.handler) as has_slot:
+            if not has_slot:
+                await self.database.transact(
+                    lambda db: queue.release(db.conn, [item.claim]), is_durable=False
+                )
+                return
             started_ms = self.database.monotonic_ms()
             if (started_ms - item.claimed_ms) / 1000 > self._settings.limit_s:
                 await self._failures.requeue(item)

@@ -376,11 +376,6 @@ def finish(conn: Connection, claims: Sequence[Claim]) -> int:
     return _FINISH.execute(conn, **_held(claims)).rowcount if claims else 0
 
 
-def reset_expired_leases(conn: Connection, claims: Sequence[Claim]) -> None:
-    """Set the count of expired leases to zero, after the caller has recorded them as failed attempts."""
-    _RESET_EXPIRED_LEASES.execute(conn, **_held(claims))
-
-
 def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
     """Make leases end ``lease_us`` from now. Return how many were changed."""
     return _RENEW.execute(db, lease_us=lease_us, **_held(claims)).rowcount if claims else 0
@@ -444,9 +439,6 @@ _NO_LEASE: Final = {"lease_owner": None, "lease_token": None, "lease_until": Non
 _FINISH: Final = Prepared(lambda parts: delete(queue_rows).where(_is_held(parts)))
 _RELEASE: Final = Prepared(
     lambda parts: update(queue_rows).where(_is_held(parts)).values(_NO_LEASE)
-)
-_RESET_EXPIRED_LEASES: Final = Prepared(
-    lambda parts: update(queue_rows).where(_is_held(parts)).values(expired_leases=0)
 )
 _RENEW: Final = Prepared(_build_renew, lease_us=NUMBER)
 

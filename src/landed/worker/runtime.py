@@ -38,6 +38,8 @@ from landed.db.database import WorkerDatabase
 from landed.db.engines import (
     check_worker_engine,
     derive_engine,
+    grow_pool,
+    pool_limit,
     reject_autocommit,
     sync_engine_of,
     use_running_loop,
@@ -159,6 +161,21 @@ class Runtime:
             return derive_engine(bind)
         check_worker_engine(self._worker_engine, bind)
         return derive_engine(self._worker_engine, is_dedicated=True)
+
+    def reserve_connections(self, count: int) -> None:
+        """Make room in the pool for synchronous handlers, which hold one connection each.
+
+        If they filled the pool, the worker could neither claim tasks nor renew its leases. The size of a
+        ``worker_engine`` is the application's decision, so that only causes a warning.
+        """
+        if self._worker_engine is None:
+            grow_pool(self.engine, count)
+        elif (limit := pool_limit(self.engine)) is not None and limit <= count:
+            message = (
+                f"Handlers and jobs can hold {count} connections at once, but worker_engine allows {limit}. "
+                f"They will delay all other work. Allow at least {count + 1}, or lower their concurrency."
+            )
+            self.on_event("app.warned", {"message": message})
 
     @cached_property
     def app_context(self) -> AppContext:

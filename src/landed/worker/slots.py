@@ -24,7 +24,7 @@ class _Function:
     task_names: list[str] = field(default_factory=list)
     running: int = 0
     last_start: int = 0
-    waiters: deque[asyncio.Future[None]] = field(default_factory=deque)
+    waiters: deque[asyncio.Future[bool]] = field(default_factory=deque)
 
 
 class Slots:
@@ -53,6 +53,19 @@ class Slots:
         self._running = self._running_shared = 0
         self._waiting: dict[_Function, None] = {}
         self._starts = count(1)
+        self._is_closed = False
+
+    def count_for(self, handlers: Iterable[Handler]) -> int:
+        """Return the most tasks of these handlers that can run at once."""
+        functions = {self._functions[id(handler.limits)] for handler in handlers}
+        limits = [function.concurrency for function in functions]
+        total = sum(filter(None, limits)) + self._concurrency * (None in limits)
+        return min(total, 1) if self._is_serial else total
+
+    def set_closed(self, *, is_closed: bool) -> None:
+        """While closed, ``occupy`` yields ``False`` at once, also to those that are waiting."""
+        self._is_closed = is_closed
+        self._grant()
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
         """Return the tasks that may be claimed in addition to ``held``, which counts them by task name.
@@ -80,16 +93,15 @@ class Slots:
         return ClaimRequest(limit=total if any(limits.values()) else 0, limits=limits)
 
     @asynccontextmanager
-    async def occupy(self, handler: Handler) -> AsyncIterator[None]:
-        """Wait for a slot, and hold it within the block."""
+    async def occupy(self, handler: Handler) -> AsyncIterator[bool]:
+        """Wait for a slot, and hold it within the block. Yield whether there is one."""
         function = self._functions[id(handler.limits)]
-        granted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        granted: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         function.waiters.append(granted)
         self._waiting[function] = None
         self._grant()
         try:
-            await granted
-            yield
+            yield await granted
         finally:
             if not granted.cancelled():
                 self._count(function, -1)
@@ -102,11 +114,13 @@ class Slots:
             if not function.waiters:
                 del self._waiting[function]
             if not granted.cancelled():
-                granted.set_result(None)
+                granted.set_result(not self._is_closed)
                 function.last_start = next(self._starts)
                 self._count(function, 1)
 
     def _may_start(self, function: _Function) -> bool:
+        if self._is_closed:
+            return True
         if self._is_serial:
             return not self._running
         if function.concurrency is not None:

@@ -340,14 +340,10 @@ def record_failure(
 
 
 def count_expired_leases(conn: Connection, claims: Sequence[task_queue.Claim]) -> None:
-    """Record expired leases as failed attempts, since the task may have killed its worker."""
-    expired = [claim for claim in claims if claim.expired_leases]
-    for claim in expired:
-        record_failure(
-            conn, claim.subject_id, task_queue.WORKER_DIED, attempts=claim.expired_leases
-        )
-    if expired:
-        task_queue.reset_expired_leases(conn, expired)
+    """Record a failed attempt for each task whose last lease expired, since it may have killed its worker."""
+    for claim in claims:
+        if claim.expired_leases:
+            record_failure(conn, claim.subject_id, task_queue.WORKER_DIED, attempts=1)
 
 
 def park(

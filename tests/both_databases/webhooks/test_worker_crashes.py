@@ -160,7 +160,7 @@ def test_task_that_crashes_its_process_is_parked_and_other_work_continues(ledger
             if exits[-1] == 0:
                 ledger_db.transact(_let_claims_end)
         assert exits.count(DEATH) == QUICK.tries_max
-        assert rest_done_after in (1, 2), "1: the rest was through before its process ended"
+        assert rest_done_after in (1, 2, 3), "after two deaths, it runs apart from the others"
         (left,) = [row for row in made.outbox() if row.kind != "alert" and row.state != "done"]
         assert (left.state, left.attempts) == ("parked", QUICK.tries_max)
         assert left.last_error == schedule.WORKER_DIED

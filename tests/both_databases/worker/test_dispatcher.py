@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 import re
+import threading
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -361,6 +362,90 @@ async def test_a_quick_job_starts_while_slow_ones_fill_their_slots(ledger_db: Le
         await until(lambda: app.recorded)
         assert len(started) == 3
         release.set()
+
+
+@on_postgres
+@pytest.mark.parametrize(("deaths", "at_once"), [(1, 3), (2, 1)])
+async def test_the_jobs_of_a_killed_worker_delay_no_other_function(ledger_db, deaths, at_once):
+    app, release, started = App(ledger_db.url), asyncio.Event(), []
+
+    @app.landed.job
+    async def slow(db: AsyncSession, n: int) -> None:
+        started.append(n)
+        await release.wait()
+
+    async with app.started():
+        await app.enqueue(slow, 1, 2, 3)
+        for _ in range(deaths):
+            ledger_db.transact(
+                lambda conn: queue.claim(
+                    ledger_db.on(conn), queue="handle", owner="killed", limit=3, lease_us=-1
+                )
+            )
+        async with app.working():
+            await until(lambda: len(started) == at_once)
+            await app.enqueue(app.record, 1)
+            await until(lambda: app.recorded)
+            assert len(started) == at_once
+            release.set()
+            await until(lambda: len(started) == 3)
+
+
+@on_postgres
+async def test_a_stopping_worker_releases_the_jobs_that_it_has_not_started(ledger_db: LedgerDb):
+    app, release, started = App(ledger_db.url), asyncio.Event(), []
+
+    @app.landed.job
+    async def slow(db: AsyncSession, n: int) -> None:
+        started.append(n)
+        await release.wait()
+
+    def leases() -> int:
+        count = text("SELECT count(lease_token) FROM landed.landed_queue")
+        return ledger_db.transact(lambda conn: conn.scalar(count))
+
+    async with app.started():
+        await app.enqueue(slow, *range(4))
+        async with app.working(concurrency=2) as worker:
+            await until(lambda: len(started) == 2)
+            assert leases() == 4
+            worker.stop()
+            await until(lambda: leases() == 2)
+            release.set()
+    assert len(started) == 2
+
+
+@on_postgres
+async def test_synchronous_jobs_do_not_fill_the_workers_pool(ledger_db: LedgerDb):
+    app = App(ledger_db.url, "psycopg", pool_size=2, max_overflow=0)
+    release, started = threading.Event(), []
+
+    @app.landed.job(concurrency=12)
+    def slow(db: Session, n: int) -> None:
+        started.append(n)
+        release.wait(60)
+
+    async with app.started(), app.working():
+        await app.enqueue(slow, *range(12))
+        await until(lambda: len(started) >= 10)
+        await app.enqueue(app.record, 1)
+        await until(lambda: app.recorded and len(started) == 12)
+        release.set()
+
+
+async def test_a_worker_engine_that_jobs_would_fill_causes_a_warning(ledger_db: LedgerDb):
+    engine, warnings = create_engine(ledger_db.engine.url, pool_size=1, max_overflow=0), []
+    landed = Landed("tests", sessionmaker(engine), worker_engine=engine)
+    landed.runtime.on_event = lambda _, fields: warnings.append(fields.get("message", ""))
+
+    @landed.job
+    def job(db: Session, n: int) -> None: ...
+
+    await landed.start()
+    landed.worker()
+    await landed.close()
+    engine.dispose()
+    assert any("worker_engine allows 1" in warning for warning in warnings)
 
 
 @pytest.mark.parametrize("kind", ["job", "effect"])
