@@ -20,6 +20,7 @@ from sqlalchemy.schema import DropTable
 
 from landed._internal.errors import ConfigurationError, LandedError
 from landed.db import migrations
+from landed.flask.contexts import find_shared, sharing
 from landed.idempotency import models
 from landed.idempotency.transaction import forget_tables
 from landed.worker.runtime import Runtime
@@ -133,6 +134,7 @@ class FlaskDatabase:
             else:
                 stack.callback(registry.clear)
             registry.set(session)
+            stack.enter_context(sharing(session))
             yield
 
     def _current_app(self) -> flask.Flask | None:
@@ -142,10 +144,11 @@ class FlaskDatabase:
     def _follow(self, _sender: flask.Flask, **_: object) -> None:
         app, previous = self._current_app(), self._app
         if app is not None and isinstance(self.sessions.kw["bind"], Connection):
-            if (
-                not self.db.session.registry.has()
-            ):  # the test harness has a connection for all sessions
-                self.db.session.registry.set(self.sessions())
+            registry = (
+                self.db.session.registry
+            )  # the test harness has a connection for all sessions
+            if not registry.has() and find_shared(registry) is None:
+                registry.set(self.sessions())
             return
         if app is None or previous is None or app is previous:
             return

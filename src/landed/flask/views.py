@@ -31,6 +31,7 @@ from landed._internal.errors import (
     is_final,
 )
 from landed._internal.fingerprint import digest_parts
+from landed.flask.contexts import sharing
 from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, BodyDigest, database_busy
@@ -161,7 +162,7 @@ class Exchange:
             self._waiting.append(self)
         transaction = self._begin(once, caller, arguments)
         try:
-            with in_managed_transaction():
+            with in_managed_transaction(), sharing(transaction.session):
                 yield {} if once.session is None else {once.session: transaction.session}
             if once.session is not None:
                 transaction.commit_session(is_borrowed=False)

@@ -5,7 +5,7 @@ import json
 import re
 import threading
 import tracemalloc
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from datetime import timedelta
 from itertools import count
 
@@ -464,6 +464,49 @@ def test_a_webhook_a_job_and_an_effect_run_with_db_session_in_an_application_con
         if len(shop.rows()) < 3:
             shop.run("worker --once")
     assert shop.rows() == ["paid at shop", "shipped 1", "notified ['shop', 2]"]
+
+
+@pytest.mark.parametrize("kind", ["view", "async view", "job", "task"])
+def test_a_nested_context_and_a_removed_session_stay_in_the_transaction(shop, kind):
+    db, attempts = shop.db, []
+
+    def work():
+        shop.add("before")
+        with shop.app.app_context():
+            shop.add("nested")
+        db.session.commit()
+        db.session.remove()
+        with shop.app.app_context():
+            shop.add("after remove")
+            db.session.commit()
+        attempts.append(kind)
+        if len(attempts) == 1:
+            raise ValueError
+        return "done"
+
+    async def async_work():
+        return work()
+
+    @shop.landed.job(backoff=0)
+    def job(n: int):
+        work()
+
+    task = shop.landed.once(key=lambda: 1, name="task")(lambda: work())  # noqa: PLW0108
+    shop.blueprint.post("/")(shop.landed.once(async_work if kind == "async view" else work))
+    app = shop.create_app()
+    with app.app_context():
+        job.later(db.session, 1)
+        db.session.commit()
+    for _ in range(3):
+        if kind == "job":
+            shop.run("worker --once")
+        elif kind == "task":
+            with suppress(ValueError):
+                task()
+        else:
+            app.test_client().post("/", headers=KEY)
+    assert len(attempts) == 2
+    assert shop.rows() == ["before", "nested", "after remove"]
 
 
 def test_the_worker_erases_expired_responses(new_shop):
