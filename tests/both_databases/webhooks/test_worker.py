@@ -23,7 +23,9 @@ from landed.db.tables import queue as queue_rows
 from landed.effects.context import WorkerContext
 from landed.effects.models import EffectState, WorkerSettings
 from landed.effects.rate_limit import RateLimiter
+from landed.effects.registry import effects_of
 from landed.inbox.classification import SourceConfig
+from landed.inbox.registry import add_source
 from landed.inbox.retention import RetentionPolicy
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
@@ -283,8 +285,8 @@ def forgetful(
     limits: RetentionLimits, contract=worker_lives.REPLAYS, **producer: float
 ) -> Registry:
     made = Registry(limits=limits)
-    made.add_source(SourceConfig(namespace="shop", types={}, **producer))
-    made.recipients["acme"] = contract
+    add_source(made, SourceConfig(namespace="shop", types={}, **producer))
+    effects_of(made).recipients["acme"] = contract
     return made
 
 
