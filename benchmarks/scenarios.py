@@ -149,7 +149,7 @@ def brokers(bench: Bench) -> Iterator[Row]:
         bench.progress(f"{backlog:,} messages for {library}")
         numbers = send(app, backlog, 500)
         with app.working():
-            app.deployment.wait_for("message.end", numbers[: bench.size(5000, 1000)])
+            app.deployment.wait_for("message.end", numbers[: bench.size(1500, 500)])
             samples[library] = [Sample(psutil.Process(app.process.pid).memory_info().rss / 2**20)]
     yield Row(
         f"Memory with {backlog:,} messages at the broker", "MiB", samples, "hand-written", limit=200
