@@ -20,12 +20,12 @@ from landed.db.tables import meta, queue
 from landed.effects.executor import MISMATCH, report_undeclared
 from landed.effects.records import effect_queue, views
 from landed.effects.registry import effects_of
-from landed.inbox.receipts import HANDLE_QUEUE
 from landed.worker import incidents, tasks
 from landed.worker.incidents import UNREADABLE, report_unrunnable
 from landed.worker.queue import task_names
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
+from landed.worker.tasks import HANDLE_QUEUE
 
 # --- Function names
 
