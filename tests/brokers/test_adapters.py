@@ -285,6 +285,26 @@ async def test_messages_that_went_to_another_reader_are_not_overtaken(broker, na
 
 
 @pytest.mark.only_on("nats")
+@pytest.mark.parametrize("waiting", [0, 1])
+async def test_a_consumer_that_another_inbox_has_redefined_is_not_read(broker, name, waiting):
+    name += str(waiting)
+    async with peer_of(broker) as peer:
+        await peer.create(name + "other")
+        js = peer.client.jetstream()
+        await js.add_stream(name=name, subjects=[f"{name}.>"])
+        await js.publish(f"{name}.a.1", b"ours")
+        async with aclosing(reader(broker.url(f"{name}.a.*")).read("g")) as batches:
+            assert [one.body for one in (await anext(batches)).messages] == [b"ours"]
+            await js.add_consumer(
+                name, durable_name="g", filter_subject=f"{name}.b", ack_policy="all"
+            )
+            for _ in range(waiting):
+                await js.publish(f"{name}.b", b"theirs")
+            with pytest.raises(LookupError, match="a consumer of its own"):
+                await anext(batches)
+
+
+@pytest.mark.only_on("nats")
 async def test_a_work_queue_stream_is_emptied(broker, name):
     async with peer_of(broker) as peer:
         await peer.create(name + "other")

@@ -18,6 +18,7 @@ try:
     from landed.django import tables
     from landed.django.connection import check_database, is_in_memory
     from landed.django.runtime import applications
+    from landed.inbox.broker import Inbox
     from landed.worker.registry import Registry
 except ModuleNotFoundError as e:
     raise missing_extra_error(e) from None
@@ -116,7 +117,8 @@ def _check_registrations(landed: Any) -> Iterator[Any]:
             "SQLAlchemy, add landed.E003 to SILENCED_SYSTEM_CHECKS.",
             id="landed.E003",
         )
-    for name in list(landed.intake.sources)[:1]:
+    webhooks = [name for name, one in landed.intake.sources.items() if not isinstance(one, Inbox)]
+    for name in webhooks[:1]:
         try:
             reverse("landed:webhook", args=[name])
         except (NoReverseMatch, AttributeError):  # the latter without ROOT_URLCONF

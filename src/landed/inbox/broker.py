@@ -27,7 +27,7 @@ from landed.inbox import events as cloudevents
 from landed.inbox.classification import Invalid, SchemaCheck, SourceConfig, is_ignored
 from landed.inbox.events import DeliveredEvent, IdentityRule, RejectedDelivery, Verified
 from landed.inbox.provider import Headers, Provider
-from landed.inbox.reader import Message, Reader, ReaderLoop
+from landed.inbox.reader import TOMBSTONE, Message, Reader, ReaderLoop
 from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.source import Intake, OrderBy, Source, check_sync_function, value_at
@@ -66,9 +66,11 @@ class Inbox(Source):
         owner: str | None,
         max_body_bytes: int | None,
     ) -> None:
+        stand_in = _StandIn(name=name)
+        stand_in.id_template = id if isinstance(id, str) else None
         super().__init__(
             intake,
-            _StandIn(name=name),
+            stand_in,
             ignore=ignore,
             order_by=key,
             owner=owner,
@@ -82,6 +84,7 @@ class Inbox(Source):
             if not isinstance(value, str | None):
                 check_sync_function(name, option, value)
         self._id, self._type = id, type
+        self._has_warned = False
         self._connect = connect
         self._url: str | None = None
         self._reader: Reader | None = None
@@ -140,6 +143,8 @@ class Inbox(Source):
         verified = Verified(namespace=self.name, key_id="", method="broker")
         receipts = []
         for event in self._parse(message):
+            if event.identity_rule is IdentityRule.CLOUDEVENTS:
+                self._warn_of_unused_id()
             receipt = new_receipt(event, config, verified, routes_of(registry, self.name))
             if event.parse_error is not None:
                 with suppress(Exception):  # an unreadable message holds its key, if it has one
@@ -147,6 +152,16 @@ class Inbox(Source):
             position = message.position and storable(message.position)
             receipts.append(replace(receipt, transport="broker", transport_ref=position))
         return receipts
+
+    def _warn_of_unused_id(self) -> None:
+        """Log once that ``id=`` does not apply. It is not an error, because a topic may have both formats."""
+        if self._id is not None and not self._has_warned:
+            self._has_warned = True
+            _LOG.warning(
+                "Inbox %s received a CloudEvent, to which id= does not apply. Duplicates are recognized by "
+                "its source and id, so the sender must reuse those in a retry.",
+                self.name,
+            )
 
     def _parse_again(self, lines: Headers, body: bytes) -> Sequence[DeliveredEvent]:
         headers = {name: values[0] for name, values in lines.items() if name != _TOKEN}
@@ -169,7 +184,9 @@ class Inbox(Source):
         return [replace(unreadable, headers=headers, parse_error=error[:500])]
 
     def _read_plain(self, message: Message) -> DeliveredEvent:
-        is_tombstone = not message.body and isinstance(self._type, str) and message.type
+        is_tombstone = (
+            not message.body and isinstance(self._type, str) and message.type == TOMBSTONE
+        )
         type = (
             message.type if is_tombstone else _evaluate("type", self._type, message, message.type)
         )
@@ -330,6 +347,7 @@ class _StandIn(Provider):
     """
 
     _token = ""
+    id_template: str | None = None
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Do nothing, because there is no secret."""
@@ -359,7 +377,10 @@ class _StandIn(Provider):
     ) -> tuple[dict[str, str], bytes]:
         del now_s
         self._token = self._token or secrets.token_hex(16)
+        body = json.dumps(document).encode() if body is None else body
+        with suppress(Invalid, ValueError):  # as with a broker, id= outranks the sender's id
+            id = _evaluate("id", self.id_template, Message(body), id) or id
         attributes = {"specversion": "1.0", "source": self.name, "id": id, "type": type}
         headers = {f"ce-{name}": value for name, value in attributes.items()}
         headers |= {"content-type": "application/json", _TOKEN: self._token}
-        return headers, json.dumps(document).encode() if body is None else body
+        return headers, body

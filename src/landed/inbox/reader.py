@@ -22,6 +22,8 @@ from landed.inbox.receipts import NewReceipt, store_receipts
 from landed.worker import brokers
 from landed.worker.tasks import HANDLE_QUEUE
 
+TOMBSTONE: Final = "tombstone"
+"""The type of a Kafka record without a value."""
 SILENCE_S: Final = 30.0
 """A reader that yields nothing for this long is closed and started again."""
 RETRY_S: Final = 1.0

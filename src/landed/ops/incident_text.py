@@ -394,7 +394,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
 }
 
 QUARANTINE_TEXT: Final[Mapping[str, str]] = {
-    "unparseable": "The signature is valid, but the body could not be parsed as an event. The body is stored.",
+    "unparseable": "The body could not be parsed as an event. It is stored.",
     "unsupported_type": "No handler is registered for this type. Add one, or list the type in ignore=.",
     "unsupported_schema_version": "No handler accepts this schema version. Add it to versions=, then release the event.",
     "ambiguous_json": "A JSON member occurs twice, so parsers may disagree on its value.",

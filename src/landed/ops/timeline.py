@@ -414,7 +414,7 @@ def _explain_receipt(receipt: RowMapping, quarantine_row: RowMapping | None) -> 
     match receipt["disposition"]:
         case "quarantined":
             assert quarantine_row is not None, "a quarantined receipt has its quarantine"
-            return f"the signature is valid, but the event cannot be processed: {quarantine_row['reason']}"
+            return f"the event is stored, but cannot be processed: {quarantine_row['reason']}"
         case "ignored":
             return f"stored but not handled: {receipt['disposition_reason']}"
         case "rejected":

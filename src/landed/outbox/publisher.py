@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -36,6 +37,8 @@ from landed.worker.dispatcher import LEASE_S, QueueRunner
 from landed.worker.functions import Limits
 from landed.worker.incidents import wait_for_key
 from landed.worker.registry import Registry
+
+_LOG = logging.getLogger("landed")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -175,6 +178,8 @@ class Publisher(QueueRunner[_Batch]):
             except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result = NotDelivered(f"{type(e).__name__}: {e}")
             if isinstance(result, Unavailable):
+                if self._outage is None:
+                    _LOG.warning("%s is paused, and will be retried: %s", self.queue, result.error)
                 until_ms = self.database.monotonic_ms() + self._settings.outage_pause_s * 1000
                 self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
             elif isinstance(result, Delivered):

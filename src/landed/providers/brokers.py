@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import re
 import ssl
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping
@@ -29,6 +30,7 @@ LAG_EVERY_S: Final = 2.0
 REQUEST_S: Final = 10.0
 """The time limit for connecting, and for each request to a broker."""
 _CLOSE_S: Final = 2.0
+_HOST: Final = re.compile(r"(\[[^]]+\]|[^\s:]+)(:\d{1,5})?")
 _ADAPTERS: Final = {
     "kafka": "kafka",
     "kafka+tls": "kafka",
@@ -90,7 +92,10 @@ class Address:
             user, _, password = map(unquote, account.partition(":"))
             name = unquote(parts.path.rpartition("/")[2])
             is_nested = parts.path.count("/") > (2 if parts.scheme.startswith("amqp") else 1)
-            if parts.scheme in _ADAPTERS and hosts and name and not (is_nested or parts.fragment):
+            # A password with an unescaped "/" ends the host early, and would appear in the client's errors.
+            has_hosts = all(map(_HOST.fullmatch, hosts.split(","))) and "@" not in parts.path
+            is_complete = parts.scheme in _ADAPTERS and has_hosts and name
+            if is_complete and not (is_nested or parts.fragment):
                 return cls(
                     label=label,
                     url=url,
@@ -104,7 +109,8 @@ class Address:
                 )
         raise ConfigurationError(
             f"{label}: {redacted(url)} is not a broker URL. Write kafka://HOST:PORT/TOPIC, "
-            "amqp://HOST/[VHOST/]NAME or nats://HOST/SUBJECT. For TLS, use kafka+tls, amqps or nats+tls."
+            "amqp://HOST/[VHOST/]NAME or nats://HOST/SUBJECT. For TLS, use kafka+tls, amqps or nats+tls. "
+            "Percent-encode special characters in the password and the name."
         )
 
     def error(self, problem: str) -> ConfigurationError:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import math
+import re
 from collections.abc import AsyncGenerator
 from contextlib import nullcontext, suppress
 from typing import Any, Final
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPartition, errors
 
-from landed.inbox.reader import Batch, Message
+from landed.inbox.reader import TOMBSTONE, Batch, Message
 from landed.outbox.sinks import CLOUDEVENT, Delivered, OutgoingMessage, SendResult, Undeliverable
 from landed.providers.brokers import (
     BATCH_SIZE,
@@ -133,6 +134,10 @@ create_reader, create_sink = KafkaReader, KafkaSink
 
 
 def _client_options(address: Address) -> dict[str, Any]:
+    if not re.fullmatch(r"[\w.-]+", address.name, re.ASCII):
+        raise address.error(
+            f"{address.name!r} is not a topic. Name one topic, without a list or a pattern."
+        )
     context = address.tls_context("ssl_context")
     options: dict[str, Any] = {"request_timeout_ms": int(REQUEST_S * 1000), "ssl_context": context}
     if address.user is not None:
@@ -165,7 +170,7 @@ def _to_message(record: ConsumerRecord) -> Message:
     return Message(
         record.value or b"",
         {name.lower(): to_text(value) for name, value in record.headers if value is not None},
-        type="tombstone" if record.value is None else None,
+        type=TOMBSTONE if record.value is None else None,
         key=None if record.key is None else to_text(record.key),
         position=f"{record.topic}/{record.partition}@{record.offset}",
     )

@@ -45,6 +45,13 @@ class NatsReader:
     def __init__(self, address: Address) -> None:
         address.check_query("group", "cafile")
         self._subject, self._group = address.name, address.query.get("group")
+        if self._group is not None and not re.fullmatch(r"[^\s.*>/\\]+", self._group):
+            raise address.error(
+                f"group={self._group} is not a NATS consumer name. Use letters, digits, '-' and '_'."
+            )
+        wildcards = {"*": "[^.]+", ">": ".+"}
+        tokens = (wildcards.get(token, re.escape(token)) for token in self._subject.split("."))
+        self._pattern = re.compile(r"\.".join(tokens))
         self._connect = _connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
@@ -57,7 +64,7 @@ class NatsReader:
             stream = state.stream_name
             subscription = await js.pull_subscribe_bind(durable, stream)
             while True:
-                state = await js.consumer_info(stream, durable)
+                state = self._checked(await js.consumer_info(stream, durable))
                 assert state.delivered is not None
                 async for batch in self._read_unacknowledged(js, state):
                     yield batch
@@ -66,8 +73,11 @@ class NatsReader:
                     found = []
                     with suppress(TimeoutError):
                         found = await subscription.fetch(BATCH_SIZE, timeout=IDLE_S)
+                    if not found or not all(self._pattern.fullmatch(one.subject) for one in found):
+                        # If two inboxes create the same consumer at once, the later filter replaces the earlier.
+                        state = self._checked(await js.consumer_info(stream, durable))
                     if not found:
-                        yield Batch([], (await js.consumer_info(stream, durable)).num_pending)
+                        yield Batch([], state.num_pending)
                         continue
                     numbers = [one.metadata.sequence.consumer for one in found]
                     newer = [number for number in numbers if number > delivered]
@@ -103,11 +113,15 @@ class NatsReader:
             state = await js.add_consumer(
                 stream, durable_name=durable, filter_subject=self._subject, ack_policy=policy
             )
+        return state
+
+    def _checked(self, state: api.ConsumerInfo) -> api.ConsumerInfo:
+        """Return the consumer's state. Raise if it would skip this inbox's messages, or deliver others."""
         config = state.config
         if config.filter_subject != self._subject or config.ack_policy == api.AckPolicy.NONE:
             raise LookupError(
-                f"The consumer {durable} must filter by {self._subject} and use acknowledgements. "
-                "Change it, or name another with ?group=."
+                f"The consumer {state.name} must filter by {self._subject} and use acknowledgements. "
+                "Each inbox needs a consumer of its own. Change it, or name another with ?group=."
             )
         return state
 
@@ -190,6 +204,10 @@ class _TlsClient(Client):
 
 def _connector(address: Address) -> Callable[[], Awaitable[Client]]:
     address.check_options(Client.connect, _RESERVED)
+    if not re.fullmatch(r"[^\s.]+(\.[^\s.]+)*", address.name):
+        raise address.error(
+            f"{address.name!r} is not a subject. Remove its spaces and empty parts."
+        )
     options: dict[str, Any] = {"reconnect_time_wait": 0, **address.options}
     if address.password is not None:
         options |= {"user": address.user, "password": address.password}

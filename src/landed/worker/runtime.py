@@ -202,7 +202,10 @@ class Runtime:
                 else:
                     missing.append(str(e))
         if missing:
-            hint = "For local development, `landed dev MODULE:APP` runs without these secrets."
+            hint = (
+                "For local development, `landed dev MODULE:APP` runs without these secrets. "
+                "In tests, set LANDED_DEV=1."
+            )
             raise ConfigurationError("\n".join([*missing, hint]))
 
     def open(self, *, auto_migrate: bool) -> None:

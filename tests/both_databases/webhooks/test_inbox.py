@@ -173,6 +173,40 @@ async def test_the_options_take_precedence_over_the_senders_id_and_type(ledger_d
 
 
 @on_sqlite
+async def test_a_constant_type_applies_to_an_empty_message(ledger_db):
+    broker = Memory(Message(b"", {"content-type": "text/plain"}, id="1", type="the.subject"))
+    async with Warehouse(ledger_db, broker, type="placed") as shop:
+        await shop.work()
+        assert shop.notes() == ["1"]
+
+
+@on_sqlite
+async def test_a_cloudevent_that_bypasses_the_id_option_is_logged_once(ledger_db, caplog):
+    broker = Memory(*(structured(id, {"n": 7}) for id in "ab"))
+    async with Warehouse(ledger_db, broker, id="{n}") as shop:
+        await shop.work()
+        assert sorted(shop.notes()) == ["a", "b"]
+    assert caplog.text.count("id= does not apply") == 1
+
+
+@on_sqlite
+async def test_duplicates_that_were_quarantined_without_an_id_are_handled_once(ledger_db):
+    broker = Memory(
+        *(
+            Message(b'{"n": %d}' % n, type="placed", key="k", position=str(at))
+            for at, n in enumerate([1, 1, 2, 1])
+        )
+    )
+    async with Warehouse(ledger_db, broker) as shop:
+        await shop.work()
+    async with Warehouse(ledger_db, broker, id="{n}") as shop:
+        assert await shop.resolve("release") == 200
+        broker.messages += [Message(b'{"n": %d}' % n, type="placed", key="k") for n in (2, 3)]
+        await shop.work()
+        assert (shop.notes(), await shop.incidents()) == (["1", "2", "3"], [])
+
+
+@on_sqlite
 async def test_a_cloudevents_batch_is_stored_in_order_across_transactions(ledger_db, monkeypatch):
     monkeypatch.setattr(reader_module, "_CHUNK_RECEIPTS", 2)
     body = b"[%b]" % b",".join(structured(id, key="k").body for id in "abcba")
@@ -340,7 +374,7 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
         assert await shop.incidents() == []
 
 
-async def test_an_outage_pauses_the_outbox_and_uses_up_no_retries(ledger_db, monkeypatch):
+async def test_an_outage_pauses_the_outbox_and_uses_up_no_retries(ledger_db, monkeypatch, caplog):
     monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.0)
     broker, shop = Memory(), Warehouse(ledger_db, Memory())
     broker.error = "refused"
@@ -356,15 +390,16 @@ async def test_an_outage_pauses_the_outbox_and_uses_up_no_retries(ledger_db, mon
         broker.error = None
         await settle(shop.landed)
         assert await shop.incidents() == []
+    assert "publish:stock is paused, and will be retried: refused" in caplog.text
     sent = [json.loads(message.body)["data"] for message in broker.messages]
     assert sorted(sent, key=lambda n: n % 2) == [0, 2, 4, 1, 3, 5]
     with ledger_db.engine.connect() as conn:
         assert set(conn.scalars(select(outbox.c.attempts))) == {0}
 
 
-def stock_app(url: str) -> tuple[Landed, Any, Any]:
+def stock_app(url: str, **options) -> tuple[Landed, Any, Any]:
     landed = Landed("tests", sessionmaker(create_engine(url)))
-    orders, stock = landed.inbox("orders"), landed.outbox("stock")
+    orders, stock = landed.inbox("orders", **options), landed.outbox("stock")
 
     @orders.on("placed")
     def reserve(event: ReceivedEvent[Line], db: Session) -> None:
@@ -383,6 +418,18 @@ async def test_the_harness_stands_in_for_both_brokers(ledger_db, monkeypatch):
             await app.settle()
             assert app.published(stock) == [Published("changed", {"count": 2}, None)]
             assert conn.scalar(select(text("count(*)")).select_from(brokers.brokers)) == 0
+        transaction.rollback()
+
+
+@on_sqlite
+async def test_the_harness_recognizes_a_duplicate_by_the_id_template(ledger_db):
+    landed, orders, stock = stock_app(ledger_db.url, id="{n}")
+    with ledger_db.engine.connect() as conn, conn.begin() as transaction:
+        async with harness(landed, conn) as app:
+            for data in ({"n": 1, "count": 1}, {"n": 1, "count": 1}, {"count": 2}):
+                await app.receive(orders, "placed", data)
+            await app.settle()
+            assert sorted(one.data["count"] for one in app.published(stock)) == [1, 2]
         transaction.rollback()
 
 
@@ -418,6 +465,11 @@ async def test_an_inbox_accepts_nothing_over_http(ledger_db):
         ("inbox", None, {}, "Set ORDERS_URL"),
         ("inbox", "redis://u:hunter2@h/orders", {}, "not a broker URL"),
         ("inbox", "kafka://h:1", {}, "not a broker URL"),
+        ("inbox", "amqp://u:12/hunter2@h/q", {}, "Percent-encode"),
+        ("inbox", "nats://h:port/a", {}, "not a broker URL"),
+        ("inbox", "kafka://[::1]:1,h:2/a,b", {}, "Name one topic"),
+        ("inbox", "nats://h/a?group=a.b", {}, "not a NATS consumer name"),
+        ("outbox", "nats://h/a b", {}, "not a subject"),
         ("inbox", "kafka://h/t?grup=a", {}, "'grup' is not supported"),
         ("inbox", "kafka://h/t", {"id": "event_id"}, "the same id"),
         ("inbox", "kafka://h/t", {"key": "sku"}, 'Write key="{sku}"'),

@@ -172,6 +172,13 @@ def test_mysql_gets_one_message(alone):
         assert str(raised.value) == message
 
 
+def test_an_inbox_needs_no_url_pattern(alone, settings):
+    app = Landed("a", using="other")
+    app.inbox("orders")
+    settings.ROOT_URLCONF = "django.contrib.auth.urls"
+    assert "landed.W002" not in problems()
+
+
 def test_the_checks_find_mistakes_in_the_settings(alone, settings):
     class Router:
         def allow_migrate(self, db, app_label):
