@@ -97,7 +97,7 @@ class NonDecreasingClock:
             return self._last_us
 
     def not_below(self, stored_us: int) -> int:
-        """Advance to at least ``stored_us``. Return how many microseconds the clock was behind."""
+        """Advance the clock to at least ``stored_us``, and return how many microseconds it was behind."""
         behind_us = stored_us - self.now_us()
         if behind_us > 0:
             with self._lock:

@@ -53,7 +53,7 @@ def redacted(address: str) -> str:
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """Return the message with credentials masked in every occurrence of one of ``words``."""
+    """Return the message with credentials masked wherever it quotes one of the strings in ``words``."""
     for word in words:
         for address in (word, word.partition("=")[2]):
             if address and (shown := redacted(address)) != address:

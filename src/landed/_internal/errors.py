@@ -117,7 +117,7 @@ class StorageError(LandedError):
 
 
 class StorageRejectedError(StorageError):
-    """The database rejects writes until it is fixed, for example a missing privilege or full disk."""
+    """The database rejects writes until an operator fixes it, such as by granting a privilege."""
 
 
 class StorageInUseError(StorageError):
@@ -129,7 +129,10 @@ class StorageDamagedError(StorageError):
 
 
 class IncompatibleStorageError(StorageError):
-    """The storage was not created by Landed, or by a newer or differently configured version."""
+    """The storage cannot be used, because another tool or an incompatible Landed version created it.
+
+    A different configuration can also cause this.
+    """
 
 
 # --- ``Rejected``, a business error that is returned as a problem document (RFC 9457).
@@ -203,7 +206,10 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
 
 
 def is_final(status: int) -> bool:
-    """Return whether an error with this status is stored and replayed for retries (rule K7)."""
+    """Return whether an error response with this HTTP status is stored and replayed for retries.
+
+    See rule K7 in docs/rules.
+    """
     return 400 <= status < 500 and status not in _NOT_FINAL
 
 

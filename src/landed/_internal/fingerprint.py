@@ -99,7 +99,7 @@ def fingerprint_canonical(data: bytes) -> Fingerprint:
 
 
 def fingerprint_raw(data: bytes) -> Fingerprint:
-    """Fingerprint bytes as they are."""
+    """Return the fingerprint of raw bytes, without parsing or normalizing them."""
     return Fingerprint(RAW, hashlib.sha256(data).digest())
 
 
@@ -119,20 +119,22 @@ def keyed_digest(key: bytes, *parts: bytes) -> bytes:
 
 
 def _check_depth(data: bytes, depth_max: int) -> None:
-    """Bound the nesting before the parser recurses; brackets inside strings do not count."""
+    """Reject JSON that is nested too deeply, before the recursive parser reads it."""
     if data.count(b"[") + data.count(b"{") <= depth_max:
         return  # the depth cannot exceed the number of brackets
     depth = 0
     for bracket in _BRACKET.findall(_STRING.sub(b"", data)):
         depth += 1 if bracket in b"[{" else -1
         if depth > depth_max:
-            raise NotExactError("too_deep", f"more than {depth_max} levels")
+            raise NotExactError(
+                "too_deep", f"The JSON is nested more than {depth_max} levels deep."
+            )
 
 
 def _unrepeated(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     members = dict(pairs)
     if len(members) != len(pairs):
-        raise NotExactError("repeated_member", "a member occurs twice in one object")
+        raise NotExactError("repeated_member", "A JSON object contains the same key twice.")
     return members
 
 
@@ -165,7 +167,7 @@ _DECODER: Final = json.JSONDecoder(
 
 def _write(value: Json, depth: int, pieces: list[str]) -> None:
     if depth > DEPTH_MAX:
-        raise NotExactError("too_deep", f"more than {DEPTH_MAX} levels")
+        raise NotExactError("too_deep", f"The JSON is nested more than {DEPTH_MAX} levels deep.")
     if isinstance(value, str):
         pieces.append(encode_basestring(value))
     elif value is None or value is True or value is False:
@@ -177,7 +179,7 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
         # RFC 8785 sorts by UTF-16 code units.
         for name in sorted(value, key=lambda text: text.encode("utf-16-be", "surrogatepass")):
             if not isinstance(name, str):
-                raise NotExactError("syntax", "an object key is not a string")
+                raise NotExactError("syntax", "A JSON object key is not a string.")
             pieces.append(f"{separator}{encode_basestring(name)}:")
             _write(value[name], depth + 1, pieces)
             separator = ","
@@ -190,14 +192,16 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
             separator = ","
         pieces.append("]" if separator == "," else "[]")
     else:
-        raise NotExactError("syntax", f"{type(value).__name__} is not a JSON type")
+        raise NotExactError("syntax", f"{type(value).__name__} is not a JSON type.")
 
 
 def _number(value: float) -> str:
     """Format a number as RFC 8785 prescribes, or with all its digits if it is beyond 2**53."""
     if isinstance(value, int):
         if abs(value) >= _INTEGER_LIMIT:
-            raise NotExactError("number_out_of_domain", f"more than {_DIGITS_MAX} digits")
+            raise NotExactError(
+                "number_out_of_domain", f"A JSON number has more than {_DIGITS_MAX} digits."
+            )
         return str(int(value))
     if not math.isfinite(value):
         raise NotExactError("number_out_of_domain", str(value))

@@ -68,7 +68,7 @@ async def serve(
 
 
 class _Open:
-    """ASGI middleware that rejects requests that fail ``is_direct_host``."""
+    """ASGI middleware that prevents DNS rebinding by rejecting unexpected ``Host`` headers."""
 
     def __init__(self, app: Any) -> None:
         self._app = app

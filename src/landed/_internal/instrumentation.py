@@ -45,7 +45,7 @@ def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]
 
 
 def record_effect_enqueued(effect_id: object, key: str) -> None:
-    """Add an event for an enqueued effect to the current span."""
+    """Add an event to the current tracing span, recording that an effect was enqueued."""
     if _is_traced():
         attributes = _named({"effect": effect_id, "key": key})
         _TRACE.get_current_span().add_event("landed.effect.requested", attributes)
@@ -80,7 +80,7 @@ def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[
 
 
 def _named(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:
-    """Convert attributes to OpenTelemetry types. A one-item sequence becomes a scalar."""
+    """Convert span attributes to OpenTelemetry types. A one-item sequence becomes a scalar."""
     named: dict[str, str | int | list[str]] = {}
     for name, value in attributes.items():
         if isinstance(value, Sequence) and not isinstance(value, str):

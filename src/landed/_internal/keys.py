@@ -44,7 +44,9 @@ class PayloadUnreadableError(ConfigurationError):
 
 
 class UnreadablePayload:
-    """A placeholder for a payload that cannot be decrypted. ``bytes()`` raises the reason.
+    """A placeholder for a payload that cannot be decrypted.
+
+    Calling ``bytes()`` on it raises ``PayloadUnreadableError``.
 
     Storing it writes back the original ciphertext, which is readable once the key is restored.
     """
@@ -176,7 +178,7 @@ def text_beginning(name: bytes) -> str:
 
 
 def key_named(beginning: bytes | str) -> str:
-    """Return the hexadecimal key name in the prefix of a stored payload or string."""
+    """Return the hexadecimal name of the key that encrypted a stored payload or string."""
     if isinstance(beginning, str):
         beginning = base64.b64decode(beginning.removeprefix(TEXT_MARK) + "A")
     return beginning[len(MARK) :][:NAME_BYTES].hex()
@@ -259,7 +261,9 @@ KEY_BYTES_MIN: Final = 16
 
 
 def load_digest_key(given: bytes | None) -> bytes | None:
-    """Return the configured digest key, or ``None`` to use the key stored in the database.
+    """Return the configured secret key for payload fingerprints.
+
+    ``None`` means that the key stored in the database is used.
 
     The sources are, in order: ``given``, ``LANDED_DIGEST_KEY`` and the file named by
     ``LANDED_DIGEST_KEY_FILE``. The application cannot start if the key is lost.
@@ -310,16 +314,16 @@ class SigningKey:
         for name, value in (("secret", self.secret), ("public", self.public)):
             if not isinstance(value, bytes):
                 raise ConfigurationError(
-                    f"signing key {self.id}: {name}= must be bytes. Call .encode() on the string."
+                    f"The signing key {self.id} is invalid: {name}= must be bytes. Call .encode() on "
+                    "the string."
                 )
         if not self.public or self.secret:
             check_secret(self.secret, f"signing key {self.id}: secret=")
         if self.public and len(self.standard_public) != PUBLIC_BYTES:
             raise ConfigurationError(
-                f"signing key {self.id}: public= has {len(self.standard_public)} bytes, but "
-                "an Ed25519 "
-                f"public key has {PUBLIC_BYTES}. Pass the raw bytes or the whpk_<base64> "
-                "form."
+                f"The signing key {self.id} is invalid: public= has {len(self.standard_public)} "
+                f"bytes, but an Ed25519 public key has {PUBLIC_BYTES}. Pass the raw bytes or the "
+                "whpk_<base64> form."
             )
 
     @property
@@ -366,6 +370,6 @@ def _as_issued(name: str, value: bytes, id: str) -> bytes:
         return base64.b64decode(text + b"=" * (-len(text) % 4), validate=True)
     except binascii.Error:
         raise ConfigurationError(
-            f"signing key {id}: {name}= is not valid base64 after {prefix.decode()}. "
-            "Copy the key exactly as it was issued."
+            f"The signing key {id} is invalid: {name}= is not valid base64 after "
+            f"{prefix.decode()}. Copy the key exactly as it was issued."
         ) from None

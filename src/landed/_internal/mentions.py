@@ -17,7 +17,9 @@ _BEGINS: Final = (
 
 
 def reference_pattern(reference: str) -> re.Pattern[bytes] | None:
-    """Return a pattern that finds a reference, or ``None`` if the reference is too ambiguous.
+    """Return a regular expression that finds an identifier in payloads.
+
+    Return ``None`` if the identifier would match too many unrelated values.
 
     Examples are ``cus_9f2``, an email address and ``order/77``. The last also matches ``{"order":
     77}`` and ``{"order_id": "77"}``. JSON and form escapes are matched too.

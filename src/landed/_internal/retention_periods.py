@@ -16,7 +16,10 @@ DAY_S = 24 * 3600.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SourceDelays:
-    """The delays of an event source, in seconds. ``None`` means unknown."""
+    """The delays after which an event source may redeliver an event, in seconds.
+
+    ``None`` means unknown.
+    """
 
     retry_s: float | None
     """How long the source retries one delivery."""
@@ -28,7 +31,10 @@ class SourceDelays:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecipientDelays:
-    """The delays of an effect's recipient, in seconds. ``None`` means unknown."""
+    """The delays of the API that receives an effect, used to compute retention periods.
+
+    Values are in seconds, and ``None`` means unknown.
+    """
 
     series_s: float | None
     """How long the attempts and lookups for one effect may take."""
@@ -39,7 +45,10 @@ class RecipientDelays:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstallationDelays:
-    """The delays of the application itself, in seconds. ``None`` means unknown."""
+    """The application's own delays, used to compute retention periods.
+
+    Values are in seconds, and ``None`` means unknown.
+    """
 
     backlog_s: float | None = DAY_S
     operator_s: float | None = 14 * DAY_S
@@ -66,9 +75,9 @@ class RetentionLimits:
 
 
 class ArrivalPath(NamedTuple):
-    """A sequence of delays after which a duplicate may arrive.
+    """One way in which a duplicate can arrive late, as a list of delays that add up.
 
-    ``total_s`` is ``None`` if unlimited.
+    ``total_s`` is their sum, or ``None`` if there is no upper bound.
     """
 
     name: str
@@ -77,9 +86,9 @@ class ArrivalPath(NamedTuple):
 
 
 class RetentionPeriod(NamedTuple):
-    """The longest path, and its length including the margin.
+    """How long records must be retained: the longest delay of a duplicate, plus a safety margin.
 
-    ``length_s`` is ``None`` if unlimited.
+    ``length_s`` is ``None`` if they must be retained indefinitely.
     """
 
     length_s: float | None
@@ -104,7 +113,10 @@ def effect_retention(
     sources: Iterable[SourceDelays],
     installation: InstallationDelays,
 ) -> RetentionPeriod:
-    """Return how long a completed effect must be retained, given its recipient and possible causes."""
+    """Return how long the record of a completed effect must be retained to prevent a duplicate.
+
+    This depends on its recipient and on the events that can enqueue it.
+    """
     control = _max(recipient.key_retention_s, recipient.control_retention_s)
     paths = [
         _path(

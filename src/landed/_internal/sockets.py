@@ -176,5 +176,5 @@ def _trust(context: ssl.SSLContext, ca: Path) -> None:
 def _no_password() -> str:
     """Fail instead of letting OpenSSL prompt for a password."""
     raise ValueError(
-        "the key is encrypted. Store it without a password, readable only by its owner."
+        "The TLS private key is encrypted. Store it without a password, readable only by its owner."
     )

@@ -47,9 +47,9 @@ class OpenFiles:
     __slots__ = ("__weakref__", "_found", "_held", "_path")
 
     def __init__(self, path: str | os.PathLike[str], *, is_sole: bool) -> None:
-        """Record the files.
+        """Record the identity of the database's files, so that ``check`` can detect a replacement.
 
-        The connection must have been used, because SQLite opens them lazily.
+        The connection must have been used, because SQLite opens the files lazily.
         """
         self._path = os.fspath(path)
         self._found = {name: _identity(name) for name in [self._path + end for end in _SUFFIXES]}

@@ -25,11 +25,11 @@ class PayloadMismatchError(HandlingError):
 
 
 class ScheduleMismatchError(HandlingError):
-    """A job's key was enqueued again for another time. The request would otherwise be ignored."""
+    """A job was enqueued with a key that is already scheduled for a different time."""
 
 
 class OrderConflictError(HandlingError):
-    """Two effects have the same order key and version."""
+    """Two effects were enqueued with the same ordering key and version, so their order is undefined."""
 
 
 class EffectInProgressError(HandlingError):
@@ -55,9 +55,9 @@ class TooOldError(HandlingError):
 
 
 class CeilingReachedError(HandlingError):
-    """A replay would exceed its approved limit.
+    """A replay of stored events would exceed the limit that an operator approved.
 
-    The item is rolled back, and the replay is paused.
+    The current item is rolled back, and the replay is paused.
     """
 
 
@@ -66,4 +66,7 @@ class ApprovalMissingError(HandlingError):
 
 
 class ActionRejectedError(HandlingError):
-    """The current state does not allow the action. The message names the states that do."""
+    """An operator's action is not allowed in the item's current state.
+
+    The message names the states that allow it.
+    """

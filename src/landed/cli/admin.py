@@ -205,7 +205,7 @@ def keys_needed(engine: Engine) -> Counter[str]:
 
 
 def format_key_counts(counts: Counter[str]) -> list[str]:
-    """Format the result of ``keys_needed`` as lines."""
+    """Format the number of stored payloads per encryption key, one key per line."""
     from landed._internal.keys import get_encryption_keys
     from landed.db.encryption import PLAIN
 

@@ -150,7 +150,7 @@ def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
 
 
 def _shown(message: str, arguments: list[str]) -> str:
-    """Redact the secrets from arguments and ``LANDED_*`` variables in a message."""
+    """Return the message with any secrets from command-line arguments or ``LANDED_*`` variables masked."""
     given = [value for name, value in os.environ.items() if name.startswith("LANDED_")]
     return redacted_in(message, [*arguments, *given])
 

@@ -81,7 +81,8 @@ def _erase(
     name = app_name or (None if db is None else db.app_context.name)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
-            "Pass --database URL, --app MODULE:APP, or --log URL with --app-name NAME."
+            "No database or log was specified. Pass --database URL, --app MODULE:APP, or "
+            "--log URL with --app-name NAME."
         )
     if db is None and (caller is not None or with_names):
         raise ConfigurationError("--caller and --names need --app or --database.")
@@ -125,7 +126,7 @@ def _in_database(
     remarks: list[str],
     erasing: dict[str, bool] | None,
 ) -> dict[str, Any]:
-    """Return the counts of matching rows, and erase them unless ``erasing`` is ``None``."""
+    """Count the database rows that mention a subject, and erase them unless ``erasing`` is ``None``."""
     from landed._internal.mentions import reference_pattern
     from landed.db.connection import overwrite_erased
     from landed.db.migrations import version
@@ -184,7 +185,10 @@ def _in_database(
 async def _in_log(
     url: str, app_name: str, what: str, lines: list[str], *, is_confirmed: bool
 ) -> int:
-    """Find the subject's aggregate, erase it if confirmed, and return 1, or 0 if there is none."""
+    """Find the subject's aggregate in the log, and erase it if the user confirmed.
+
+    Return the number of aggregates found, which is 0 or 1.
+    """
     from landed import connect
     from landed.log.aggregates.records import erase_aggregate, find_aggregate
 

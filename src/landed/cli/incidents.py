@@ -191,21 +191,28 @@ def resolve(
     devices = _devices(db, queue)
     if retry != (resolution is Resolution.MARK_FAILED):
         raise ConfigurationError(
-            "Use `mark-failed --retry` to send a failed effect again, or `discard` to give it up."
+            "mark-failed and --retry must be used together. Use `mark-failed --retry` to send a "
+            "failed effect again, or `discard` to give it up."
         )
     if first and resolution is not Resolution.RETRY:
         raise ConfigurationError("--first applies only to `retry`.")
     if (db is None or resolution is Resolution.LOOKUP) and (
         approver or no_approver or expect_count
     ):
-        raise ConfigurationError("--approver, --no-approver and --expect-count do not apply here.")
+        raise ConfigurationError(
+            "--approver, --no-approver and --expect-count do not apply to this resolution. "
+            "Remove them."
+        )
     if db is not None and resolution is Resolution.LOOKUP:
         return _look_up(db, action, subject)
     words = f"{resolution}{' --retry' * retry}{' --first' * first}"
     key = str(action.action_id)
     if db is not None and (earlier := db.read(lambda conn: find_decision(conn, action.actor, key))):
         if _words(earlier[0]) != words:
-            raise ConfigurationError("This --action-id was used for another resolution.")
+            raise ConfigurationError(
+                "This --action-id was used for another resolution. Pass a new id, or omit the "
+                "option."
+            )
         return _resolved(earlier[1], is_repeat=True)
     incident = _only(_find(db, devices, subject), subject)
     available = {_words(option["action"]): option["action"] for option in incident["actions"]}
@@ -244,7 +251,8 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
         raise ConfigurationError(f"There is no queue at {missing[0]}.")
     if db is None and not queues:
         raise ConfigurationError(
-            "Pass --app MODULE:APP, --database URL, or a device's --queue FILE."
+            "No database or queue was specified. Pass --app MODULE:APP, --database URL, or a "
+            "device's --queue FILE."
         )
     return DeviceQueues(queues or [])
 
@@ -256,7 +264,10 @@ def _incident_list(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) 
 
 
 def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
-    """Return the open incidents of a subject. Without a database, only the devices' are searched."""
+    """Return the open incidents of a subject.
+
+    Without a database, only the device queues are searched.
+    """
     from landed._internal.clock import SystemClock
     from landed.ops.incidents import format_incident
 

@@ -73,7 +73,10 @@ class CommandResult(NamedTuple):
 
 
 def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
-    """Return an action's output. ``repeated`` replaces ``line`` if the action was a retry."""
+    """Build the output of an operator action.
+
+    If the action had already been applied, ``repeated`` is printed instead of ``line``.
+    """
     document = {**subject, "is_repeat": result.is_repeat, **result.after}
     return CommandResult(document, [repeated if result.is_repeat and repeated else line])
 
@@ -187,14 +190,17 @@ class OpenedDatabase(NamedTuple):
 
 
 def target_of(database: str | None, app: str | None) -> tuple[str | None, str | None]:
-    """Return the database URL or the application, of which at most one is set. Options beat variables.
+    """Return the database URL or the application that the user specified.
+
+    At most one is set. Command-line options take precedence over environment variables.
 
     Raises:
         ConfigurationError: Both options were passed.
     """
     if database is not None and app is not None:
         raise ConfigurationError(
-            "Pass --app or --database, not both. An application has its database."
+            "Pass --app or --database, not both. With --app, the application's own database "
+            "is used."
         )
     if database is None and app is None:
         app = os.environ.get("LANDED_APP") or None
@@ -204,7 +210,7 @@ def target_of(database: str | None, app: str | None) -> tuple[str | None, str | 
 
 @contextmanager
 def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, Landed | None]]:
-    """Yield the engine of an application, with its connection settings, or an engine for a URL.
+    """Yield the SQLAlchemy engine of the given application, or a new engine for the given URL.
 
     Raises:
         ConfigurationError: Neither or both are named.
@@ -280,7 +286,7 @@ def _name_of(engine: Engine) -> str:
 
 
 def action_of(by: str | None, why: str, action_id: str | None) -> Action:
-    """Build the audit identity of a command from its options.
+    """Build the record of who runs a command and why, for the audit log.
 
     Raises:
         ConfigurationError: ``action_id`` is not a UUID.
@@ -311,9 +317,7 @@ def id_of(text: str, what: str = "ID") -> UUID:
     try:
         return UUID(text)
     except ValueError:
-        raise ConfigurationError(
-            f"{what} takes a UUID, such as the one in Landed-Receipt: {text!r}"
-        ) from None
+        raise ConfigurationError(f"{what} takes a UUID, but {text!r} is not one.") from None
 
 
 def key_of(text: str) -> AggregateKey:
@@ -327,7 +331,9 @@ def key_of(text: str) -> AggregateKey:
     try:
         return AggregateKey.parse(text)
     except ValueError as error:
-        raise ConfigurationError(f"--key takes org/type/id, three UUIDs: {error}") from None
+        raise ConfigurationError(
+            f"The value of --key is invalid. --key takes org/type/id, three UUIDs: {error}"
+        ) from None
 
 
 def digest_in(text: str, flag: str) -> bytes:
@@ -345,7 +351,7 @@ def digest_in(text: str, flag: str) -> bytes:
 
 
 def plain(value: object) -> object:
-    """Convert a value that ``json.dumps`` cannot serialize."""
+    """Convert a value that ``json.dumps`` does not support to one that it does."""
     if isinstance(value, bytes | memoryview):
         return bytes(value).hex()
     if isinstance(value, Mapping):

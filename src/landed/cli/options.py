@@ -73,7 +73,7 @@ def parse_address(text: str, flag: str) -> ListenAddress:
     is_bracketed = host.startswith("[") and host.endswith("]")
     is_number = port.isascii() and port.isdecimal()
     if not colon or not bare or (":" in bare) != is_bracketed or not is_number:
-        raise ConfigurationError(f"{flag} takes HOST:PORT, such as 127.0.0.1:10000: {text!r}")
+        raise ConfigurationError(f"{flag} takes HOST:PORT, such as 127.0.0.1:10000, not {text!r}.")
     if int(port) > 65_535:
         raise ConfigurationError(f"{flag}: port {port} is above the maximum of 65535.")
     return ListenAddress(bare, int(port))
@@ -106,7 +106,8 @@ def load_app(target: str) -> Landed:
     module_name, colon, name = target.partition(":")
     if not colon or not module_name or not name:
         raise ConfigurationError(
-            f"Name the application as module:attribute, such as shop:landed, not {target!r}."
+            f"{target!r} is not a valid application name. Name the application as "
+            "module:attribute, such as shop:landed."
         )
     here = str(Path.cwd())
     if here not in sys.path:
@@ -128,7 +129,8 @@ def load_app(target: str) -> Landed:
         beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
         if len(beside) != 1:
             raise ConfigurationError(
-                f"{module_name} has {len(beside)} Landed objects. Name yours: {module_name}:landed."
+                f"{module_name} has {len(beside)} Landed objects, so it is unclear which to use. "
+                f"Name one, such as {module_name}:landed."
             )
         (found,) = beside.values()
     elif callable(found):

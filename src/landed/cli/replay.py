@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 
 def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
-    """Return a replay's gap reports, oldest first."""
+    """Return a replay's reports of which expected events are missing, oldest first."""
     from sqlalchemy import select
 
     from landed.db.tables import gap_reports
@@ -57,9 +57,9 @@ def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
 
 
 def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
-    """Store the gap report of a phase, unless it exists.
+    """Store a report of which expected events are missing in a phase of a replay, unless it exists.
 
-    Without a manifest, it is "not measured".
+    Without a manifest of the expected events, the report says "not measured".
     """
     from landed.ops import gaps as ops_gaps
 
@@ -465,7 +465,7 @@ def _load_secrets(db: OpenedDatabase) -> None:
 
 
 def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:
-    """Parse a replay's time range into microseconds since 1970."""
+    """Parse the time range of the events to replay into microseconds since 1970."""
     from landed._internal.errors import ConfigurationError
 
     def read(text: str) -> int:

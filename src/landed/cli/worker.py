@@ -106,7 +106,8 @@ def worker(
 
     if once and admin is not None:
         raise ConfigurationError(
-            "--admin serves metrics while a worker runs. Omit --once to use it."
+            "--admin cannot be used with --once, because it serves metrics only while a "
+            "worker keeps running."
         )
     app = load_app(target)
     app.runtime.load_secrets(os.environ)

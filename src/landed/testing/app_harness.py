@@ -232,7 +232,7 @@ class Harness:
         await self._work([agent for agent in self._agents if agent.name == queue])
 
     async def _work(self, agents: Sequence[Loop]) -> bool:
-        """Run the loops until none has due work. Return whether there was any."""
+        """Run the worker until no work is due. Return whether it did any work."""
         async with self._working:
             for rounds in range(_ROUNDS_MAX):
                 count = 0
@@ -243,10 +243,13 @@ class Harness:
                         raise error
                 if not count:
                     return rounds > 0
-        raise AssertionError(f"The application still creates work after {_ROUNDS_MAX} rounds.")
+        raise AssertionError(
+            f"The application still creates work after {_ROUNDS_MAX} rounds. Check for a job "
+            "or handler that enqueues new work every time it runs."
+        )
 
     def _next_us(self, end_us: int, step_us: int, db: AppConnection) -> int:
-        """Return the next time at which something may become due."""
+        """Return the next time at which a job, retry or other scheduled work may become due."""
         now_us = self._clock.us
         ready = select(func.min(queue_rows.c.ready_at)).where(queue_rows.c.queue != ALERT_QUEUE)
         times = [end_us, db.conn.scalar(ready.where(queue_rows.c.ready_at > now_us)) or end_us]
@@ -311,7 +314,10 @@ class _RecordingSink:
 
 @dataclass
 class _Clock:
-    """Simulated time, in microseconds since 1970. Each reading adds one, so that rows keep their order."""
+    """A simulated clock, in microseconds since 1970.
+
+    Each reading advances it by one microsecond, so that rows get distinct, ordered timestamps.
+    """
 
     us: int
 
@@ -328,7 +334,7 @@ class _Clock:
     def rewrite(
         self, _conn: object, _cursor: object, statement: str, parameters: Any, *_: object
     ) -> tuple[str, Any]:
-        """Replace PostgreSQL's clock in Landed's statements."""
+        """Replace PostgreSQL's clock function with the simulated time in Landed's SQL statements."""
         return statement.replace(str(DATABASE_CLOCK), f"{self.read_us()}::bigint"), parameters
 
 
@@ -459,14 +465,17 @@ async def settle(landed: Landed) -> None:
 
 
 async def _work(landed: Landed) -> int:
-    """Run a worker until it is idle and has read all events of aggregates."""
+    """Run a worker until it is idle and has read all aggregate events from the log."""
     worker = landed.worker()
     done = await worker.run_until_idle()
     deadline = asyncio.get_running_loop().time() + _FEED_WAIT_S
     while landed._feed is not None and await landed._feed.is_behind():
         # PostgreSQL's feed shows an event only after all older transactions on the server have ended.
         if asyncio.get_running_loop().time() > deadline:
-            raise TimeoutError("The log's feed does not advance. Is another transaction open?")
+            raise TimeoutError(
+                "The log's feed does not advance, so handlers cannot receive new events. Check "
+                "whether another database transaction is still open."
+            )
         await asyncio.sleep(0.01)
         done += await worker.run_until_idle()
     return done

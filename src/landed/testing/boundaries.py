@@ -46,7 +46,7 @@ from landed.worker.failures import LoadedTask
 class Crash(BaseException):  # simulates the end of the process
     """A simulated crash, raised by ``crash_at(..., kill=False)``.
 
-    ``except Exception`` misses it.
+    It is not caught by ``except Exception``.
     """
 
     def __init__(self, point: str) -> None:
@@ -155,7 +155,7 @@ class BoundaryError(AssertionError):
 
 
 def _suppress_crash_logs() -> None:
-    """Stop the event loop from logging ``Crash``, with which the tasks of a crashed run end.
+    """Stop the event loop from logging the ``Crash`` exceptions of a simulated crash.
 
     The handler stays installed, because those tasks may be garbage collected after the last run.
     """
@@ -176,7 +176,9 @@ def _suppress_crash_logs() -> None:
 async def crash_test(
     make_app: Callable[[int], Awaitable[App] | App], scenario: Step[App], check: Step[App]
 ) -> list[Boundary]:
-    """Run an application once to its end, then once for each boundary that it passed, crashing there.
+    """Test that an application recovers from a crash at every commit and external call.
+
+    The application runs once without a crash, and then once for each crash point (boundary) found.
 
     The boundaries are before and after each commit that changed anything, yours or Landed's, and each line
     at which an effect, a sink or ``scenario`` awaits. After a crash, a new instance of the application must
@@ -243,7 +245,7 @@ class _AppRun:
         self._changes: dict[int, tuple[object, int]] = {}
 
     def passes(self, what: str, where: str) -> None:
-        """Record a boundary, and crash if it is the selected one.
+        """Record that the application reached a crash point, and crash if it is the selected one.
 
         Raises:
             Crash: This is the selected boundary, or the run has already crashed.
@@ -262,7 +264,7 @@ class _AppRun:
         self._written.setdefault(id(connection), set()).add(table)
 
     def written(self, connection: object) -> list[str]:
-        """Return and reset the tables that a connection's transaction has written to."""
+        """Return the tables that a connection's transaction has written to, and clear that record."""
         tables = self._written.pop(id(connection), set())
         return sorted(table.removeprefix("landed_") for table in tables)
 
@@ -289,7 +291,10 @@ async def _run_app(
     *,
     crashes_at: int | None,
 ) -> _AppRun:
-    """Start the application and run it to its end, or to the crash, which ends all its tasks."""
+    """Start the application, and run it until it finishes or crashes.
+
+    A crash ends all its tasks.
+    """
     _runs.clear()
     run = _AppRun(await _call(make_app, number), crashes_at=crashes_at)
     landed = run.landed
@@ -356,7 +361,7 @@ def _unfinished(db: AppConnection) -> str | None:
 
 
 async def _verify(run: _AppRun, boundary: Boundary | None, of: int, check: Step[Any]) -> None:
-    """Check the state after a run, and close the application."""
+    """Check Landed's invariants and the user's assertions after a test run, then close the application."""
     _runs.clear()  # what `check` commits is no boundary
     runtime = run.landed.runtime
     try:
@@ -388,7 +393,7 @@ async def _verify(run: _AppRun, boundary: Boundary | None, of: int, check: Step[
 
 
 def _instrument(landed: Landed) -> None:
-    """Make the application's effects and sinks pass boundaries where they await."""
+    """Wrap the application's effects and outbox sinks, so that each ``await`` in them is a crash point."""
     registry = landed.runtime.registry
     for effect in effects_of(registry).effect_types.values():
         for method in ("attempt", "run_lookup", "run_tombstone"):
@@ -400,7 +405,7 @@ def _instrument(landed: Landed) -> None:
 
 
 class _Sink:
-    """A sink whose ``send`` passes boundaries."""
+    """A wrapper for an outbox sink that makes each ``await`` in its ``send`` a crash point."""
 
     def __init__(self, sink: Any, name: str) -> None:
         self._sink = sink
@@ -411,7 +416,7 @@ class _Sink:
 
 
 def _stepping(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..., Any]:
-    """Have an async function pass a boundary whenever it is suspended."""
+    """Wrap an async function, so that each point at which it is suspended is a crash point."""
 
     @wraps(function)
     async def _stepped(*args: Any, **kwargs: Any) -> Any:
@@ -452,7 +457,7 @@ class _Steps:
                 value, send = thrown, steps.throw
 
     def _line(self) -> str:
-        """Return the innermost line of the application's code that awaits, or an empty string."""
+        """Return the application's source line at which a coroutine is suspended, or an empty string."""
         line = ""
         awaited: Any = self._awaited
         while isinstance(awaited, CoroutineType):
@@ -531,7 +536,7 @@ def _check_network(host: str, port: int, is_open: bool) -> None:
 
 
 def _run_on(dialect: object) -> _AppRun | None:
-    """Return the run that a commit belongs to, by the current task or else by the engine."""
+    """Return the test run that a commit belongs to, based on the current task or else on the engine."""
     return None if is_time_passing.get() else _current_run.get() or _runs.get(id(dialect))
 
 

@@ -79,7 +79,10 @@ async def check_broker_outage(reader: Reader, sink: Sink, *, timeout: float = 60
     except Exception:  # noqa: BLE001  # any error reports the outage
         if not limit.expired():
             return
-    raise AssertionError("The reader did not raise, so the outage would open no incident.")
+    raise AssertionError(
+        "The reader did not raise an exception although its broker is unreachable, so "
+        "the outage would open no incident."
+    )
 
 
 def _example(number: int) -> OutgoingMessage:
@@ -123,7 +126,10 @@ async def _read_until_idle(batches: AsyncGenerator[Batch, None], timeout: float)
             while messages := (await anext(batches)).messages:
                 received += messages
     except TimeoutError:
-        raise AssertionError("An idle reader must yield empty batches.") from None
+        raise AssertionError(
+            "The reader yielded nothing while no messages were available. An idle reader "
+            "must yield empty batches."
+        ) from None
     return received
 
 

@@ -17,7 +17,7 @@ from landed.ops.invariants import check
 
 
 def invariants(landed: Landed) -> None:
-    """Check that Landed's records are consistent. This only reads.
+    """Check that Landed's records in the database are consistent, without changing them.
 
     Raises:
         AssertionError: With one line for each violation.

@@ -161,7 +161,7 @@ def explore(
 
 
 class _Plan(NamedTuple):
-    """The fault rates and delays of one run."""
+    """The fault rates and delays of one simulation."""
 
     slow_s: float
     resend: float
@@ -171,7 +171,7 @@ class _Plan(NamedTuple):
 
 
 class Call(NamedTuple):
-    """One request."""
+    """One simulated request to a function that takes aggregates."""
 
     number: int
     function: AggregateFunction
@@ -183,7 +183,7 @@ class Call(NamedTuple):
 
 
 class Recorded(msgspec.Struct, frozen=True):
-    """A stored response, together with the state that its decision was based on."""
+    """A stored response, together with the aggregate state from which it was computed."""
 
     response: bytes
     seen: dict[str, int]
@@ -194,7 +194,7 @@ class Recorded(msgspec.Struct, frozen=True):
 
 @dataclass
 class Run:
-    """The observations and violations of one run."""
+    """The requests, responses and detected errors of one simulation."""
 
     wrong: list[str] = field(default_factory=list)
     obstacles: int = 0
@@ -206,7 +206,7 @@ class Run:
 
 
 class _RecordingStore:
-    """A store wrapper that records the state on which each response was based."""
+    """A wrapper for the aggregate store that records the state from which each response was computed."""
 
     def __init__(self, store: AggregateStore, number: int, run: Run) -> None:
         self._store = store
@@ -435,7 +435,10 @@ async def _verify(
 def _find_violations(
     call: Call, run: Run, changed: list[str], landed: Counter[str] | None
 ) -> Iterator[str]:
-    """Yield violations: differing responses, missing or repeated changes, or a stale read."""
+    """Yield a description of each broken guarantee in a simulation.
+
+    Examples are different responses to one request, a missing or repeated change, and a stale read.
+    """
     responses = run.responses[call.number]
     if len(responses) > 1:
         yield f"{call} got {len(responses)} different responses: {responses}"

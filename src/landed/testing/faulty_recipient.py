@@ -170,7 +170,7 @@ class FaultyRecipient:
         return None if row is None else (row.version, bytes(row.body))
 
     def contract(self) -> Contract:
-        """Return the contract that describes this server, for use with ``Api(contract=...)``."""
+        """Return the ``Contract`` that lists this server's capabilities, for use with ``Api(contract=...)``."""
         return contract_from(describe(self.capabilities), source="landed.testing.FaultyRecipient")
 
     # --- Fault injection
@@ -221,7 +221,7 @@ class FaultyRecipient:
             return self._faults.popleft() if self._faults else None
 
     def _handle(self, request: KeyedRequest) -> StoredResponse:
-        """Execute a request, subject to the configured deduplication and fence."""
+        """Execute a request, unless it is a duplicate or outdated and the server is set to detect that."""
 
         def _work(conn: Connection) -> StoredResponse:
             if not self.has_keys:

@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def crash_test() -> Callable[..., list[Boundary]]:
-    """Return ``landed.testing.crash_test`` as a synchronous function that fails without a traceback."""
+    """Provide ``landed.testing.crash_test`` as a synchronous pytest fixture.
+
+    A failure is reported without a traceback.
+    """
 
     def run(make_app: Any, scenario: Any, check: Any) -> list[Boundary]:
         import asyncio  # noqa: PLC0415  # see above

@@ -53,7 +53,7 @@ def _is_flat(value: Any) -> bool:
 
 
 def find_difference(left: Mapping[str, Any], right: Mapping[str, Any]) -> str | None:
-    """Return the name of an attribute that differs, or None.
+    """Compare two aggregate states, and return the name of an attribute that differs, or None.
 
     This is stricter than ``==``, because later events can observe more than equality: types, the
     order of a dict, the factory of a ``defaultdict``, and which objects are shared.
@@ -163,7 +163,7 @@ class ClassEvent:
 
 
 class _EventType(NamedTuple):
-    """An event method of one class, with the codec of its arguments."""
+    """An ``@event`` method of an aggregate class, with the JSON encoder and decoder for its arguments."""
 
     opening: bytes
     """The start of the stored JSON, which contains the name. The arguments and a brace follow."""
@@ -314,7 +314,7 @@ class Aggregate:
 
     @classmethod
     def _initial(cls) -> Iterable[tuple[str, Any]]:
-        """Yield the class attributes that are data."""
+        """Yield the class attributes that make up an aggregate's initial state."""
         for base in reversed([one for one in cls.__mro__ if one not in (Aggregate, object)]):
             for name, value in vars(base).items():
                 is_data = not callable(value) and not hasattr(value, "__get__")
@@ -331,7 +331,11 @@ class Aggregate:
     def _record_event(
         self, method: EventMethod, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> None:
-        """Apply an event with its arguments as they will be read back, and record it."""
+        """Apply an event to the aggregate, and add it to the events to be written.
+
+        The arguments are encoded and decoded first, so the method sees the same values as during a
+        replay.
+        """
         name, running = method.name, self._applying
         if running is not None:
             if name == running.name and method is not running:  # super().credited(...)
@@ -352,7 +356,10 @@ class Aggregate:
             data = _ENCODE(kind.arguments(*args, **kwargs))
             arguments = kind.decode(data)
         except (TypeError, ValueError) as e:
-            raise TypeError(f"{type(self).__name__}.{method.function.__name__}: {e}") from None
+            raise TypeError(
+                "Invalid arguments for the event "
+                f"{type(self).__name__}.{method.function.__name__}: {e}"
+            ) from None
         self._apply(kind, arguments)
         self._pending_events.append(b"%b%b}" % (kind.opening, data))
 
@@ -372,7 +379,10 @@ def find_event_method(attribute: object) -> EventMethod | None:
 
 
 def add_aggregate_id(stored: bytes, id: str) -> bytes:
-    """Add the aggregate's id to an event, unless it is a UUID and therefore part of the key."""
+    """Add the aggregate's id to an encoded event.
+
+    A UUID id is omitted, because the aggregate's key already contains it.
+    """
     return stored if dashed_uuid(id) else b'%b,"%b":%b}' % (stored[:-1], _ID.encode(), _ENCODE(id))
 
 
@@ -389,12 +399,12 @@ def split_event(stored: bytes) -> tuple[str, msgspec.Raw, str | None]:
 
 
 def encode_arguments(arguments: msgspec.Struct) -> bytes:
-    """Return decoded arguments as JSON."""
+    """Encode an event's arguments as JSON."""
     return _ENCODE(arguments)
 
 
 def decode_arguments(cls: type[Aggregate], name: str, data: bytes) -> msgspec.Struct:
-    """Upcast and decode the stored arguments of an event.
+    """Decode an event's stored arguments, after converting them with its ``upcast`` function.
 
     Raises:
         UndecodableEventError: The class has no such event, or the arguments do not fit its method.
@@ -456,7 +466,7 @@ def fold(state: Aggregate, stored: bytes) -> None:
 
 
 def replay_decision(before: A, decided: A) -> A:
-    """Apply the events that a function recorded to the state it started from, as a restart would.
+    """Apply the events that a function recorded to the original state, to verify that they replay.
 
     Returns:
         The new state, which shares no object with the function's copy.
@@ -502,7 +512,10 @@ def attributes_of(state: Aggregate) -> dict[str, Any]:
 
 
 def copy_of(state: A, *, is_for_decision: bool) -> A:
-    """Return an independent copy. It accepts events only if it is for a decision."""
+    """Return a deep copy of an aggregate.
+
+    The copy is read-only unless ``is_for_decision`` is true.
+    """
     copied = object.__new__(type(state))
     vars(copied).update(
         copy_attributes(attributes_of(state)),
@@ -586,7 +599,7 @@ def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
         models = [one.cls for one in nested if isinstance(one, msgspec.inspect.CustomType)]
         for model in models:
             if not hasattr(model, "model_validate"):
-                raise TypeError(f"{model.__name__} is neither a dataclass nor a Pydantic model")  # noqa: TRY301
+                raise TypeError(f"{model.__name__} is neither a dataclass nor a Pydantic model.")  # noqa: TRY301
         has_fields = bool(models) or any(hasattr(one, "fields") for one in nested)
         decode = msgspec.json.Decoder(arguments, dec_hook=from_plain).decode
         return _EventType(b"{%b:" % _ENCODE(name), declared, arguments, decode, has_fields)

@@ -45,7 +45,7 @@ _CACHE_SIZE: Final = 10_000
 
 
 def is_key_record(key: AggregateKey) -> bool:
-    """Return True for internal records, such as key records and snapshots.
+    """Return True for Landed's own records in the log, such as idempotency records and snapshots.
 
     Most readers of the change feed should skip them.
     """
@@ -53,7 +53,7 @@ def is_key_record(key: AggregateKey) -> bool:
 
 
 class KeyRecord(msgspec.Struct, frozen=True, array_like=True):
-    """The fingerprint of a request and its stored response."""
+    """The record stored for an idempotency key: the request's fingerprint and its response."""
 
     fingerprint: bytes
     response: bytes | None
@@ -65,7 +65,10 @@ _DECODE: Final = msgspec.msgpack.Decoder(KeyRecord).decode
 
 
 class Names:
-    """The mapping from an application's names to log keys. The mapping must never change."""
+    """The mapping from an application's aggregate names and idempotency keys to keys in the log.
+
+    The mapping must never change.
+    """
 
     def __init__(self, application: str) -> None:
         self.org = uuid5(_APPLICATIONS, application)
@@ -81,7 +84,7 @@ class Names:
         )
 
     def key_record(self, scope: str, key: str) -> AggregateKey:
-        """Return the key of the record for a caller's idempotency key."""
+        """Return the log key under which the record for a caller's idempotency key is stored."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
 
     def owns(self, key: AggregateKey) -> bool:
@@ -105,35 +108,41 @@ class Names:
 
 
 def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
-    """Return the part that links a stored response to an aggregate that received no event from it."""
+    """Return the part of a write that links a stored response to an aggregate that it did not change.
+
+    The link lets the response be found when the aggregate is erased.
+    """
     return Part(mentions, (event_of(record, b""),), None, True, False)
 
 
 def record_part(record: AggregateKey, stored: KeyRecord) -> Part:
-    """Return the part that creates a key record. The whole write fails if the record exists."""
+    """Return the part of a write that creates an idempotency record.
+
+    The whole write fails if the record already exists.
+    """
     return Part(record, (event_of(record, _ENCODE(stored), type_major=_KEY_TYPE),), 0, True, False)
 
 
 def erased_record_part(record: AggregateKey, stored: KeyRecord) -> Part:
-    """Return the part that supersedes a key record with one that has no response."""
+    """Return the part of a write that replaces an idempotency record with a copy without the response."""
     event = event_of(record, _ENCODE(KeyRecord(stored.fingerprint, None)), type_major=_KEY_TYPE)
     return Part(record, (event,), 1, False, False)
 
 
 def is_key(event: Event) -> bool:
-    """Return True if the event holds a key record."""
+    """Return True if the event contains an idempotency record."""
     return event.type_major == _KEY_TYPE
 
 
 def read_record(event: Event) -> KeyRecord:
-    """Decode the key record in an event."""
+    """Decode the idempotency record that an event contains."""
     return _DECODE(event.value)
 
 
 def event_of(
     record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE, event_ms: int = 0
 ) -> Event:
-    """Build an event whose event id refers to the given record."""
+    """Build an event whose event id is the id of the given record, which links the two."""
     return Event.new(
         type_major, value, client_seq=0, event_id=EventId(record.id), event_ms=event_ms
     )
@@ -154,7 +163,7 @@ class KnownKinds:
         self._known: set[str] = set()
 
     async def check(self, kind: type[Aggregate]) -> None:
-        """Check that a class is not a renamed one, before its first aggregate is read.
+        """Check that an aggregate class was not renamed, which would hide its stored events.
 
         Raises:
             ConfigurationError: The class is new to the log, and a stored class no longer exists.
@@ -175,7 +184,10 @@ class KnownKinds:
             )
 
     async def remember(self, kind: type[Aggregate]) -> None:
-        """Record that the log contains this class. If that fails, the next write retries it."""
+        """Record in the log that it contains aggregates of this class.
+
+        If that fails, the next write tries again.
+        """
         if kind._name in self._known:
             return
         part = Part(self._place, (event_of(self._place, kind._name.encode()),), None, True, False)
@@ -244,7 +256,7 @@ class ResponsePurger:
 
 
 async def erase_response(log: Log, record: AggregateKey, batch: Batch) -> bool:
-    """Erase the response in a key record and retain its fingerprint.
+    """Erase the response in an idempotency record, and retain the request's fingerprint.
 
     Returns:
         False if the batch is not a key record or has no response.
@@ -334,7 +346,10 @@ async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -
 
 
 async def _read(log: Log, place: AggregateKey) -> list[Batch]:
-    """Return the remaining batches of an aggregate, or none if it is deleted or missing."""
+    """Return the event batches of an aggregate that have not been trimmed.
+
+    The result is empty if the aggregate was deleted or never existed.
+    """
     found: list[Batch] = []
     with suppress(AggregateMissingError):
         details = await log.details(place, timeout_s=_ERASE_TIMEOUT_S)

@@ -73,7 +73,7 @@ def compute_code_digest(cls: type) -> str | None:
 
 
 def _find_parts(value: Any) -> Iterator[Any]:
-    """Yield the values that determine how an object behaves."""
+    """Yield the code and values that determine an object's behavior, for inclusion in a code digest."""
     match value:
         case ModuleType():
             yield value.__name__  # the function that uses it yields the attributes that it names
@@ -179,7 +179,10 @@ _ENCODE: Final = msgspec.json.Encoder(enc_hook=to_plain).encode
 
 
 class EventIdentity(NamedTuple):
-    """The identity of an event, which its version alone is not after a restore."""
+    """The fields that identify a stored event.
+
+    The version alone is not enough, because a log restored from a backup can reuse versions.
+    """
 
     event_id: UUID | None
     event_ms: int
@@ -207,7 +210,10 @@ class Snapshots:
         self._digests: dict[type, str | None] = {}
 
     async def load(self, place: AggregateKey, kind: type[A]) -> tuple[A, EventIdentity] | None:
-        """Return the newest snapshot and its last event, or None if it is missing or unusable."""
+        """Return an aggregate's newest snapshot and the identity of the last event that it includes.
+
+        Return None if there is no usable snapshot.
+        """
         with suppress(Exception):  # the caller replays the history instead
             own = self._names.snapshots(place)
             last = (await self._log.details(own, timeout_s=TIMEOUT_S)).version
@@ -219,7 +225,7 @@ class Snapshots:
         return None
 
     async def save(self, place: AggregateKey, state: Aggregate, last_event: EventIdentity) -> None:
-        """Store a committed state, unless it would be read back differently."""
+        """Store a snapshot of an aggregate's committed state, unless decoding it would give another state."""
         with suppress(Exception):  # a missing snapshot only costs time
             digest, values = self._get_digest(type(state)), attributes_of(state)
             stored = _ENCODE([digest, last_event, values])
@@ -233,5 +239,8 @@ class Snapshots:
         if kind not in self._digests:
             self._digests[kind] = compute_code_digest(kind)
         if (digest := self._digests[kind]) is None:
-            raise LookupError(f"the code of {kind.__name__} cannot be identified")
+            raise LookupError(
+                f"Snapshots of {kind.__name__} are disabled, because the class refers to too many "
+                "objects for Landed to detect changes to its code."
+            )
         return digest

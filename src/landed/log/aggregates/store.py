@@ -132,7 +132,7 @@ class _Command(NamedTuple):
 
 
 class _Loaded(NamedTuple):
-    """A committed state. It is never modified."""
+    """A cached copy of an aggregate's committed state. It is never modified."""
 
     state: Aggregate
     last_event: EventIdentity | None
@@ -209,7 +209,7 @@ class AggregateStore:
 
     @asynccontextmanager
     async def lock(self, kind: type[A], id: str) -> AsyncIterator[A]:
-        """Yield a copy of the current state while this process's other writers of it wait.
+        """Lock an aggregate against other writers in this process, and yield a copy of its current state.
 
         Raises:
             Rejected: The wait timed out.
@@ -234,7 +234,10 @@ class AggregateStore:
         return await ResponsePurger(self._names, self._log).erase(before_ms)
 
     async def decide_once(self, request: Request, decide: Decide) -> Outcome:
-        """Run ``decide`` until its result is committed, or return the response stored for the key.
+        """Run ``decide`` and commit its result once per idempotency key.
+
+        ``decide`` runs again after a version conflict. A retry of the request gets the stored
+        response.
 
         Raises:
             Rejected: The key was used for a different request, or an aggregate is named twice. Also
@@ -275,7 +278,10 @@ class AggregateStore:
             self._locks.release(held_locks)
 
     async def _attempt(self, command: _Command, decide: Decide, *, is_fresh: bool) -> Outcome:
-        """Run the function on the cached states, then on freshly read states if necessary."""
+        """Run the function on the cached aggregates and try to commit its result.
+
+        If the cache may be stale, read the aggregates from the log and run the function again.
+        """
         if not is_fresh:
             loaded = await self._load(command, is_fresh=False)
             states = _copy_states(loaded)
@@ -389,7 +395,7 @@ class AggregateStore:
             raise _TransientError(str(error)) from error
 
     async def _load(self, command: _Command, *, is_fresh: bool) -> dict[str, _Loaded]:
-        """Return the command's aggregates, from the cache unless they must be fresh."""
+        """Return the command's aggregates from the cache, or from the log if ``is_fresh`` is true."""
         loaded = {}
         for name, (kind, id) in command.request.aggregates.items():
             aggregate_key = command.aggregate_keys[name]
@@ -403,7 +409,7 @@ class AggregateStore:
     async def _catch_up(
         self, aggregate_key: AggregateKey, kind: type[Aggregate], id: str
     ) -> _Loaded:
-        """Return the state with every event that is in the log now."""
+        """Apply an aggregate's new events from the log, and return its current state."""
         guard, snapshots = await self._get_epoch_guard(), self._snapshots
         empty = _Loaded(kind(id), None, guard)
         start = self._get_cached(aggregate_key, kind)
@@ -439,7 +445,10 @@ class AggregateStore:
         return loaded
 
     async def _read_after(self, aggregate_key: AggregateKey, start: _Loaded) -> list[Batch] | None:
-        """Return the batches that follow a state, or None if the log no longer has its last event."""
+        """Return the event batches written after a cached state.
+
+        Return None if the last event of that state is no longer in the log.
+        """
         if start.last_event is None:
             return await self._batches(aggregate_key, 1)
         try:
@@ -576,7 +585,7 @@ class ApplicationLog:
 
     @asynccontextmanager
     async def host_on_current_loop(self) -> AsyncIterator[None]:
-        """Host the log on the running event loop during the block, to avoid thread switches.
+        """Run the log on the current event loop during the block, to avoid switching threads.
 
         An in-memory log is not moved, because its contents would be lost when the block ends.
         """

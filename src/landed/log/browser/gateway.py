@@ -182,7 +182,7 @@ class EventRejection(NamedTuple):
 
 
 class ResolvedName(NamedTuple):
-    """The aggregate that a name resolves to for one user."""
+    """The aggregate that a name sent by a browser refers to, for the signed-in user."""
 
     key: AggregateKey
     kind: type[Aggregate] | None
@@ -326,9 +326,9 @@ class Gateway:
     async def _allowed(
         self, caller: Any, body: SentEvents, named: ResolvedName, client_id: ClientId
     ) -> tuple[tuple[QueuedEvent, ...], EventRejection | None]:
-        """Return the events before the first rejected one.
+        """Validate a browser's events, and return those that precede the first rejected one.
 
-        An event already in the log is never rejected.
+        An event that is already in the log is never rejected.
         """
         entries: list[QueuedEvent] = []
         for sent in body.events:
@@ -354,7 +354,7 @@ class Gateway:
         return owners.get(seq) == entry.event_id
 
     async def _recover(self, caller: Any, body: QueuedNumbers) -> Response:
-        """Return the repair plan for a queue that was restored or copied."""
+        """Return the repairs that a browser must make to a queue that was restored or copied."""
         named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
             raise Rejected("not_allowed", f"This user may not access {body.name!r}.", status=404)
@@ -392,7 +392,8 @@ class Gateway:
         positions = [position for position in map(ClientPosition.of, after) if position]
         if not len(names) == len(after) == len(positions) or not 1 <= len(names) <= NAMES_MAX:
             raise _bad_request(
-                f"Pass between 1 and {NAMES_MAX} pairs of the parameters name and after."
+                "The request has an invalid list of subscriptions. Pass between 1 and "
+                f"{NAMES_MAX} pairs of the query parameters `name` and `after`."
             )
         if self._follower.is_full:
             raise Rejected(
@@ -452,10 +453,10 @@ async def _append_applicable(
     client_id: ClientId,
     send: Callable[..., Awaitable[AppendResult]],
 ) -> AppendResult | EventRejection:
-    """Append the leading events whose methods succeed on the current state.
+    """Append a browser's events up to the first one whose ``@event`` method raises an exception.
 
-    An event whose method raises would make the aggregate unreadable. It is rejected once it is the
-    first of a request; the browser sends the remaining events again.
+    Storing that event would make the aggregate unreadable. The browser resends the remaining
+    events, and the failing event is rejected when it is the first of a request.
     """
     for _ in range(_CONFLICTS_MAX):
         async with store.lock(kind, id) as state:

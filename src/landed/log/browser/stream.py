@@ -43,7 +43,10 @@ class RunOnLog(Protocol):
 
 
 class Follower(FeedFollower):
-    """A feed follower that runs while there are readers and the server is not shutting down."""
+    """A reader of the change feed that supplies the browsers' event streams.
+
+    It runs while at least one stream is open and the server is not shutting down.
+    """
 
     def __init__(self, run_on_log: RunOnLog) -> None:
         async def position() -> int:
@@ -58,7 +61,7 @@ class Follower(FeedFollower):
 
     @property
     def is_full(self) -> bool:
-        """Whether the process has reached its maximum number of readers."""
+        """Whether this process has reached its maximum number of open event streams."""
         return self._count >= READERS_MAX
 
     @property
@@ -93,7 +96,7 @@ _FOLLOWERS: Final[WeakSet[Follower]] = WeakSet()
 
 
 def _end_before_stopping(follower: Follower) -> None:
-    """End the follower's streams on SIGINT and SIGTERM.
+    """End all open event streams when the process receives SIGINT or SIGTERM.
 
     Servers wait for open connections before they notify the application, so an open stream would
     block shutdown.
@@ -125,7 +128,7 @@ STREAM_S: Final = 600.0
 
 
 class ClientPosition(NamedTuple):
-    """The range of an aggregate's history that a client has.
+    """The range of an aggregate's events that a browser has already received.
 
     It is encoded as ``after-at-first``, for example ``17-1766260800000-1``. Omitted trailing fields
     are not checked.
@@ -154,7 +157,7 @@ _POSITION: Final = re.compile(r"[0-9]{1,15}(-[0-9]{1,15}){0,2}")
 
 
 class Subscription(NamedTuple):
-    """A client's subscription to one name."""
+    """A browser's subscription to the events of one named aggregate."""
 
     name: str
     key: AggregateKey | None
@@ -170,9 +173,10 @@ async def stream_changes(
     *,
     known_log: str,
 ) -> AsyncGenerator[bytes, None]:
-    """Yield the missed events, a ``live`` message, and then new events.
+    """Yield the server-sent events for a browser's subscriptions.
 
-    ``live`` is also the heartbeat.
+    The events that the browser missed come first, then a ``live`` message, and then new events. The
+    ``live`` message is also repeated as a heartbeat.
     """
     now = asyncio.get_running_loop().time
     ends_at = now() + STREAM_S
@@ -206,7 +210,7 @@ async def stream_changes(
 
 
 class _StreamState:
-    """Tracks one client's positions and encodes its messages."""
+    """The state of one browser's event stream, including the last version sent for each aggregate."""
 
     def __init__(self, run_on_log: RunOnLog, wanted: list[Subscription], user_id: UserId) -> None:
         self._run_on_log = run_on_log
@@ -215,9 +219,9 @@ class _StreamState:
         self._keys = {name: key for name, key, _ in wanted if key is not None}
 
     async def encode_changes(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
-        """Yield messages for feed entries.
+        """Yield the server-sent events for new change feed entries.
 
-        None means that entries were missed, so the log is read.
+        If ``None`` is passed, entries were missed, and the events are read from the log instead.
         """
         if entries is None:
             for name in self._keys:
@@ -235,7 +239,7 @@ class _StreamState:
                         yield message
 
     async def _missed(self, name: str) -> AsyncIterator[bytes]:
-        """Yield messages for everything between the client's position and the end of the log."""
+        """Yield server-sent events for all events in the log that the browser has not received."""
         key, position = self._keys[name], self._positions[name]
         try:
             details: Details = await self._run_on_log(lambda log: log.details(key))
@@ -259,7 +263,7 @@ class _StreamState:
             pass  # trimmed during the read, which the feed will report
 
     async def _has(self, key: AggregateKey, position: ClientPosition) -> bool:
-        """Return True if the log has the client's last version, or has trimmed it."""
+        """Return whether the last event that a browser received is still in the log, or was trimmed."""
         at = position.at or None
         same = ReadFilters(position.after, position.after, min_server_ms=at, max_server_ms=at)
         try:

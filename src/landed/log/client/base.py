@@ -103,7 +103,7 @@ def check_values(request: Request) -> None:
 
 
 def from_the_start(read: Read) -> Read:
-    """Return the read with ``from_version`` 0 replaced by 1."""
+    """Return the read request with ``from_version`` 0 replaced by 1, the first version."""
     if read.filters.from_version > 0:
         return read
     return read._replace(filters=read.filters._replace(from_version=1))
@@ -119,9 +119,9 @@ RESUMES_MAX: Final = 3
 async def aggregates_of(
     wanted: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
 ) -> AsyncIterator[tuple[AggregateKey, int]]:
-    """Yield each existing aggregate and its version once, shard by shard.
+    """Yield the key and latest version of each aggregate in the log, one shard at a time.
 
-    An aggregate's first row in the listing is its newest.
+    The listing can have several rows for an aggregate. The first row is the newest.
     """
     seen: set[AggregateKey] = set()
     while True:
@@ -143,10 +143,12 @@ async def aggregates_of(
 
 
 async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> AsyncIterator[Batch]:
-    """Yield each batch that matches a read once (rule P24).
+    """Yield each batch of events that matches a read request, exactly once.
 
     No connection is held between pages, so the consumer can write while iterating, even with a pool
     of one connection (rule P25).
+
+    See rule P24 in docs/rules.
 
     Args:
         read: The aggregate and filters. Version 0 is treated as 1.
@@ -177,9 +179,9 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
             return
         if page.next_version <= read.filters.from_version:
             raise RemoteProtocolError(
-                "The cursor did not advance: the page from version "
-                f"{read.filters.from_version} "
-                f"continues at version {page.next_version}."
+                "The server sent an invalid page of events. The page that starts at version "
+                f"{read.filters.from_version} gives {page.next_version} as the next version, so "
+                "the cursor did not advance."
             )
         read = read._replace(filters=read.filters._replace(from_version=page.next_version))
 
@@ -191,7 +193,7 @@ LogRequest = Request | ListAggregates
 
 
 class LogInfo(NamedTuple):
-    """A log's identity and current feed position."""
+    """The id of an event log and the current position of its change feed."""
 
     log_id: UUID
     restore_epoch: int
@@ -223,7 +225,7 @@ class Log(ABC):
         return await self.ask(write, Appended, timeout_s)
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
-        """Return one page of an aggregate's batches.
+        """Return one page of an aggregate's events, as one batch per write.
 
         Raises:
             TrimmedError: The version was trimmed. Read again from ``first_version``.
@@ -233,11 +235,13 @@ class Log(ABC):
         return await self.ask(from_the_start(read), Page, timeout_s)
 
     def read_all(self, read: Read) -> AsyncIterator[Batch]:
-        """Iterate over all matching batches in version order, fetching pages as needed."""
+        """Iterate over an aggregate's matching event batches in version order, fetching pages as needed."""
         return batches_of(read, self.read)
 
     def watch(self, key: AggregateKey, *, after: int = 0) -> AsyncIterator[Batch]:
-        """Yield each batch after version ``after`` once and in order, then wait for new batches.
+        """Yield an aggregate's event batches after version ``after``, then wait for new ones.
+
+        Each batch is yielded once and in order.
 
         The iterator reconnects automatically, and waits if the aggregate does not exist yet. All
         watchers of a log share one feed reader.
@@ -286,7 +290,12 @@ class Log(ABC):
         await self.ask(trim, Trimmed, timeout_s)
 
     async def delete(self, delete: Delete, *, timeout_s: float | None = None) -> None:
-        """Delete aggregates atomically. Retries are not deduplicated (rule D13)."""
+        """Delete aggregates atomically.
+
+        The log does not detect a retry, so a retry is executed as a new request.
+
+        See rule D13 in docs/rules.
+        """
         check_shape(delete)
         await self.ask(delete, Deleted, timeout_s)
 
@@ -300,7 +309,7 @@ class Log(ABC):
 
     @abstractmethod
     async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
-        """Execute a request. Return the response of type ``expected``, or raise an error."""
+        """Send a protocol request and return its response, which has the type ``expected``."""
 
     @abstractmethod
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
@@ -323,7 +332,7 @@ class Log(ABC):
 
 
 def for_decisions(log: Log) -> Log:
-    """Return a view of the log for running commands, sharing the same connections.
+    """Return a client for running commands, which shares this client's connections.
 
     Reads go only to the leader, so commands never see stale state. Busy errors are not retried,
     because the command loop counts its own attempts. An in-process log is returned unchanged.

@@ -42,7 +42,10 @@ if TYPE_CHECKING:
 
 
 class Sharing(Enum):
-    """The class of requests that can share a connection. Responses arrive in request order."""
+    """A category of requests that may share a connection.
+
+    Responses arrive in request order, so a slow request delays all those behind it.
+    """
 
     READ = "read"
     CHANGE = "change"
@@ -71,7 +74,7 @@ RequestEnd = ResponseReceived | ResponseLost | RequestNotSent
 
 
 class PendingRequest:
-    """A request that is queued at a node and then sent on at most one connection."""
+    """A client request that is waiting for a connection or for its response."""
 
     __slots__ = (
         "correlation",
@@ -118,7 +121,7 @@ class PendingRequest:
         """
 
     def end(self, ended: RequestEnd) -> None:
-        """Set the result, unless the caller has stopped waiting."""
+        """Set the request's result, unless the caller has stopped waiting for it."""
         if not self.future.done():
             self.future.set_result(ended)
 
@@ -135,7 +138,10 @@ READ_BUFFER_BYTES: Final = 64 * 1024
 
 
 class PoolConnectionState(Enum):
-    """A connection's state. Transitions only go forward."""
+    """The lifecycle state of a pooled connection.
+
+    A connection never returns to an earlier state.
+    """
 
     OPEN = "open"
     """Accepts requests."""
@@ -145,7 +151,7 @@ class PoolConnectionState(Enum):
 
 
 class PoolConnection(asyncio.BufferedProtocol):
-    """A pipelined connection to a node.
+    """A connection to a log server that can carry several requests at once.
 
     Args:
         loop: The event loop.
@@ -194,7 +200,12 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Sending ---
 
     def send(self, exchange: PendingRequest, now: float) -> None:
-        """Queue a request for ``flush``. From now on it counts as sent (rule P1)."""
+        """Buffer a request until the next ``flush``.
+
+        From now on, it is treated as possibly received.
+
+        See rule P1 in docs/rules.
+        """
         assert self.is_open
         exchange.sent_over = self
         exchange.due = min(now + exchange.response_timeout_s, exchange.give_up_at)
@@ -215,7 +226,10 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Closing ---
 
     def notice_end(self) -> None:
-        """Mark the connection closed if its transport failed but has not reported it (rule P11)."""
+        """Mark the connection as closed if its socket has failed but asyncio has not reported that yet.
+
+        See rule P11 in docs/rules.
+        """
         if self._transport is not None and self._transport.is_closing():
             self._break("reset", "the connection was lost")
 
@@ -255,7 +269,10 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Transport callbacks ---
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Store the transport. The connector also calls this, because the loop may call it late."""
+        """Store the transport.
+
+        The code that opens the connection also calls this, because asyncio may call it late.
+        """
         self._transport = cast("asyncio.Transport", transport)
 
     def get_buffer(self, _sizehint: int) -> memoryview:
@@ -308,7 +325,9 @@ class PoolConnection(asyncio.BufferedProtocol):
                 return
             is_farewell = type(decoded.response) is NotUnderstood
             if decoded.correlation != exchange.correlation and not is_farewell:
-                raise RemoteProtocolError("the response has another request's correlation ID")
+                raise RemoteProtocolError(
+                    "The server sent a response with another request's correlation ID."
+                )
             queue.popleft()
             self.pending -= 1
             self.pending_bytes -= exchange.size
@@ -351,7 +370,7 @@ class PoolConnection(asyncio.BufferedProtocol):
 
 
 def flush_all(connections: Sequence[PoolConnection]) -> None:
-    """Flush each distinct connection once."""
+    """Write the buffered requests of each connection to its socket."""
     for connection in dict.fromkeys(connections):
         connection.flush()
 
@@ -360,7 +379,7 @@ def flush_all(connections: Sequence[PoolConnection]) -> None:
 
 
 class Dialler:
-    """A factory for connections to one address. See ``PoolConnection`` for the callbacks."""
+    """A factory for connections to one log server. See ``PoolConnection`` for the callbacks."""
 
     def __init__(
         self,
@@ -400,10 +419,15 @@ class Dialler:
                 return connection
             flaws.append(flaw)
         # A node hangs up on versions that it does not know, so the first failure may hide the cause.
-        raise OSError(f"the handshake failed: {'; '.join(dict.fromkeys(flaws))}")
+        raise OSError(
+            "Cannot connect to the log server, because the handshake failed: "
+            f"{'; '.join(dict.fromkeys(flaws))}"
+        )
 
     async def _identify(self, connection: PoolConnection, version: int) -> str | None:
-        """Send ``Identify``. Return ``None`` on success, or a description of the failure.
+        """Send the ``Identify`` handshake.
+
+        Return ``None`` on success, or a description of the failure.
 
         Raises:
             IdentityRejectedError: The node rejected the credentials.
@@ -448,7 +472,10 @@ class Dialler:
         return IdentityRejectedError(f"{self._address} {said} ({failure.code}): {what}")
 
     async def _open(self, version: int) -> PoolConnection:
-        """Try each resolved IP address, dividing the connect timeout among them."""
+        """Connect to each resolved IP address until one succeeds.
+
+        The connect timeout is divided among the addresses.
+        """
         loop = self._loop
 
         def make() -> PoolConnection:

@@ -88,7 +88,8 @@ class EmbeddedLog(Log):
             )
         if self._process != os.getpid():
             raise ConfigurationError(
-                "This log belongs to the parent process. Use `landed log serve` to share a log."
+                "This log belongs to the parent process and cannot be used after a fork. Use "
+                "`landed log serve` to share a log between processes."
             )
 
     def _raise_if_closed(self) -> None:

@@ -53,7 +53,7 @@ from landed.log.limits import Limits
 
 
 class BreakerState(Enum):
-    """The state of a node's circuit breaker."""
+    """The state of the circuit breaker for one log server."""
 
     CLOSED = "closed"
     """Connection attempts are allowed."""
@@ -64,7 +64,7 @@ class BreakerState(Enum):
 
 
 class Waiter(Protocol):
-    """The attributes of a queued request that ``assign`` needs."""
+    """A queued request, as seen by ``assign``, which distributes requests among connections."""
 
     kind: Sharing
     size: int
@@ -72,7 +72,7 @@ class Waiter(Protocol):
 
 
 class AssignableConnection(Protocol):
-    """The attributes of a connection that ``assign`` needs."""
+    """A connection, as seen by ``assign``, which distributes requests among connections."""
 
     is_open: bool
     """Whether the connection accepts requests."""
@@ -88,7 +88,7 @@ class AssignableConnection(Protocol):
 
 
 class PoolLimits(NamedTuple):
-    """The limits that ``assign`` enforces."""
+    """The limits on a pool's connections to one server, which ``assign`` enforces."""
 
     cap: int
     dials_max: int
@@ -103,7 +103,7 @@ C = TypeVar("C", bound=AssignableConnection)
 
 
 class Assignment(NamedTuple, Generic[W, C]):
-    """The actions chosen by ``assign``."""
+    """A plan for which requests to send on which connections, and which connections to open or close."""
 
     sends: list[tuple[W, C]]
     """In the order of arrival."""
@@ -133,7 +133,7 @@ def assign(
     now: float,
     terms: PoolLimits,
 ) -> Assignment[W, C]:
-    """Assign queued requests to connections.
+    """Decide which connection each queued request is sent on, and return the plan.
 
     Args:
         waiting: The queued requests, in order of arrival.
@@ -205,7 +205,7 @@ class _Candidate(Generic[C]):
 
 
 class _Dials:
-    """Pending connection attempts and the requests reserved for them."""
+    """The connections that are being opened, and the number of requests that each can still take."""
 
     __slots__ = ("_depth", "_free", "_left", "begun", "covered", "room")
 
@@ -219,7 +219,10 @@ class _Dials:
         self._depth = depth
 
     def cover(self, kind: Sharing) -> bool:
-        """Reserve a place on a pending or new dial. Return ``False`` if there is none."""
+        """Reserve room for a request on a connection that is being opened, or on a new one.
+
+        Return ``False`` if the limits allow neither.
+        """
         room = self.room.get(kind, 0)
         if not room:
             if self._free:
@@ -245,7 +248,10 @@ def _dials_left(connections: int, dialling: int, breaker: BreakerState, terms: P
 def _own_kind(
     kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
 ) -> _Candidate[C] | None:
-    """Return the fullest connection of this kind that has room, to batch socket writes."""
+    """Return the busiest connection that carries this kind of request and has room for another.
+
+    Filling one connection first lets more requests share a socket write.
+    """
     best = None
     for candidate in candidates:
         if (
@@ -259,7 +265,7 @@ def _own_kind(
 
 
 def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
-    """Return the most recently used idle connection, so that the others can expire."""
+    """Return the most recently used idle connection, so that the others can reach their idle timeout."""
     best = None
     for candidate in candidates:
         if (
@@ -274,7 +280,10 @@ def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
 def _any_kind(
     kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
 ) -> _Candidate[C] | None:
-    """Return the least loaded connection of any kind. Used when no slot is free."""
+    """Return the least busy connection, whatever kind of request it carries.
+
+    This is the fallback when no more connections may be opened.
+    """
     best = None
     if kind is Sharing.ALONE:
         return best
@@ -288,9 +297,11 @@ def _any_kind(
 
 
 class Breaker:
-    """A circuit breaker for one node (rule P15).
+    """A circuit breaker that suspends connection attempts to an unreachable server.
 
     Only failed connection attempts open it. Broken connections and cancelled calls do not.
+
+    See rule P15 in docs/rules.
     """
 
     def __init__(self, cooldown_s: float) -> None:
@@ -304,11 +315,11 @@ class Breaker:
         return BreakerState.OPEN if now < self._open_until else BreakerState.TRIAL
 
     def failed(self, now: float) -> None:
-        """Open the breaker for the cooldown period."""
+        """Record a failed connection attempt, which suspends further attempts for the cooldown period."""
         self._open_until = now + self._cooldown_s
 
     def succeeded(self) -> None:
-        """Close the breaker."""
+        """Record a successful connection attempt, which allows further attempts."""
         self._open_until = None
 
 
@@ -340,7 +351,7 @@ class NodeStats(NamedTuple):
 
 
 class Node:
-    """The connections and request queue for one address.
+    """The connections to one log server, and the requests that are waiting for them.
 
     Args:
         address: The node's address.
@@ -471,7 +482,7 @@ class Node:
             connection.abort("closing")
 
     async def gone(self) -> None:
-        """Wait until all connections and connection attempts have ended."""
+        """Wait until all connections are closed and all connection attempts have ended."""
         await self._gone.wait()
 
     @property
@@ -502,7 +513,7 @@ class Node:
             self._loop.call_soon(self._turn)
 
     def _turn(self) -> None:
-        """Assign and send queued requests without yielding to the event loop."""
+        """Assign queued requests to connections and send them, without yielding to the event loop."""
         self._is_scheduled = False
         for connection in self._connections:
             connection.notice_end()
@@ -554,7 +565,7 @@ class Node:
         )
 
     def _drop(self, exchange: PendingRequest) -> None:
-        """Remove a request from the queue, and cancel any connection attempt it leaves unused."""
+        """Remove a request from the queue, and cancel a connection attempt that is no longer needed."""
         position = next(at for at, waiting in enumerate(self._waiting) if waiting is exchange)
         del self._waiting[exchange]
         if position < self._covered:
@@ -571,7 +582,10 @@ class Node:
         dial.add_done_callback(self._dial_over)
 
     async def _dial(self) -> None:
-        """Open one connection. Its slot passes from the dial to the connection in one step."""
+        """Open one connection.
+
+        It counts toward the connection limit from the start of the attempt.
+        """
         try:
             async with asyncio.timeout(self._options.connect_timeout_s):
                 connection = await self._dialler.connect()
@@ -605,7 +619,10 @@ class Node:
         self._fail_waiters(error)
 
     def _fail_waiters(self, error: Callable[[], NotSentError]) -> None:
-        """Fail one pipeline's worth of queued requests, unless another connection is open."""
+        """Fail the queued requests that were waiting for a failed connection attempt.
+
+        This does nothing if another connection is open.
+        """
         if any(connection.is_open for connection in self._connections):
             return
         for exchange in list(self._waiting)[: self._terms.depth]:
@@ -623,7 +640,7 @@ class Node:
     # --- Connections ---
 
     def _settled(self, connection: PoolConnection) -> None:
-        """Handle a connection that gained capacity."""
+        """Handle a connection that can accept more requests again."""
         if self._is_closed and connection.is_open and not connection.pending:
             connection.close("closing")
         elif not connection.pending:
@@ -631,7 +648,7 @@ class Node:
         self._schedule()
 
     def _connection_gone(self, connection: PoolConnection) -> None:
-        """Release the slot of a closed connection."""
+        """Remove a closed connection, so that it no longer counts toward the connection limit."""
         if connection not in self._connections:
             return  # the attempt was cancelled before the connection was added
         del self._connections[connection]

@@ -39,7 +39,7 @@ _CAPS: Final = (
 
 
 class Consistency(Enum):
-    """The nodes that may serve a read."""
+    """The choice of which servers in a cluster may serve a read."""
 
     LEADER = "leader"
     """The leader, or another node if the leader is unreachable."""
@@ -139,7 +139,8 @@ class PoolOptions:
             and not all(a.startswith("/") for a in addresses)
         ):
             raise ConfigurationError(
-                "api_key and identity_key require TLS. Connect to landed+tls://host:port"
+                "api_key and identity_key require TLS, but the connection is unencrypted. "
+                "Connect to landed+tls://host:port instead."
             )
         if self.identity_key is not None and not Path(self.identity_key).is_file():
             raise ConfigurationError(f"The identity_key file {self.identity_key} does not exist.")

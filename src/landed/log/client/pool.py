@@ -75,7 +75,7 @@ VISITS_MAX: Final = 2
 
 
 class AddressBook:
-    """The known node addresses and the presumed leader.
+    """The addresses of a cluster's servers, and which of them is presumed to be the leader.
 
     Concurrent calls can report conflicting information. A report changes the presumed leader only
     if that has not changed in the meantime (rule P20).
@@ -100,12 +100,15 @@ class AddressBook:
         self.leader = to
 
     def confirmed(self, address: Address, *, guess: Address) -> None:
-        """Record that a node accepted a write. ``guess`` is the leader presumed by the call."""
+        """Record that a server accepted a write and is therefore the leader.
+
+        ``guess`` is the server that was presumed to be the leader when the call started.
+        """
         if self.leader == guess:
             self.leader = address
 
     def demote(self, address: Address) -> None:
-        """Presume the next node to be the leader, because this one is unreachable or is not."""
+        """Presume that the next server is the leader, because this one is unreachable or is not the leader."""
         if self.leader == address:
             known = self.known
             self.leader = known[(known.index(address) + 1) % len(known)]
@@ -116,7 +119,10 @@ class AddressBook:
 
 
 class LeaderSearch:
-    """One search for the leader. Try ``first``, then each result of ``next``."""
+    """The servers to try while searching for the leader.
+
+    Try ``first``, then each result of ``next``.
+    """
 
     __slots__ = ("_book", "_count", "_named", "_visits", "first")
 
@@ -163,7 +169,7 @@ class RequestPolicy(NamedTuple):
 
 
 class PoolCall:
-    """The deadline, policy and attempts of one call."""
+    """The deadline, retry policy and attempt count of one call to the connection pool."""
 
     __slots__ = ("attempts", "ends_at", "guess", "policy", "served_by", "tried")
 
@@ -181,7 +187,10 @@ class PoolCall:
         """Nodes that did not accept the write, with their errors."""
 
     def annotate(self, error: E) -> E:
-        """Set ``attempts`` and ``served_by`` on the error and return it (rule P7)."""
+        """Add the number of attempts and the server's address to the error, and return it.
+
+        See rule P7 in docs/rules.
+        """
         error.attempts = self.attempts
         error.served_by = self.served_by
         return error
@@ -191,7 +200,7 @@ class PoolCall:
 
 
 class Cluster:
-    """A pool's nodes, with their shared event loop, timer and presumed leader."""
+    """The servers that a connection pool uses, with their shared event loop, timer and presumed leader."""
 
     def __init__(self, options: PoolOptions, *, on_event: EventCallback, jitter: Random) -> None:
         self.options = options
@@ -305,7 +314,7 @@ class Cluster:
         return node
 
     def _forget_dropped(self) -> None:
-        """Remove unused nodes that left the address book, so that redirects cannot leak memory."""
+        """Remove unused servers whose address is no longer known, so that redirects cannot leak memory."""
         known = self.book.known
         for address, node in list(self._nodes.items()):
             if address not in known and node.is_quiet:
@@ -323,7 +332,10 @@ class Cluster:
     # --- Shutdown ---
 
     async def close(self, grace_s: float) -> None:
-        """Reject new requests, wait ``grace_s`` for pending ones, then abort them (rule P16)."""
+        """Reject new requests, wait ``grace_s`` for pending ones, then abort them.
+
+        See rule P16 in docs/rules.
+        """
         if self._loop is not None:
             self._check_owner()
         self.is_closed = True
@@ -437,9 +449,11 @@ async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> 
 async def _try_nodes(
     cluster: Cluster, search: LeaderSearch, ended: RequestEnd, request: Mutation, call: PoolCall
 ) -> MutationResponse | None:
-    """Handle the first node's result and try further nodes (rule P18).
+    """Handle the first server's result, and try the other servers if it did not accept the request.
 
     Return ``None`` if no node accepted the request.
+
+    See rule P18 in docs/rules.
     """
     address: Address | None = search.first
     while address is not None:
@@ -533,7 +547,10 @@ def _no_leader_error(call: PoolCall) -> NotSentError:
 
 
 def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
-    """Translate and parse an advertised address. Return ``None`` if it is invalid."""
+    """Convert the address in a server's redirect to one that this client can connect to.
+
+    Return ``None`` if it is invalid.
+    """
     if not advertised:
         return None
     translate = cluster.options.address_translator
@@ -549,9 +566,11 @@ def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
 async def send_read(
     cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float = 0.0
 ) -> ReadResponse:
-    """Send a read to the leader, or to other nodes if the policy allows (rules P22, P23).
+    """Send a read to the leader, or to other nodes if the policy allows.
 
     Follows redirects, and waits up to ``leader_search_timeout_s`` for a leader.
+
+    See rules P22, P23 in docs/rules.
 
     Raises:
         ReadTimeoutError: The response timed out. The read is not tried on another node.
@@ -681,7 +700,10 @@ class Pool(Log):
         return self._cluster.options
 
     def for_decisions(self) -> Pool:
-        """Return a view of this pool that reads only from the leader and never retries when busy."""
+        """Return a client that shares this pool's connections and reads only from the leader.
+
+        It does not retry when a server is busy.
+        """
         strict = Pool.__new__(Pool)
         strict._cluster = self._cluster
         strict._policy = RequestPolicy(Consistency.LEADER_STRICT, 0)

@@ -35,7 +35,7 @@ ENTRIES_MAX: Final = 1_000
 
 
 class Reader:
-    """A buffer of feed entries for one watcher."""
+    """A buffer of change feed entries for one ``Log.watch`` iterator."""
 
     def __init__(self) -> None:
         self.arrived = asyncio.Event()
@@ -50,7 +50,7 @@ class Reader:
         self.arrived.set()
 
     def miss(self) -> None:
-        """Mark the buffer as incomplete and wake the watcher."""
+        """Record that feed entries may have been missed, and wake the watcher."""
         self._entries = None
         self.arrived.set()
 
@@ -62,7 +62,7 @@ class Reader:
 
 
 class FeedFollower:
-    """A background task that reads the feed while there are readers.
+    """A background task that reads the change feed and passes its entries to all watchers.
 
     Args:
         position: Returns the log's current feed position.
@@ -102,7 +102,7 @@ class FeedFollower:
                 self._task = None
 
     def miss(self) -> None:
-        """Make every reader read the log directly."""
+        """Tell every watcher that it may have missed feed entries and must read the log directly."""
         for readers in self._readers.values():
             for reader in readers:
                 reader.miss()
@@ -146,7 +146,10 @@ RETRY_DELAY_S: Final = 0.5
 
 
 class _AbsentError(AggregateMissingError):
-    """A version that was already yielded is missing. It was deleted, or the node is lagging."""
+    """An event that a watcher already yielded is no longer in the log.
+
+    Either the aggregate was deleted, or the server lags behind the leader.
+    """
 
 
 _PASSING: Final = (
@@ -157,7 +160,7 @@ _PASSING: Final = (
 
 
 class Watch:
-    """The position of one watcher. See ``Log.watch``."""
+    """The state of one ``Log.watch`` iterator, including the last version that it yielded."""
 
     def __init__(
         self, read_all: Callable[[Read], AsyncIterator[Batch]], key: AggregateKey, after: int
@@ -193,7 +196,10 @@ class Watch:
                 reader.miss()
 
     async def _new_batches(self, entries: list[FeedEntry] | None) -> AsyncIterator[Batch]:
-        """Yield batches from the feed entries, and read the log if they have a gap."""
+        """Yield the new event batches in the feed entries.
+
+        If a version is missing, read it from the log.
+        """
         for entry in entries or ():
             if (
                 entry.kind is FeedKind.DELETED
@@ -212,7 +218,10 @@ class Watch:
         self._last_success_at = self._now()
 
     async def _history_continues(self) -> bool:
-        """Return whether the last yielded batch still exists, which means a delete entry is old."""
+        """Return whether the last yielded batch is still in the log.
+
+        If it is, a deletion reported by the feed happened before that batch was written.
+        """
         if self._last is None:
             return False
         only = ReadFilters(self._after, self._after)
@@ -222,7 +231,9 @@ class Watch:
             return False
 
     async def _missed(self) -> AsyncIterator[Batch]:
-        """Read from the last yielded batch, verifying that it is unchanged, and yield later ones.
+        """Yield the batches that follow the last yielded one by reading the log directly.
+
+        The last yielded batch is read again to verify that it is unchanged.
 
         Raises:
             TrimmedError: Unread versions were trimmed.

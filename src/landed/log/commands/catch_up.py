@@ -38,7 +38,7 @@ _tuple_new = tuple.__new__
 
 
 class CannotFold(NamedTuple):
-    """A permanent failure to build an aggregate's state."""
+    """A permanent failure to rebuild an aggregate's state from its events."""
 
     kind: FaultKind
     detail: str
@@ -47,9 +47,9 @@ class CannotFold(NamedTuple):
 
 @dataclass(slots=True)
 class CatchUpReader(Generic[S]):
-    """The dependencies and deadline of one call.
+    """The log, projection and deadline that one command uses to read an aggregate's new events.
 
-    Immutable, but not frozen because that is slower.
+    Treat it as immutable. It is not a frozen dataclass, because those are slower.
     """
 
     log: Log
@@ -69,15 +69,15 @@ class CatchUpReader(Generic[S]):
     # These methods are not ``async``, which saves a coroutine frame per request.
 
     def page(self, read: Read, /) -> Awaitable[Page]:
-        """Read one page within the remaining time."""
+        """Read one page of events before the command's deadline."""
         return self.log.read(read, timeout_s=self._timeout_s())
 
     def details(self, key: AggregateKey) -> Awaitable[Details]:
-        """Read an aggregate's details within the remaining time."""
+        """Read an aggregate's metadata before the command's deadline."""
         return self.log.details(key, timeout_s=self._timeout_s())
 
     def info(self) -> Awaitable[LogInfo]:
-        """Read the log's identity within the remaining time."""
+        """Read the log's identity before the command's deadline."""
         return self.log.info(timeout_s=self._timeout_s())
 
     def _timeout_s(self) -> float:
@@ -90,7 +90,7 @@ class CatchUpReader(Generic[S]):
 async def catch_up(
     reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
 ) -> View[S] | CannotFold:
-    """Fold an aggregate's new events into a view, and store the result in the projection.
+    """Apply an aggregate's new events to its cached state, and store the result in the projection.
 
     Stops early if the request is found. The view's ``own_result`` is then set, regardless of the
     event's age.
@@ -113,15 +113,18 @@ async def catch_up(
         if view.own_result is not None:
             return view
     raise ReadFailedError(
-        f"Aggregate {view.key} was evicted from the projection {_RESTARTS_MAX} times during one "
-        "catch-up. Increase the projection's capacity."
+        f"Aggregate {view.key} was evicted from the projection {_RESTARTS_MAX} times "
+        "while its events were being read. Increase the projection's capacity."
     )
 
 
 async def _fold_to_end(
     reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
 ) -> View[S] | CannotFold | None:
-    """Fold all remaining pages. Return None if the projection evicted the aggregate meanwhile."""
+    """Read and apply all remaining events of an aggregate.
+
+    Return None if the projection evicted the aggregate in the meantime.
+    """
     while True:
         base = view.version
         try:
@@ -161,15 +164,16 @@ async def _fold_to_end(
             return view
         if page.next_version != view.version + 1:
             raise ReadFailedError(
-                f"A page of aggregate {view.key} ends at version {view.version}, but continues "
-                f"at {page.next_version}."
+                f"The log returned an inconsistent page of events for aggregate {view.key}. It "
+                f"ends at version {view.version}, but the next page starts at {page.next_version}."
             )
 
 
 async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
-    """Store a folded page and return whether to continue.
+    """Store the state reached after one page of events, and return whether to continue reading.
 
-    A found request is returned even if storing fails.
+    If the page contained the request being searched for, its result is returned even if storing
+    fails.
     """
     step = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
@@ -184,7 +188,12 @@ async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bo
 async def _restart(
     reader: CatchUpReader[S], view: View[S], trimmed: TrimmedError
 ) -> tuple[View[S], Page] | CannotFold:
-    """Restart from a snapshot after a trim, or report that history is lost (rule S11)."""
+    """Restart from a snapshot event after older events were trimmed.
+
+    If there is no snapshot, report that the state cannot be rebuilt.
+
+    See rule S11 in docs/rules.
+    """
     lost = CannotFold(
         FaultKind.TRIMMED,
         (
@@ -208,9 +217,11 @@ async def _restart(
 async def _when_missing(
     reader: CatchUpReader[S], view: View[S], *, verify_missing: bool
 ) -> View[S] | CannotFold:
-    """Interpret "not found".
+    """Handle a "not found" response to a read of an aggregate.
 
-    It means a new aggregate at version 0, and a failure otherwise (rule S12).
+    If no events were seen before, the aggregate is new. Otherwise the response is a failure.
+
+    See rule S12 in docs/rules.
     """
     if view.version == 0 and not verify_missing:
         return view
@@ -231,9 +242,11 @@ async def _when_missing(
 
 
 def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -> bool:
-    """Return True if the stored request with this key is a different command (rule S2).
+    """Return True if the stored request with this key is a different command.
 
     If the domain provides no fingerprint for an event, the event matches any command.
+
+    See rule S2 in docs/rules.
     """
     return stored_fingerprint is not None and stored_fingerprint != fingerprint
 
@@ -256,7 +269,7 @@ It covers clock drift between leaders, and servers that treat the bound as exclu
 
 @dataclass(frozen=True, slots=True)
 class OwnEvent:
-    """An event in the log that has this request's event id."""
+    """A lookup result: the client sequence belongs to an event that this request wrote."""
 
     version: int
     fingerprint: bytes | None
@@ -264,12 +277,17 @@ class OwnEvent:
 
 @dataclass(frozen=True, slots=True)
 class ForeignEvent:
-    """The client sequence belongs to another request's event."""
+    """A lookup result: the client sequence belongs to an event that another request wrote."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unwritten:
-    """No event with the sequence is visible. This does not prove that it is free (rule S22)."""
+    """A lookup result: no readable event has the client sequence.
+
+    This does not prove that the sequence is unused.
+
+    See rule S22 in docs/rules.
+    """
 
 
 Owner = OwnEvent | ForeignEvent | Unwritten
@@ -284,7 +302,7 @@ async def find_owner(
     event_id: EventId,
     domain: Domain[Any],
 ) -> Owner:
-    """Look up the event that holds a client sequence.
+    """Look up which event was written with a given client sequence number.
 
     Only batches with this client id count. Another client's event with the same sequence would make
     a committed write look lost, and it would be sent again under a new sequence (rule S21).
@@ -324,7 +342,7 @@ async def find_request(
     since_ms: int,
     domain: Domain[Any],
 ) -> OwnEvent | None:
-    """Scan the recent batches of all the service's client ids for a request whose result expired.
+    """Search this service's recent events for a request whose stored result has expired.
 
     ``since_ms`` is server time, milliseconds since 1970, never a host's clock.
 

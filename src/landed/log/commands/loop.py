@@ -214,7 +214,7 @@ class SafeLoop(Generic[S]):
 
 
 def _end(call: Execution[S, R], end: End, at: Step) -> CommandOutcome[R, S]:
-    """Build the outcome for a terminal state."""
+    """Build the outcome that ``execute`` returns when a command has reached a final state."""
     attempts = call.attempts
     match end:
         case End.DONE:

@@ -28,7 +28,7 @@ R = TypeVar("R")
 
 
 class NewEvent(NamedTuple):
-    """An event proposed by a decision.
+    """An event that a command's ``decide`` function wants to write.
 
     The loop assigns its client sequence and event id, because a sequence that is not derived from
     the log can cause duplicate writes.
@@ -47,14 +47,17 @@ class NewEvent(NamedTuple):
 
 
 class Accept(NamedTuple):
-    """A decision to write events. It has one tuple of events per target, in order."""
+    """A command's decision to write events.
+
+    It has one tuple of events for each target aggregate, in order.
+    """
 
     events: tuple[tuple[NewEvent, ...], ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Reject:
-    """A decision not to write. Rejections are not stored, so a retry is evaluated again."""
+    """A command's decision to write nothing. It is not stored, so a retry is evaluated again."""
 
     code: str
     """A stable, machine-readable code, such as ``insufficient_funds``."""
@@ -96,7 +99,9 @@ class Command(Generic[S, R]):
 
     def __post_init__(self) -> None:
         if not self.targets:
-            raise ValueError("A command needs at least one target.")
+            raise ValueError(
+                "The command has no aggregates. A command needs at least one target aggregate."
+            )
         if not self.event_id.int:
             raise ValueError("The event_id of a command must not be the nil UUID.")
 
@@ -150,9 +155,9 @@ class Applied(StrEnum):
 
 
 class ResponseSource(StrEnum):
-    """The origin of a result, most exact first.
+    """How a command's result was obtained, listed from the most to the least exact.
 
-    With several targets, the least exact is reported.
+    For a command on several aggregates, the least exact source is reported.
     """
 
     FRESH = "fresh"
@@ -176,7 +181,7 @@ class Done(Generic[R]):
 
     @property
     def result(self) -> R:
-        """The result for the first target."""
+        """The result for the command's first aggregate."""
         return self.results[0]
 
     @property
@@ -229,7 +234,10 @@ class KeyReused:
 
 @dataclass(frozen=True, slots=True)
 class Conflicted:
-    """Concurrent writes won every attempt. The command was not applied. Retry with the same key."""
+    """The command was not applied, because every attempt conflicted with a concurrent write.
+
+    Retry with the same idempotency key.
+    """
 
     attempts: int = 1
 
@@ -284,7 +292,7 @@ class Unavailable:
 
 
 class FaultKind(StrEnum):
-    """The cause of a ``Fault``."""
+    """The cause of a permanent command failure (``Fault``)."""
 
     CLOSED = "aggregate_closed"
     """The aggregate is deleted. A command never recreates it."""
@@ -384,10 +392,12 @@ again.
 
 @dataclass(frozen=True, slots=True)
 class ServiceIdentity:
-    """The client id of a service, shared by all replicas and stable across restarts (rule S4).
+    """The client id of a service, shared by all replicas and stable across restarts.
 
     Generate the id once and put it in your configuration. An id that changes on restart causes
     duplicate writes.
+
+    See rule S4 in docs/rules.
     """
 
     client_id: ClientId
@@ -413,7 +423,7 @@ class ServiceIdentity:
 
     @property
     def own(self) -> frozenset[ClientId]:
-        """All client ids of this service."""
+        """All client ids of this service: the current one, and any previous or upcoming ones."""
         return self.other_client_ids | {self.client_id}
 
     def event_id_of(self, key: str, *, scope: str = "") -> EventId:
@@ -503,9 +513,9 @@ class RetryPolicy:
             )
         if self.deadline_s + self.window_margin_s > self.window_s:
             raise ConfigurationError(
-                "deadline_s + window_margin_s must fit into window_s, or a retry could "
-                f"outlive the stored result: {self.deadline_s} + {self.window_margin_s} > "
-                f"{self.window_s}"
+                f"deadline_s + window_margin_s must fit into window_s, but {self.deadline_s} + "
+                f"{self.window_margin_s} > {self.window_s}. A retry could then run after the "
+                "stored result has expired. Increase window_s or reduce deadline_s."
             )
         if self.attempt_timeout_s >= self.deadline_s:
             raise ConfigurationError(
@@ -513,7 +523,9 @@ class RetryPolicy:
                 f"{self.attempt_timeout_s} >= {self.deadline_s}"
             )
         if self.scan_horizon_s is not None and not self.scan_horizon_s > 0:
-            raise ConfigurationError("scan_horizon_s must be above 0, or None")
+            raise ConfigurationError(
+                f"scan_horizon_s must be above 0, or None, not {self.scan_horizon_s}."
+            )
 
     @property
     def life_ms(self) -> float:

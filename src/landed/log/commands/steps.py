@@ -72,7 +72,7 @@ R = TypeVar("R")
 
 
 class KnownLog:
-    """Tracks whether the log is verified to be the one that the projection was built from.
+    """A record of whether the connected log is the one that the projection was built from.
 
     The check runs once, and again after any failure, because replacing or restoring a log always
     breaks the connection.
@@ -177,21 +177,25 @@ class Execution(Generic[S, R]):
 
     @property
     def projection(self) -> Projection[S]:
-        """The loop's projection."""
+        """The projection that stores the aggregates' states and recent results."""
         return self.reader.projection
 
     @property
     def may_commit(self) -> bool:
-        """Whether an attempt, or a delayed duplicate of one, may still commit."""
+        """Whether an earlier write attempt, or a delayed duplicate of it, may still be committed."""
         return bool(self.unknown) or any(can_commit(one, self.views) for one in self.rejected)
 
     @property
     def is_outcome_unknown(self) -> bool:
-        """Whether an attempt may still commit, or the last write was rejected as "in flight"."""
+        """Whether the command's outcome is unknown.
+
+        That is the case if an earlier write may still commit, or if the log reported its sequence
+        as in flight.
+        """
         return self.may_commit or self.last_sent is StepResult.IN_FLIGHT
 
     def done(self, source: ResponseSource) -> Done[R]:
-        """Build the ``Done`` outcome from the results of all targets."""
+        """Build the successful outcome (``Done``) from the results for all of the command's aggregates."""
         respond = self.command.respond
         results, versions = [], []
         for key, recorded in zip(self.command.targets, self.recorded_results, strict=True):
@@ -278,7 +282,7 @@ _tuple_new = tuple.__new__
 
 
 async def enter(call: Execution[S, R]) -> StepResult:
-    """Validate the command and acquire the locks on its targets."""
+    """Validate the command and acquire the locks on its aggregates."""
     command = call.command
     call.rejection = command.malformed
     targets = command.targets
@@ -301,7 +305,10 @@ async def enter(call: Execution[S, R]) -> StepResult:
 
 
 async def catch_up_all(call: Execution[S, R]) -> StepResult:
-    """Catch up on every target, checking before and after whether the request is already committed."""
+    """Read the new events of each of the command's aggregates.
+
+    Before and after reading, check whether the command has already been committed.
+    """
     reader, targets = call.reader, call.command.targets
     call.broken = None
     try:
@@ -441,10 +448,12 @@ async def send(call: Execution[S, R]) -> StepResult:
 
 
 async def record(call: Execution[S, R]) -> StepResult:
-    """Store the result and advance the projection, atomically for all targets.
+    """Store a committed command's result and new states in the projection, atomically.
 
-    A projection failure does not affect the caller. The event is in the log, and the next catch-up
-    folds it (rule S14).
+    A projection failure does not affect the caller. The events are in the log, and are applied the
+    next time the aggregate is read.
+
+    See rule S14 in docs/rules.
     """
     assert call.write is not None
     expected = next_versions(call.attempt)
@@ -480,7 +489,10 @@ async def record(call: Execution[S, R]) -> StepResult:
 
 
 async def verify(call: Execution[S, R]) -> StepResult:
-    """Look up which events hold the client sequences of the rejected attempt (rule S20)."""
+    """Find out which events use the client sequences that the log rejected as already taken.
+
+    See rule S20 in docs/rules.
+    """
     result = await _find_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
     if result is StepResult.UNWRITTEN:
         await _raise_floors(call)
@@ -490,7 +502,7 @@ async def verify(call: Execution[S, R]) -> StepResult:
 async def resolve(call: Execution[S, R]) -> StepResult:
     """Find or rebuild the result of a request that is known to be committed.
 
-    Each target without a result is caught up again, because its view may predate the commit.
+    Each aggregate without a result is read again, because its loaded state may predate the commit.
     """
     call.is_committed = True
     reader = call.reader
@@ -537,7 +549,7 @@ STEPS: Final[dict[Step, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]]
 
 
 def _recognize(call: Execution[S, R]) -> StepResult:
-    """Check whether the views hold this request's result, for all targets or for some."""
+    """Check whether the loaded states include this request's result, for all aggregates or only some."""
     call.recorded_results = [view.own_result for view in call.views]
     if call.recorded_results.count(None) == len(call.recorded_results):
         return _NO_HIT
@@ -615,7 +627,7 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
 async def _find_owners(
     call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]
 ) -> StepResult:
-    """Look up the owner of each part's sequence.
+    """Look up which request wrote the client sequence that the attempt used for each aggregate.
 
     One event of this request proves that the whole write committed. One event of another request
     proves that it did not.
@@ -649,7 +661,7 @@ async def _find_owners(
 
 
 async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
-    """Classify a conflict whose actual version is below the expected one.
+    """Classify a version conflict in which the aggregate's version is lower than expected.
 
     Some servers report a deleted aggregate as version 0.
     """
@@ -694,8 +706,9 @@ async def _raise_floors(call: Execution[S, R]) -> None:
 def _check_shape(decision: Accept, targets: int) -> None:
     if len(decision.events) != targets or not all(decision.events):
         raise ValueError(
-            f"A decision must contain at least one event for each of the {targets} targets, "
-            f"but the event counts are {[len(events) for events in decision.events]}."
+            "The command's decide function must return at least one event for each of the "
+            f"{targets} targets, but the event counts are "
+            f"{[len(events) for events in decision.events]}."
         )
 
 

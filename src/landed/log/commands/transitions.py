@@ -25,7 +25,7 @@ from landed.log.projections.base import View
 
 
 class Step(StrEnum):
-    """A step of the write loop."""
+    """A step in the state machine that executes a command."""
 
     ENTER = "enter"
     CATCH_UP = "catch up"
@@ -45,7 +45,7 @@ class Step(StrEnum):
 
 
 class StepResult(StrEnum):
-    """The result of a step."""
+    """The result of one step of executing a command, which selects the next step."""
 
     WELL_FORMED = "well formed"
     MALFORMED = "malformed"
@@ -97,7 +97,7 @@ class NextSequence(StrEnum):
 
 
 class End(StrEnum):
-    """A terminal state of the write loop."""
+    """A final state of the state machine that executes a command."""
 
     DONE = "Done"
     REJECTED = "CommandRejected"
@@ -112,7 +112,7 @@ class End(StrEnum):
 
 
 class Transition(NamedTuple):
-    """One row of the table: how to choose the sequence, and the next step."""
+    """A transition of the command state machine: the next step, and how to choose the client sequence."""
 
     sequence: NextSequence
     then: Step | End
@@ -191,7 +191,9 @@ TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
 
 
 def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) -> End:
-    """Return the terminal state for a call that has no attempts or no time left (rule S18).
+    """Return the final state of a command that has run out of attempts or time.
+
+    See rule S18 in docs/rules.
 
     Args:
         last_failure: The result of the last failed read or write.
@@ -205,7 +207,7 @@ def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) ->
 
 
 class Attempt(NamedTuple):
-    """The preconditions of one write attempt, in the order of the targets."""
+    """The expected versions and client sequences of one write attempt, one for each aggregate."""
 
     client_seqs: tuple[int, ...]
     """The lowest sequence of each part."""
@@ -214,7 +216,7 @@ class Attempt(NamedTuple):
 
 
 class AttemptStatus(StrEnum):
-    """What the visible events prove about an attempt with an unknown outcome."""
+    """The status of a write attempt with an unknown outcome, based on the events read since."""
 
     LIVE = "live"
     DEAD = "dead"
@@ -224,7 +226,7 @@ class AttemptStatus(StrEnum):
 def classify_attempt(
     attempt: Attempt, views: Seq[View[Any]]
 ) -> tuple[AttemptStatus, tuple[int, ...]]:
-    """Classify an attempt with an unknown outcome, after a catch-up that did not find it.
+    """Determine whether a write with an unknown outcome can still commit, given that it was not found.
 
     The attempt can only commit at its expected version plus one. If the service's visible sequence
     has reached the attempt's, the owner of that sequence must be looked up. Otherwise, any event
@@ -242,12 +244,15 @@ def classify_attempt(
 
 
 def can_commit(attempt: Attempt, views: Seq[View[Any]]) -> bool:
-    """Return True unless a read has shown a version above one of the attempt's expected versions."""
+    """Return whether a write attempt could still commit.
+
+    It cannot once any of its aggregates has moved past the version that the attempt expects.
+    """
     return all(view.version <= guard for view, guard in zip(views, attempt.guards, strict=True))
 
 
 def next_seq(view: View[Any]) -> int:
-    """Return a client sequence above all that were folded or are known to be taken."""
+    """Return a client sequence higher than any that was read from the log or reported as taken."""
     return max(view.client_seq, view.client_seq_floor) + 1
 
 
@@ -260,12 +265,12 @@ def next_versions(attempt: Attempt) -> tuple[int, ...]:
 
 
 def is_behind(view: View[Any], version: int) -> bool:
-    """Return True if the view does not include the given version yet."""
+    """Return True if the loaded state of an aggregate is older than the given version."""
     return view.version < version
 
 
 def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
-    """Return True if a conflict reports a version above 0 although a target appeared not to exist.
+    """Return True if a version conflict reports events for an aggregate that was read as not found.
 
     The aggregate was then either written since the read, or deleted.
     """
@@ -273,7 +278,7 @@ def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> boo
 
 
 def after_write(error: LandedError) -> StepResult:
-    """Classify the error of a write.
+    """Return the step result that corresponds to a failed write's error.
 
     An error with an unknown outcome is never treated as a rejection.
     """

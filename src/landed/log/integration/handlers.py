@@ -74,7 +74,7 @@ class AggregateEvent(ReceivedEvent[T]):
 
 
 class _Body(msgspec.Struct):
-    """The payload of a receipt."""
+    """The payload under which an aggregate's event is stored in the inbox."""
 
     aggregate_id: str
     version: int
@@ -82,7 +82,10 @@ class _Body(msgspec.Struct):
 
 
 class _Cursor(msgspec.Struct):
-    """The progress in the feed, which all processes share."""
+    """The position up to which the change feed has been copied to the inbox.
+
+    All processes share it.
+    """
 
     log: tuple[UUID, int] | None = None
     """The log's id and restore epoch. None until a process has opened the log."""
@@ -100,7 +103,7 @@ class _Cursor(msgspec.Struct):
 
 
 class _Handler(NamedTuple):
-    """One function's registration for one event."""
+    """The registration of one handler function for one type of aggregate event."""
 
     function: FunctionSpec
     kind: type[Aggregate]
@@ -187,7 +190,7 @@ class AggregateHandlers:
         return register
 
     def _declare(self, registry: Registry) -> None:
-        """Add the source, its handlers and the feed follower to a registry."""
+        """Register the inbox source for aggregate events, its handlers, and the loop that reads the feed."""
         types = {one.event_type for one in self._handlers}
         add_source(
             registry,
@@ -221,7 +224,7 @@ class AggregateHandlers:
         ]
 
     def _schedule_backfills(self, db: AppConnection) -> None:
-        """Schedule the backfills of new handlers, in the transaction that subscribes them."""
+        """Schedule the delivery of past events to new handlers, in the transaction that subscribes them."""
         cursor = _decode_cursor(receipts.lock(db, SOURCE))
         for one in self._handlers:
             names = (one.name, *one.former_names)
@@ -237,7 +240,7 @@ class AggregateHandlers:
         receipts.save(db, SOURCE, _encode(cursor))
 
     async def start(self) -> None:
-        """Open the log, so that a log that cannot be followed is reported at startup."""
+        """Open the log at startup, so that a log without a change feed causes an error immediately."""
         await self._log.run_on_log(lambda log: log.info())
 
     async def is_behind(self) -> bool:
@@ -249,7 +252,10 @@ class AggregateHandlers:
         return bool(cursor.backfills) or cursor.after < info.position
 
     async def _open_cursor(self, log: Log) -> None:
-        """Fix the point from which events are handled, before this process can write one."""
+        """Store the feed position from which handlers receive events, if none is stored yet.
+
+        This runs before the process can write an event, so none of its events are skipped.
+        """
         runtime = self._runtime
         if runtime.borrowed is not None:
             return
@@ -336,7 +342,10 @@ class _FeedFollower:
         return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
 
     async def _find_fork(self, cursor: _Cursor) -> int:
-        """Return the last position of a restored log that the cursor passed before the restore."""
+        """Return the feed position to resume from after the log was restored from a backup.
+
+        This is the last entry that had already been processed before the restore.
+        """
         after = 0
         while True:
             page = await self._read_page(after)
@@ -410,15 +419,16 @@ def _find_model_check(spec: FunctionSpec) -> SchemaCheck | None:
     annotation = spec.parameters[0].annotation if len(spec.parameters) == 1 else None
     if (typing.get_origin(annotation) or annotation) not in (Any, AggregateEvent, ReceivedEvent):
         raise ConfigurationError(
-            f"{spec.name} handles an aggregate's event. Write `{spec.name}(event: AggregateEvent, "
-            f"db: {'AsyncSession' if spec.is_async else 'Session'})`."
+            f"{spec.name} handles an aggregate's event, but its parameters do not match. "
+            f"Write `{spec.name}(event: AggregateEvent, db: "
+            f"{'AsyncSession' if spec.is_async else 'Session'})`."
         )
     (model,) = typing.get_args(annotation) or (Any,)
     return None if model is Any else check_of(model)
 
 
 def _start_cursor(info: LogInfo, db: AppConnection) -> None:
-    """Set the cursor to the end of the log, unless it is already set."""
+    """Start handling events at the current end of the log, unless a position is already stored."""
     cursor = _decode_cursor(receipts.lock(db, SOURCE))
     _check_same_log(cursor, info)
     if cursor.log is None:

@@ -88,7 +88,7 @@ class AggregateFunction(OnceFunction):
 
     @property
     def is_async(self) -> bool:
-        """Always true, because callers wait for the log's event loop and not in a thread."""
+        """Always true, because the function runs on the log's event loop and needs no worker thread."""
         return True
 
     def run(
@@ -188,7 +188,10 @@ class AggregateFunction(OnceFunction):
 
 
 def _copy_data(value: Any) -> Any:
-    """Copy containers and models, so that a run does not see what a discarded run did to its arguments."""
+    """Copy the containers and models in a function's arguments.
+
+    The function may run again after a conflict, and must not see changes from its earlier run.
+    """
     if type(value) in (list, tuple, set):
         return type(value)(map(_copy_data, value))
     if type(value) is dict:
@@ -274,7 +277,7 @@ def build_aggregate_function(
 
 
 def default_log_url(engine: Engine | AsyncEngine | None) -> str | None:
-    """Return the URL of the log for an application that did not pass ``log=``.
+    """Return the default log URL for an application that did not pass ``log=``.
 
     On PostgreSQL the log is in the same database. Beside a SQLite file it is another file.
 

@@ -61,7 +61,7 @@ class SequenceOrderError(QueueError):
 
 
 class SendingFaultError(QueueError):
-    """The log returned an impossible response, which indicates a bug.
+    """The log returned a response that contradicts the protocol, which indicates a bug.
 
     Nothing was marked as synced.
     """
@@ -142,7 +142,7 @@ class QueuedEvent(NamedTuple):
 
 
 class Run(NamedTuple):
-    """Consecutive queued events of one aggregate, sent as one request."""
+    """Consecutive queued events of one aggregate, which are sent to the log as one request."""
 
     aggregate: int
     """The aggregate's row id in the queue file."""
@@ -153,17 +153,17 @@ class Run(NamedTuple):
 
     @property
     def first(self) -> int:
-        """The lowest sequence, which the log uses to detect duplicates."""
+        """The client sequence of the first event, which the log uses to detect duplicates."""
         return self.entries[0].client_seq
 
     @property
     def last(self) -> int:
-        """The highest sequence."""
+        """The client sequence of the last event."""
         return self.entries[-1].client_seq
 
 
 class ConfirmedRun(NamedTuple):
-    """The leading events of a run that are confirmed to be in the log, up to sequence ``upto``."""
+    """Confirmation that the events of a request are in the log, up to the client sequence ``upto``."""
 
     run: Run
     upto: int
@@ -205,7 +205,10 @@ class Status(NamedTuple):
 
 
 class Recovered(NamedTuple):
-    """The changes made to a queue that was restored or copied. Show them to the user."""
+    """The repairs made to a queue whose file was restored from a backup or copied.
+
+    Show them to the user.
+    """
 
     synced: tuple[int, ...]
     """The sequences of events that were already in the log."""
@@ -216,7 +219,7 @@ class Recovered(NamedTuple):
 
 
 class AggregateRepair(NamedTuple):
-    """The repair plan for one aggregate."""
+    """The changes needed to make one aggregate's queued events consistent with the log."""
 
     aggregate: int
     key: AggregateKey
@@ -239,7 +242,7 @@ def plan_repair(
     owners: Mapping[int, EventId | None],
     reported: int,
 ) -> AggregateRepair:
-    """Compare an aggregate's queued events with the log, and return a repair plan (rule Q18).
+    """Compare an aggregate's queued events with the log, and return which to mark synced or renumber.
 
     Events are matched by id, because an earlier recovery may have renumbered them.
 
@@ -249,6 +252,8 @@ def plan_repair(
     events are renumbered to preserve their order.
 
     An event that was sent but is not visible may be in trimmed history, so it needs manual review.
+
+    See rule Q18 in docs/rules.
 
     Args:
         aggregate: The aggregate's row id in the queue file.

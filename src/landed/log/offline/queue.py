@@ -162,7 +162,7 @@ class AsyncQueue:
             self.stop_thread()
 
     def stop_thread(self) -> None:
-        """Stop the worker thread without closing the store, which another queue object owns."""
+        """Stop the worker thread without closing the queue file, which another queue object owns."""
         self._thread.shutdown(wait=False)
 
     async def __aenter__(self) -> Self:

@@ -87,7 +87,9 @@ _TABLES: Final = (
 
 
 def connect_file(path: Path) -> sqlite3.Connection:
-    """Open or create a queue file for writing, with every commit flushed to disk (rule Q1).
+    """Open or create a queue file for writing, with every commit flushed to disk.
+
+    See rule Q1 in docs/rules.
 
     Raises:
         ConfigurationError: The file cannot be created or opened.
@@ -140,7 +142,7 @@ def open_to_read(path: Path) -> sqlite3.Connection:
 
 
 def prepare(connection: sqlite3.Connection, name: str, client_id: UUID | None) -> None:
-    """Create the tables and the client id in one transaction, or validate the existing ones.
+    """Create a new queue file's tables and client id in one transaction, or validate an existing file.
 
     Raises:
         IncompatibleStorageError: The file is not a queue, or has an unsupported format.
@@ -220,7 +222,7 @@ def status_of(path: str | Path) -> Status:
 
 
 def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
-    """Convert a row of ``COLUMNS`` to an event."""
+    """Convert a row of the events table to a queued event."""
     seq, event_id, event_ms, major, minor, value, iv, attempted = row
     event = EventId(UUID(bytes=event_id))
     return QueuedEvent(seq, event, event_ms, major, minor, value, iv, bool(attempted))
@@ -305,7 +307,7 @@ class QueueFile(OwnedByProcess):
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """Run a transaction that takes the write lock first, so its reads stay current."""
+        """Run the block in a transaction that takes the write lock first, so its reads cannot become stale."""
         self.raise_if_inherited("this queue")  # first, because the lock may be held across a fork
         with self._mutex:
             if self._is_closed:

@@ -64,9 +64,11 @@ class SendAction(StrEnum):
 
 
 def choose_action(error: LandedError) -> SendAction:
-    """Return the action for a failed write.
+    """Return what the sender must do after a write fails with this error.
 
-    Errors with an unknown outcome are retried (rule Q11).
+    A write with an unknown outcome is retried.
+
+    See rule Q11 in docs/rules.
     """
     match error:
         case SequenceTakenError():
@@ -100,7 +102,10 @@ class Regressed(NamedTuple):
 
 
 class NotVisible(NamedTuple):
-    """The event at the first sequence is not visible, because it was trimmed or deleted."""
+    """The log reported a client sequence as taken, but its event cannot be read.
+
+    The event may have been trimmed or deleted.
+    """
 
 
 class Contradiction(NamedTuple):
@@ -112,11 +117,16 @@ class Contradiction(NamedTuple):
 def classify_taken(
     run: Run, highest_seq: int, owners: Mapping[int, EventId | None]
 ) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
-    """Determine how much of a rejected run is already in the log (rules Q13 and Q15).
+    """Determine which events of a request are in the log, after its sequence was rejected as taken.
 
-    Another copy of this queue must have written any sequence above those ever sent, or any sequence
-    that holds a different event. An event counts as committed only if it or a later event of the
-    run is visible in ``owners``. Absence from ``owners`` proves nothing.
+    ``owners`` maps each client sequence that is readable in the log to its event id. An event
+    counts as committed only if it or a later event of the request is in ``owners``. Absence proves
+    nothing.
+
+    A sequence that this queue never sent, or that holds a different event, must have been written
+    by another copy of the queue.
+
+    See rules Q13 and Q15 in docs/rules.
     """
     if highest_seq < run.first:
         return Contradiction(highest_seq)
@@ -142,7 +152,7 @@ async def owners_of(
     last: int | None = None,
     is_all_needed: bool = False,
 ) -> dict[int, EventId | None]:
-    """Return the event id for each of a client's sequences from ``first`` to ``last``.
+    """Return the ids of the events that a client wrote with the sequences ``first`` to ``last``.
 
     A trimmed aggregate is read from its first remaining version, unless ``is_all_needed`` is set. A
     missing aggregate yields an empty result, which does not prove that the sequences are unused.
@@ -179,7 +189,7 @@ async def _owners(log: Log, read: Read) -> dict[int, EventId | None]:
 
 
 class Committed(NamedTuple):
-    """The run is committed up to sequence ``upto``."""
+    """The events of a request are committed, up to the client sequence ``upto``."""
 
     upto: int
     version: int | None
@@ -187,7 +197,7 @@ class Committed(NamedTuple):
 
 
 class RunRejected(NamedTuple):
-    """The log permanently rejected the first event of the run."""
+    """The log permanently rejected the first event of a request."""
 
     code: int
     """The protocol error code, or 0 if there is none."""
@@ -203,13 +213,13 @@ async def append_run(
     timeout_s: float,
     expected_version: int | None = ANY,
 ) -> Committed | RunRejected | Regressed | NotVisible:
-    """Append a run, or determine how much of it is already in the log.
+    """Append consecutive queued events to the log, or determine which of them are already there.
 
-    A rejected run is halved repeatedly, until its valid prefix is committed or the invalid event is
-    isolated.
+    If the log rejects the request, it is halved repeatedly, until the valid events at its start are
+    committed or the invalid event is found.
 
     Raises:
-        SendingFaultError: The log returned an impossible response, which indicates a bug.
+        SendingFaultError: The log's response contradicts the protocol, which indicates a bug.
         VersionConflictError: The aggregate is not at ``expected_version``.
         LandedError: The failure is transient or the outcome is unknown. Resend the same events.
     """
@@ -234,8 +244,8 @@ async def append_run(
         following = choose_action(error)
         if following is SendAction.FAULT:
             raise SendingFaultError(
-                "The log reported a version conflict for a write without an expected "
-                f"version: {error}. Nothing was marked as synced."
+                "The log reported a version conflict for a write without an expected version, "
+                f"which indicates a bug: {error}. Nothing was marked as synced."
             ) from error
         if following is not SendAction.BLOCK:
             raise
@@ -266,8 +276,8 @@ async def _resolve_taken(
             return Committed(upto, None)
         case Contradiction():
             raise SendingFaultError(
-                f"The log reported sequence {run.first} as taken, but its highest sequence "
-                f"is {highest}. Nothing was marked as synced."
+                f"The log's response is inconsistent. It reported client sequence {run.first} as "
+                f"taken, but its highest sequence is {highest}. Nothing was marked as synced."
             ) from error
         case verdict:
             return verdict
@@ -329,7 +339,10 @@ class Synced(NamedTuple):
 
 
 class Sender:
-    """Sends a store's events to a log. The queue runs only one sender at a time."""
+    """The task that sends a device queue's events to a log.
+
+    A queue runs only one sender at a time.
+    """
 
     def __init__(
         self,
@@ -420,10 +433,10 @@ class Sender:
         return ConfirmedRun(run, upto)
 
     def _isolate_failing_event(self, run: Run, error: LandedError) -> str:
-        """Isolate an event that keeps closing the connection, for example due to its size.
+        """Find the event that makes the server close the connection, for example due to its size.
 
-        After two disconnects, the run is sent one event at a time. Returns a description of the
-        event once it is identified, and otherwise an empty string.
+        After two disconnects, events are sent one at a time. Return a description of the event once
+        it is identified, and otherwise an empty string.
         """
         is_hung_up = isinstance(error, OutcomeUnknownError) and error.reason in _HUNG_UP
         sent = (run.aggregate, run.first) if is_hung_up else None
@@ -445,7 +458,7 @@ class Sender:
     # --- retries and recovery ---
 
     async def _pause(self, error: LandedError, about: str = "") -> None:
-        """Back off after a failure. ``connected`` ends the delay early."""
+        """Wait before retrying after a failure. A call to ``connected`` ends the wait early."""
         self._failures += 1
         self.last_error = f"{error}{about}"
         pause_s = self._policy.pause_s(self._failures, self._rng)

@@ -32,7 +32,7 @@ _FACTORY_TOKEN: Final = object()
 
 
 class Sequence:
-    """A client sequence from a durable source.
+    """A client sequence number that stays the same if the process restarts and resends the event.
 
     Create one with ``from_stream``, ``from_upstream`` or ``from_row``.
     """
@@ -63,7 +63,10 @@ class DatabaseRow(Protocol):
 
 
 async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID) -> Sequence:
-    """Return the event's sequence if it is in the log, and otherwise the client's next sequence.
+    """Return the client sequence for an event by reading the aggregate from the log.
+
+    If the event is already there, this is its sequence. Otherwise it is the client's next unused
+    one.
 
     Use this with one writer at a time. A service with several replicas needs ``SafeLoop``, which
     also checks the aggregate's version.
@@ -104,8 +107,8 @@ def allocate_sequence(sql: sqlite3.Connection, writer: str = "log") -> int:
     """
     if not sql.in_transaction:
         raise ConfigurationError(
-            "number_with_data must run in the transaction that saves the data. Begin the "
-            "transaction first."
+            "allocate_sequence() must run in the transaction that saves the data, but no "
+            "transaction is open. Begin the transaction first."
         )
     sql.execute(
         "CREATE TABLE IF NOT EXISTS landed_sequence "
@@ -284,7 +287,10 @@ async def _run_and_audit(
     identify: Callable[[Event], object],
     steps: int | None,
 ) -> dict[object, list[int]] | None:
-    """Return each event's sequences after a crash and restart, or None if no crash occurred."""
+    """Run a worker with one simulated crash, and return the sequences under which each event was written.
+
+    Return None if the worker finished before the crash point.
+    """
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=SystemClock()))
     async with log:
         start = make_state()

@@ -110,7 +110,7 @@ Block = Callable[[sqlite3.Connection, int, int, int, str], None]
 
 
 def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Block) -> Recovered:
-    """Mark committed events as synced, advance the counter, and renumber the others."""
+    """Repair a queue: mark committed events as synced, and give the others new sequence numbers."""
     sql.execute("UPDATE counter SET next_seq = max(next_seq, ?)", (repair.highest_seq + 1,))
     sql.executemany(
         "UPDATE events SET state = ? WHERE client_seq = ?", [(SYNCED, n) for n in repair.synced]
@@ -250,7 +250,10 @@ class QueueStore(QueueFile):
         entry: QueuedEvent,
         may_be_known: bool,  # positional, because Saving calls it that way
     ) -> Saved:
-        """Queue one event in an open transaction. Repeating an event id has no effect."""
+        """Queue one event in an open transaction.
+
+        An event whose id is already queued is not added again.
+        """
         self._check(entry)
         known = self._known(sql, key, entry) if may_be_known else None
         if known is not None:
@@ -305,9 +308,9 @@ class QueueStore(QueueFile):
             )
 
     def _make_room(self, sql: sqlite3.Connection, needed: int) -> None:
-        """Reserve space or raise ``QueueFullError``.
+        """Check that the queue has space for an event, or raise ``QueueFullError``.
 
-        The file is measured only when the estimate runs out.
+        Free space is estimated, and the file is measured only when that estimate is used up.
         """
         limit = self.limits.disk_bytes_max
         if self._room < needed:
@@ -325,7 +328,7 @@ class QueueStore(QueueFile):
     # --- sending ------------------------------------------------------------------------------
 
     def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
-        """Mark confirmed events as synced, and return the next run after marking it as attempted.
+        """Mark confirmed events as synced, and return the next events to send, marked as attempted.
 
         Both changes share one disk flush. Aggregates are served round-robin, starting after the row
         id ``after``.
@@ -378,7 +381,7 @@ class QueueStore(QueueFile):
         return tuple(entries)
 
     def mark_synced(self, confirmed: ConfirmedRun) -> None:
-        """Mark the confirmed events of a run as synced."""
+        """Mark the events that the log has confirmed as synced."""
         with self._transaction() as sql:
             self._mark_synced(sql, confirmed)
 
@@ -400,7 +403,10 @@ class QueueStore(QueueFile):
             self._prune(sql)
 
     def record_rejection(self, run: Run) -> None:
-        """Record that the log rejected a run. Events on their first attempt count as never sent."""
+        """Record that the log rejected a request.
+
+        Events that were being sent for the first time are marked as unsent again.
+        """
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
 
@@ -417,7 +423,10 @@ class QueueStore(QueueFile):
     # --- blocked events -----------------------------------------------------------------------
 
     def block(self, run: Run, *, code: int, reason: str) -> None:
-        """Block an aggregate because the log permanently rejected the run's first event (rule Q16)."""
+        """Stop syncing an aggregate, because the log permanently rejected its next queued event.
+
+        See rule Q16 in docs/rules.
+        """
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
             self._block(sql, run.aggregate, run.first, code, reason)
@@ -512,9 +521,11 @@ class QueueStore(QueueFile):
             return status_in(sql, self._page_bytes, self.limits.disk_bytes_max)
 
     def prune(self) -> int:
-        """Delete synced events and return their number.
+        """Delete synced events from the file and return their number.
 
-        All sequence state is retained (rule Q6).
+        The sequence counters are retained, so no sequence is reused.
+
+        See rule Q6 in docs/rules.
         """
         with self._transaction() as sql:
             return self._prune(sql)
@@ -536,7 +547,7 @@ class QueueStore(QueueFile):
 
 
 class BlockedEvent(NamedTuple):
-    """The event that blocks one aggregate's queue."""
+    """A queued event that the log permanently rejected, which stops its aggregate from syncing."""
 
     key: AggregateKey
     reason: str

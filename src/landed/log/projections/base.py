@@ -68,7 +68,7 @@ class RecordedResult(NamedTuple, Generic[S]):
 
 
 class View(NamedTuple, Generic[S]):
-    """A consistent read of one aggregate from a projection."""
+    """An aggregate's state, version and stored command result, as loaded from a projection."""
 
     key: AggregateKey
     state: S
@@ -85,13 +85,13 @@ class View(NamedTuple, Generic[S]):
 
     @property
     def own_result(self) -> RecordedResult[S] | None:
-        """The stored result, if this service wrote the request."""
+        """The stored result of the request being looked up, if this service wrote that request."""
         recorded = self.recorded
         return None if recorded is None or recorded.other_writer is not None else recorded
 
 
 class ResultEntry(NamedTuple, Generic[S]):
-    """A result to store, with its time to live."""
+    """A command result to store for retries, with its time to live."""
 
     event_id: EventId
     recorded: RecordedResult[S]
@@ -100,7 +100,10 @@ class ResultEntry(NamedTuple, Generic[S]):
 
 
 class Advance(NamedTuple, Generic[S]):
-    """An atomic update of one aggregate: the new cursor and the results of the events it passes."""
+    """An atomic update of one aggregate in a projection.
+
+    It holds the new state and version, and the results of the commands whose events were applied.
+    """
 
     key: AggregateKey
     base: int
@@ -113,7 +116,7 @@ class Advance(NamedTuple, Generic[S]):
 
 
 class Projection(Protocol[S]):
-    """A store of folded states, their cursors and recent results.
+    """A store for each aggregate's latest state and version, and for the results of recent commands.
 
     Each method is one transaction. Storage failures are raised as ``StorageError``.
     """
@@ -129,24 +132,25 @@ class Projection(Protocol[S]):
         """
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """Store an aggregate's new state and version after events from the log were applied.
+        """Store an aggregate's new state and version, with the command results in ``step.entries``.
 
-        The command results in ``step.entries`` are stored first. If one is already stored, the
-        higher version and the later expiry win. The aggregate's version never decreases.
+        An update never lowers the stored version. If a command's result is already stored, the
+        result with the higher version is retained, with the later of the two expiry times.
 
         Returns:
-            False if the stored version is below ``step.base``, because the aggregate was evicted.
-            Nothing is stored then, and the caller must read the events again.
+            False if the update does not continue from the stored version, which happens after the
+            aggregate was evicted. Nothing is stored then, and the caller must read the events again.
         """
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store the results of this service's own write, atomically for all its aggregates.
+        """Store the results of a write that this service committed, atomically for all its aggregates.
 
-        The results are always stored. A cursor moves only from ``base``, and only by one version.
+        The results are always stored. An aggregate's state is updated only if its stored version
+        equals the step's ``base``, and only by one version.
         """
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Record that all client sequences up to this one are taken."""
+        """Record that all client sequence numbers up to ``client_seq`` are used for this aggregate."""
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
         """Bind the projection to a log, and stop using any data that came from a different log.
@@ -170,7 +174,9 @@ class ExpiringResult(NamedTuple, Generic[S]):
 
 
 def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
-    """Return the remaining lifetime of a replayed event's result. It is 0 or less if expired.
+    """Return how many milliseconds to retain the result of a command that was read from the log.
+
+    The value is 0 or less if the result has expired.
 
     The age is measured from the newest known server time. It is clamped at 0, because timestamps
     can go backwards when the leader changes. The newest event counts as just written, which errs on
@@ -180,13 +186,21 @@ def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
 
 
 def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[S]:
-    """Combine two results of one request into the preferred one, with the later expiry (rule S28)."""
+    """Merge two stored results of the same request.
+
+    The result that ``choose_result`` prefers is retained, with the later of the two expiry times.
+
+    See rule S28 in docs/rules.
+    """
     expires_at_ms = max(known.expires_at_ms, fresh.expires_at_ms)
     return ExpiringResult(choose_result(known.recorded, fresh.recorded), expires_at_ms)
 
 
 def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> RecordedResult[S]:
-    """Choose between two results of one request. Prefer this service's, then the higher version."""
+    """Return the better of two stored results of the same request.
+
+    A result written by this service is preferred, and then the one with the higher version.
+    """
     is_better = (fresh.other_writer is None, fresh.version) > (
         known.other_writer is None,
         known.version,
@@ -209,7 +223,7 @@ class OwnWrites(NamedTuple):
 
 
 class Folded(NamedTuple, Generic[S]):
-    """The result of folding one page."""
+    """The aggregate state and command results obtained by applying one page of events."""
 
     step: Advance[S]
     """The update to store in the projection."""
@@ -221,7 +235,10 @@ class Folded(NamedTuple, Generic[S]):
 
 
 class VersionGap(NamedTuple):
-    """A page that does not continue from the cursor, which indicates a different history."""
+    """A page of events that does not start at the expected version.
+
+    This indicates that the log's history differs from the one that was applied so far.
+    """
 
     expected: int
     found: int
@@ -235,7 +252,9 @@ def fold_page(
     own_writes: OwnWrites,
     event_id: EventId | None,
 ) -> Folded[S] | VersionGap:
-    """Fold consecutive batches into a view, or return the version gap that prevents it.
+    """Apply consecutive event batches to an aggregate's state, and return the result.
+
+    If a version is missing, return a ``VersionGap`` instead.
 
     Args:
         view: The starting state.
@@ -293,7 +312,7 @@ def fold_page(
 
 
 def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S]) -> View[S] | None:
-    """Return the view from which to fold a trimmed aggregate.
+    """Return the starting state for rebuilding an aggregate whose older events were trimmed.
 
     Returns None if the first remaining batch does not start with a snapshot event. A snapshot does
     not record earlier requests, so never trim a request whose retry window is still open.

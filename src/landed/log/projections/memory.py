@@ -26,7 +26,10 @@ _SWEEP_MIN: Final = 64
 
 
 class _Aggregate(Generic[S]):
-    """The cursor and the results of one aggregate. They are always evicted together."""
+    """One aggregate's state, version and recent command results.
+
+    They are always evicted together.
+    """
 
     __slots__ = (
         "client_seq",
@@ -50,7 +53,7 @@ class _Aggregate(Generic[S]):
         self.sweep_at = _SWEEP_MIN
 
     def store_results(self, entries: Iterable[ResultEntry[S]], now_ms: float) -> None:
-        """Store results, and sweep expired ones whenever their number has doubled."""
+        """Store command results, and delete the expired ones whenever the number stored has doubled."""
         for event_id, recorded, life_ms in entries:
             known = self.recorded_results.get(event_id.int)
             entry = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
@@ -91,11 +94,11 @@ class MemoryProjection(Generic[S]):
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """Return a view of each key. See ``Projection.load``."""
+        """Return the stored state of each aggregate. See ``Projection.load``."""
         return tuple([self._view(key, event_id, domain) for key in keys])
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """Store the result of a fold. See ``Projection.advance``."""
+        """Store an aggregate's new state and version. See ``Projection.advance``."""
         aggregate = self._aggregates.get(step.key.packed)
         if aggregate is None:
             if step.base:
@@ -123,7 +126,7 @@ class MemoryProjection(Generic[S]):
                 aggregate.move(step)
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Record that all client sequences up to this one are taken."""
+        """Record that all client sequence numbers up to ``client_seq`` are used for this aggregate."""
         aggregate = self._aggregates.get(key.packed)
         if aggregate is not None:
             aggregate.client_seq_floor = max(aggregate.client_seq_floor, client_seq)

@@ -62,14 +62,17 @@ class FeedSource(Protocol):
     """The subset of ``Log`` that a ``TableProjection`` uses."""
 
     async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
-        """Return the changes after a position."""
+        """Return one page of the log's change feed, starting after a position."""
 
     async def info(self, *, timeout_s: float | None = None) -> LogIdentity:
         """Return the log's identity."""
 
 
 def cursor_table(metadata: MetaData) -> Table:
-    """Define the cursor table for use in your migrations. Alternatively, call ``prepare``."""
+    """Define the table that stores each projection's feed position, for use in your migrations.
+
+    Alternatively, call ``prepare`` to create it.
+    """
     return Table(
         "landed_cursors",
         metadata,
@@ -170,7 +173,10 @@ class TableProjection:
         return page.is_at_end
 
     def reset_cursor(self, connection: Connection) -> None:
-        """Delete the cursor. Call this in the transaction that empties your tables."""
+        """Delete the stored feed position, so that the projection restarts from the beginning of the log.
+
+        Call this in the transaction that empties your tables.
+        """
         connection.execute(self._cursors.delete().where(self._cursors.c.name == self._name))
 
     def _begin(self, info: LogIdentity) -> int:
@@ -202,9 +208,9 @@ class TableProjection:
         return int(found.position)
 
     def _apply_page(self, page: FeedPage, after: int) -> bool:
-        """Apply a page in one transaction.
+        """Apply one page of changes to the tables in one transaction.
 
-        The cursor is updated first, which locks out other processes.
+        The stored feed position is updated first, and its row lock blocks other processes.
         """
         cursors = self._cursors
         move = (

@@ -59,7 +59,7 @@ NOT_ALLOWED: Final = 10007
 
 
 class _Entry(msgspec.Struct, forbid_unknown_fields=True):
-    """One entry of the callers file."""
+    """One client's credential and permissions, as listed in the server's callers file."""
 
     client_id: str
     key: str | None = None
@@ -112,13 +112,13 @@ class Caller(NamedTuple):
 
     @property
     def identified(self) -> Identified:
-        """The response to the caller's ``Identify`` request."""
+        """The response that the server sends to this caller's ``Identify`` handshake."""
         level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
         return Identified(self.client_id, level)
 
 
 class Access:
-    """A server's callers, indexed by credential.
+    """The clients that may use a log server, loaded from its callers file and indexed by credential.
 
     Args:
         path: The callers file.
@@ -160,7 +160,7 @@ class Access:
         return None
 
     def by_key(self, asked: Identify) -> Caller | Failure:
-        """Return the caller that an API key or a key pair identifies, or the failure.
+        """Authenticate a client by API key or key pair, and return the caller or an error response.
 
         If both are presented, the API key gives the rights and the key pair gives the client id.
         """

@@ -68,17 +68,17 @@ class Server:
 
     @property
     def admission(self) -> Admission:
-        """The tracker of request memory."""
+        """The object that limits how much memory all requests may use."""
         return self._shared.admission
 
     @property
     def connections(self) -> int:
-        """The number of sessions, including disconnected ones with unfinished requests."""
+        """The number of client connections, including closed ones whose requests are still running."""
         return len(self._shared.sessions)
 
     @property
     def log_position(self) -> int:
-        """The position of the newest feed entry."""
+        """The position of the newest entry in the log's change feed."""
         return self._shared.engine.position
 
     @property
@@ -132,7 +132,10 @@ class Server:
                 session.finish()
 
     async def wait_stopped(self) -> None:
-        """Wait until the engine has stopped and no requests can be served (rule C7)."""
+        """Wait until the engine has stopped and no requests can be served.
+
+        See rule C7 in docs/rules.
+        """
         await self._stopped.wait()
 
     async def close(self, grace_s: float | None = None) -> None:
@@ -190,7 +193,10 @@ class Server:
         self._empty.set()
 
     def _engine_stopped(self) -> None:
-        """Abort all connections without a response, because pending outcomes are unknown."""
+        """Abort all connections when the storage engine stops.
+
+        No responses are sent, because the outcomes of pending requests are unknown.
+        """
         if self._stopped.is_set():
             return
         self._stopped.set()

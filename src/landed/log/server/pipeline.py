@@ -45,7 +45,10 @@ from landed.log.storage.listing import list_page
 
 
 def _identified(identify: Identify) -> Identified | Failure:
-    """Handle ``Identify`` on a server without access control, verifying any RSA proof."""
+    """Respond to the ``Identify`` handshake on a server without access control.
+
+    An RSA signature in the request is still verified.
+    """
     if None in (identify.public_key, identify.nonce, identify.signature):
         return Identified()
     public = verify_proof(identify, now_ms())
@@ -57,7 +60,10 @@ def dispatch(
     engine: Engine,
     done: Callable[[WireResponse | Failure], None],
 ) -> None:
-    """Start a request. ``done`` receives the response, immediately or later."""
+    """Start executing a request.
+
+    The callback ``done`` receives the response, immediately or later.
+    """
     if isinstance(request, Identify):
         done(_identified(request))
     elif isinstance(request, Probe):
@@ -103,7 +109,10 @@ class PipelinedRequest(Struct, eq=False):
     response: WireResponse | Failure | None = None
 
     def done(self, response: WireResponse | Failure) -> None:
-        """Set the response. Later calls, such as from an interrupted feed request, are ignored."""
+        """Set the response.
+
+        Only the first call has an effect, because a long poll can be ended early.
+        """
         if self.response is None:
             self.response = response
             line = self.pipeline
@@ -198,16 +207,16 @@ class RequestPipeline:
 
     @property
     def is_settled(self) -> bool:
-        """Whether all requests are complete and their responses taken."""
+        """Whether all requests have finished and their responses have been collected for sending."""
         return not self.exchanges and self._held is None
 
     @property
     def may_advance(self) -> bool:
-        """Whether there is received input that has not been started."""
+        """Whether there are received bytes that have not been processed as requests yet."""
         return self.undecoded > 0 or self._held is not None
 
     def know(self, caller: Caller) -> None:
-        """Set the authenticated caller and allow full-size requests."""
+        """Record the authenticated caller, and lift the request size limit for unauthenticated clients."""
         self.caller = caller
         if self._shared.shares is not None:
             self.share = self._shared.shares.of(caller)
@@ -245,7 +254,7 @@ class RequestPipeline:
         return taken
 
     def _take_plain_writes(self, room: int) -> int:
-        """Start consecutive single-event writes and return their number."""
+        """Start the consecutive single-event write requests in the input buffer, and return their number."""
         shared, caller = self._shared, self.caller
         if caller is not None:
             room = min(room, ceil((TURN_S - self.owed_s) / REQUEST_S))
@@ -267,7 +276,10 @@ class RequestPipeline:
         return len(writes)
 
     def _take_one(self) -> int:
-        """Start the next request, or hold it until it can run alone. Return 0 if there is none."""
+        """Start the next buffered request, and return the number of requests decoded (0 or 1).
+
+        A request that must not run concurrently with others waits until they finish.
+        """
         shared, received = self._shared, self._wire.next_request()
         if received is NEED_DATA:
             return 0
@@ -295,14 +307,14 @@ class RequestPipeline:
         return 1
 
     def _begin(self, received: Received | ReceivedPlain) -> PipelinedRequest:
-        """Reserve the request's place in the response order."""
+        """Add a request to the response queue, so that responses are sent in request order."""
         exchange = PipelinedRequest(self, received)
         self.exchanges.append(exchange)
         self.running += 1
         return exchange
 
     def on_unknown_outcome(self) -> None:
-        """After an unknown outcome, notify the server if the engine has stopped."""
+        """Notify the server if a request's unknown outcome has stopped the storage engine."""
         if self._shared.engine.is_stopped:
             self._shared.on_engine_stopped()
 
@@ -369,7 +381,7 @@ class RequestPipeline:
         return found
 
     def _start(self, received: Received) -> None:
-        """Start a request that runs alone."""
+        """Start a request that must not run concurrently with others on this connection."""
         request, _correlation, operation, size, _version = received
         shared = self._shared
         if self.is_detached and operation not in MUTATIONS:
@@ -410,7 +422,9 @@ class RequestPipeline:
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
     ) -> Callable[[WireResponse | Failure], None]:
-        """Return a callback that charges the request's elapsed time beyond the estimate ``owed_s``.
+        """Return a completion callback that charges a request's duration to the caller's time budget.
+
+        Only the time beyond the estimate ``owed_s`` is added.
 
         The cost of a read cannot be estimated from the size of the request or the response.
         """
@@ -450,7 +464,7 @@ class RequestPipeline:
 
 
 def _cost_s(received: Received) -> float:
-    """Estimate a request's processing time in seconds from its events, parts and bytes."""
+    """Estimate a request's processing time in seconds from its size and its event and aggregate counts."""
     request, size = received.request, received.size
     parts = request.parts if isinstance(request, Write) else ()
     events = sum(len(part.events) for part in parts)

@@ -134,7 +134,7 @@ class Handshakes:
 
 
 async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket) -> None:
-    """Wait for the client's first byte, because TLS setup costs 300 KB and 0.5 ms."""
+    """Wait for the client's first byte before starting TLS, whose setup costs 300 KB and 0.5 ms."""
     connection.setblocking(False)
     spoken = asyncio.Event()
     loop.add_reader(connection, spoken.set)
@@ -164,7 +164,7 @@ READ_AHEAD_BYTES: Final = 256 * 1024
 
 
 class SessionPhase(Enum):
-    """The state of a session."""
+    """The lifecycle state of a client connection."""
 
     OPEN = auto()
     """Requests are accepted."""
@@ -264,7 +264,10 @@ class Session(asyncio.BufferedProtocol):
         self._schedule_flush()
 
     def connection_lost(self, _error: Exception | None) -> None:
-        """Detach from the socket. Fully received requests are still executed (rule W20)."""
+        """Detach from the socket. Fully received requests are still executed.
+
+        See rule W20 in docs/rules.
+        """
         self._transport = None
         if self._phase is SessionPhase.GONE:
             return
@@ -315,7 +318,7 @@ class Session(asyncio.BufferedProtocol):
             self._schedule_flush()
 
     def sweep(self, now: float) -> None:
-        """Close the connection if its send, drain or idle timeout has expired."""
+        """Close the connection if it has been idle, blocked on sending or shutting down for too long."""
         transport, limits = self._transport, self._shared.limits
         if transport is None:
             return
@@ -424,7 +427,10 @@ class Session(asyncio.BufferedProtocol):
             self._transport.pause_reading()
 
     def _charge(self) -> None:
-        """Charge the caller for the started requests, and yield to others if they were costly."""
+        """Charge the started requests to the caller's time budget.
+
+        If they were expensive, let other connections run first.
+        """
         line = self._pipeline
         cost_s, line.owed_s = line.owed_s, 0.0
         share = line.share
@@ -473,7 +479,7 @@ class Session(asyncio.BufferedProtocol):
         self._transport.resume_reading()
 
     def _settle(self) -> None:
-        """Resume reading, or advance to the next phase once all requests are complete."""
+        """Resume reading from the socket, or continue closing it once all requests are complete."""
         if self._phase is SessionPhase.OPEN:
             self._resume_if_possible()
         elif not self._pipeline.is_settled or self._is_choked:

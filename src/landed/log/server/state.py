@@ -53,7 +53,7 @@ class Counters:
 
 
 class PausedReader(Protocol):
-    """A connection that can be paused by the memory limit."""
+    """A connection whose reading can be paused while the server's memory limit is exceeded."""
 
     def make_room(self) -> None:
         """Resume reading."""
@@ -88,11 +88,11 @@ class Admission:
         return len(self._waiting)
 
     def arrived(self, size: int) -> None:
-        """Count bytes read from a socket."""
+        """Count bytes that were read from a socket toward the memory limit."""
         self.held += size
 
     def started(self, size: int) -> None:
-        """Record that ``size`` bytes now belong to a running request."""
+        """Record that ``size`` buffered bytes were decoded into a request that is now running."""
         self._running += size
 
     def finished(self, size: int) -> None:
@@ -107,7 +107,10 @@ class Admission:
         self._wake()
 
     def must_wait(self, reader: PausedReader) -> bool:
-        """Return whether a reader must pause until its ``make_room`` is called."""
+        """Return whether a connection must stop reading because of the memory limit.
+
+        Its ``make_room`` method is called when it may continue.
+        """
         if self.held <= self._bytes_max or reader is self._favoured:
             return False
         if self._favoured is None and not self._running:
@@ -117,7 +120,11 @@ class Admission:
         return True
 
     def leave(self, reader: PausedReader) -> None:
-        """Remove a reader that finished its request or closed, and favor the next one."""
+        """Stop tracking a connection that has read its whole request or has closed.
+
+        If it was the one allowed to read above the memory limit, another connection takes its
+        place.
+        """
         self._waiting.pop(reader, None)
         if reader is self._favoured:
             self._favoured = None
@@ -150,7 +157,7 @@ _NEVER: Final = float("-inf")
 
 
 class Throttled(Protocol):
-    """A connection that can be throttled."""
+    """A connection that can be paused when its caller has used up its budget of server time."""
 
     def resume(self) -> None:
         """Resume processing requests."""
@@ -160,14 +167,14 @@ class Throttled(Protocol):
 
 
 class _Contention:
-    """A detector of contention between shares."""
+    """A detector of whether several callers or organizations are competing for server time."""
 
     def __init__(self) -> None:
         self._last: Share | None = None
         self._changed_at = _NEVER
 
     def has_others(self, share: Share, now: float) -> bool:
-        """Record that ``share`` is being served, and return whether another one was recently."""
+        """Record activity for one time budget, and return whether another budget was recently active."""
         if share is not self._last:
             self._changed_at = _NEVER if self._last is None else now
             self._last = share
@@ -175,7 +182,7 @@ class _Contention:
 
 
 class Shares:
-    """The shares of all callers of a server."""
+    """The server time budgets of all callers and organizations."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -183,7 +190,7 @@ class Shares:
         self._shares: dict[object, Share] = {}
 
     def of(self, caller: Caller) -> Share:
-        """Return the caller's share, whose parent is its organization's share."""
+        """Return the caller's time budget, which is nested in the budget of its organization."""
         share = self._shares.get(caller.proof)
         if share is None:
             key = caller.organisation or caller.name
@@ -193,12 +200,12 @@ class Shares:
         return share
 
     def largest(self) -> Share | None:
-        """Return the share with the most connections."""
+        """Return the time budget of the caller or organization that has the most connections."""
         return max(self._shares.values(), key=lambda share: len(share.connections), default=None)
 
 
 class Share:
-    """The time budget and connections of one caller or organization.
+    """The budget of server time for one caller or organization, and the connections that share it.
 
     Args:
         loop: The event loop.
@@ -224,29 +231,29 @@ class Share:
         self.connections: dict[Throttled, None] = {}
 
     def join(self, connection: Throttled) -> None:
-        """Add a connection to this share and its parent."""
+        """Add a connection to this time budget and to the organization's budget."""
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
     def leave(self, connection: Throttled) -> None:
-        """Remove a connection from this share and its parent."""
+        """Remove a connection from this time budget and from the organization's budget."""
         self.connections.pop(connection, None)
         if self._above is not None:
             self._above.leave(connection)
 
     def charge(self, cost_s: float) -> None:
-        """Charge seconds of server time to this share and its parent."""
+        """Deduct seconds of server time from this budget and from the organization's budget."""
         self._free_at = max(self._free_at, self._loop.time()) + cost_s
         if self._above is not None:
             self._above.charge(cost_s)
 
     def must_wait(self) -> bool:
-        """Return whether a new request must wait."""
+        """Return whether a new request must wait because the time budget is used up."""
         return bool(self._waiting) or self._waits_s() > AHEAD_S
 
     def wait(self, connection: Throttled) -> None:
-        """Queue a connection. Its ``resume`` is called when the budget allows."""
+        """Pause a connection until the time budget allows more requests, then call its ``resume``."""
         self._waiting[connection] = None
         if self._timer is None:
             self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)
@@ -296,7 +303,7 @@ _KINDS: Final = {
 
 
 class _Entry(NamedTuple):
-    """A feed entry without its events, which a backlog must not hold in memory."""
+    """A change feed entry without its events, which would use too much memory while queued."""
 
     position: int
     key: AggregateKey
@@ -305,7 +312,10 @@ class _Entry(NamedTuple):
 
 
 class Watcher:
-    """One subscription. ``on_ready`` is called when ``take`` has a notification."""
+    """One client's subscription to changes.
+
+    ``on_ready`` is called when a notification is ready to send.
+    """
 
     def __init__(
         self,
@@ -350,7 +360,10 @@ class Watcher:
             self._record_change(Change(key, ChangeKind.WRITTEN, min(first, version), version))
 
     def take(self) -> Changes | None:
-        """Return the changes that are due, an empty keep-alive, or ``None``."""
+        """Return the next notification for the client, or ``None`` if none is due.
+
+        A notification without changes serves as a keep-alive.
+        """
         if not self._is_due:
             return None
         self._is_due, self.notified_at = False, self._loop.time()
@@ -361,7 +374,7 @@ class Watcher:
         return changes
 
     def speak(self) -> None:
-        """Make a notification due now, even if there are no changes."""
+        """Schedule an immediate notification to the client, even if there are no changes."""
         self._timer = None
         if not self._is_due:
             self._is_due = True
@@ -385,7 +398,10 @@ class Watcher:
 
 
 class _Owner:
-    """The watches of one caller or address. Delivering to them is charged to its share."""
+    """The subscriptions of one caller or IP address.
+
+    The time spent notifying them is charged to that caller's time budget.
+    """
 
     def __init__(self, name: str, share: Share) -> None:
         self.name = name
@@ -394,20 +410,20 @@ class _Owner:
         self._backlog: deque[tuple[_Entry, dict[Watcher, None]]] = deque()
 
     def enqueue(self, entry: _Entry, watchers: dict[Watcher, None]) -> None:
-        """Queue a change for the watches that it may match."""
+        """Queue a change for delivery to the subscriptions that it may match."""
         self._backlog.append((entry, watchers))
         if len(self._backlog) > BACKLOG_MAX:
             self.finish()
 
     def deliver(self) -> None:
-        """Deliver the backlog now, or when the share has time again."""
+        """Deliver the queued changes now, or as soon as the caller's time budget allows."""
         if self._share.must_wait():
             self._share.wait(self)
         else:
             self.resume()
 
     def resume(self) -> None:
-        """Deliver one slice of the backlog and charge the share for it."""
+        """Deliver some of the queued changes, and charge the time to the caller's budget."""
         cost_s = 0.0
         notified: set[Watcher] = set()
         while self._backlog and cost_s < SLICE_S:
@@ -422,14 +438,14 @@ class _Owner:
             self._share.wait(self)
 
     def finish(self) -> None:
-        """Discard the backlog and mark all watches for disconnection."""
+        """Discard the queued changes, and mark all subscriptions for disconnection."""
         self._backlog.clear()
         for watcher in self.watchers:
             watcher.is_overrun = True
 
 
 class Watches:
-    """A server's subscriptions, which share one feed reader."""
+    """All change subscriptions of a server. They share one reader of the change feed."""
 
     def __init__(
         self, engine: Engine, loop: asyncio.AbstractEventLoop, unfiltered_max: int
@@ -447,7 +463,7 @@ class Watches:
         self._names = 0
 
     def has_room(self, wanted: WatchChanges, owner_name: str) -> bool:
-        """Return whether the caller or address ``owner_name`` may start this watch."""
+        """Return whether the subscription limits allow the caller or IP address to add this subscription."""
         if wanted.ids is None and (owner := self._owners.get(owner_name)) is not None:
             unfiltered = self._by_id.get(None, {}).get(owner, ())
             if len(unfiltered) >= self._unfiltered_max:
@@ -461,7 +477,7 @@ class Watches:
         owner_name: str,
         share: Share | None,
     ) -> Watcher:
-        """Start a watch at the current position.
+        """Start a subscription at the current end of the change feed.
 
         Args:
             owner_name: The caller, or the client's address if callers are not authenticated.
@@ -546,7 +562,7 @@ CROWDED_RECEIVE_BYTES: Final = 4 * 1024
 
 
 class Served(Protocol):
-    """The session interface used by the server. See ``Session`` for details."""
+    """The methods that the server calls on a client connection. ``Session`` implements them."""
 
     @property
     def unsent_bytes(self) -> int:
@@ -560,7 +576,7 @@ class Served(Protocol):
         """Send all ready responses."""
 
     def sweep(self, now: float) -> None:
-        """Enforce timeouts."""
+        """Close the connection if one of its timeouts has expired."""
 
     def finish(self) -> None:
         """Close the connection gracefully."""
@@ -573,7 +589,7 @@ class Served(Protocol):
 
 
 class Shared:
-    """The engine, limits, counters and session registry of a server.
+    """The state that all connections of a server share, such as the engine, limits and counters.
 
     All sessions share one receive buffer and copy out of it immediately. Separate buffers for 4,096
     connections would take a gigabyte.
@@ -635,10 +651,10 @@ class Shared:
             self.on_empty()
 
     def make_room(self) -> bool:
-        """Evict one connection, and return whether there was one to evict.
+        """Close one connection to make room for a new one, and return whether that was possible.
 
-        The oldest silent connection goes first. Otherwise, a caller that holds more than half of
-        the connection limit loses one.
+        The oldest connection that has not sent a request is chosen first. Otherwise, a caller that
+        holds more than half of the connection limit loses one.
         """
         if self.silent:
             silent = next(iter(self.silent))
@@ -654,13 +670,16 @@ class Shared:
         return True
 
     def schedule_flush(self, session: Served) -> None:
-        """Flush a session in the next event loop iteration."""
+        """Send a connection's ready responses in the next event loop iteration."""
         if not self._scheduled:
             self._loop.call_soon(self._flush)
         self._scheduled.append(session)
 
     def relieve(self) -> None:
-        """Disconnect the longest-blocked clients while unsent responses exceed the memory limit."""
+        """Disconnect clients that are not reading while unsent responses exceed the memory limit.
+
+        The clients that have been blocked the longest are disconnected first.
+        """
         while sum(session.unsent_bytes for session in self.choked) > self.limits.admitted_bytes_max:
             next(iter(self.choked)).drop_slow(
                 "unsent responses across all connections exceed the limit"

@@ -383,7 +383,10 @@ class PostgresProjection(Generic[S]):
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """Return a view of each key. All views are empty until ``bind_log`` has been called."""
+        """Return the stored state of each aggregate.
+
+        Until ``bind_log`` is called, every aggregate has its initial state.
+        """
         if self._fold is None:
             return tuple([View(key, domain.initial(key), 0, 0, 0, 0, None) for key in keys])
         rows = await self._execute(
@@ -394,7 +397,7 @@ class PostgresProjection(Generic[S]):
         return tuple([self._view(key, row, domain) for key, row in zip(keys, rows, strict=True)])
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """Store the result of a fold. See ``Projection.advance``."""
+        """Store an aggregate's new state and version. See ``Projection.advance``."""
         ((is_taken, _),) = await self._execute(ADVANCE, self._steps([step]))
         return bool(is_taken)
 
@@ -403,7 +406,7 @@ class PostgresProjection(Generic[S]):
         await self._execute(RECORD, self._steps(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Record that all client sequences up to this one are taken."""
+        """Record that all client sequence numbers up to ``client_seq`` are used for this aggregate."""
         await self._execute(
             RAISE_FLOOR,
             {
@@ -466,9 +469,9 @@ class PostgresProjection(Generic[S]):
                 self._on_event("projection.not_swept", {"error": str(e)})
 
     async def _find_fold(self) -> None:
-        """Look up the fold for the current log.
+        """Look up the id under which this projection's rows for the current log are stored.
 
-        The result is discarded if the log changed meanwhile.
+        The id is discarded if the projection was bound to another log in the meantime.
         """
         log = self._log
         if log is None:
@@ -545,7 +548,7 @@ class PostgresProjection(Generic[S]):
             ) from None
 
     def _steps(self, steps: Sequence[Advance[S]]) -> dict[str, object]:
-        """Return the statement parameters for the updates, as parallel arrays."""
+        """Convert aggregate updates to SQL parameters, with one array per column."""
         entries = [(step.key, entry) for step in steps for entry in step.entries]
         return {
             **_keys([step.key for step in steps]),
@@ -568,7 +571,10 @@ class PostgresProjection(Generic[S]):
         }
 
     def _prepare(self, connection: psycopg.Connection[Any]) -> None:
-        """Migrate the tables and check that all replicas have the same configuration (rule S29)."""
+        """Migrate the tables and check that all replicas have the same configuration.
+
+        See rule S29 in docs/rules.
+        """
         checks.check_server(checks.query_settings(connection))
         migrate(connection, PART, STEPS)
         checks.check_privileges(connection, RIGHTS)
@@ -609,7 +615,7 @@ def connect(url: str, *, size: int = SIZE) -> Connections:
 
 
 def rebuild(url: str, name: str) -> int:
-    """Start a new, empty build of each fold of a projection, and return their number.
+    """Make a projection rebuild its states from the log, and return the number of state sets reset.
 
     Running replicas switch to the new build within seconds. Both builds are correct, and unexpired
     results are restored by folding.
@@ -661,10 +667,10 @@ def _differences(found: Mapping[str, object], wanted: Mapping[str, object]) -> s
 
 
 def _digest_type(state_type: type[Any]) -> str:
-    """Return a digest of a type's fields that is the same in every process.
+    """Return a digest of a state type's fields that is the same in every process.
 
-    Each digest has its own fold. A release that changes the type therefore rebuilds its states from
-    the log, while replicas of the previous release keep using theirs.
+    States are stored separately for each digest. A release that changes the type therefore rebuilds
+    its states from the log, while replicas of the previous release keep using theirs.
     """
     seen: list[object] = []
 
