@@ -56,10 +56,10 @@ class VersionConflictError(LogRejectedError):
 
 
 class SequenceTakenError(LogRejectedError):
-    """The client sequence was already used (code 2002).
+    """The client already used this sequence number on this aggregate (code 2002).
 
-    This does not prove that your write succeeded. Read the event with that sequence to see which
-    request wrote it. ``highest_seq`` is ``None`` if the node did not report it.
+    This does not prove that your write succeeded. Read the event with that sequence number to see
+    which request wrote it. ``highest_seq`` is ``None`` if the node did not report it.
     """
 
     retry_action = RetryAction.ASK_OWNER
@@ -81,7 +81,7 @@ class SequenceTakenError(LogRejectedError):
 
 
 class SequenceInFlightError(LogRejectedError):
-    """A write with this sequence or a higher one is accepted but not yet durable (2013)."""
+    """A write with this or a higher client sequence number is still being committed (code 2013)."""
 
     retry_action = RetryAction.HOLD
     code = 2013
@@ -103,7 +103,10 @@ class SequenceInFlightError(LogRejectedError):
 
 
 class TrimmedError(LogRejectedError):
-    """The requested version was trimmed (code 1000). Read again from ``first_version``."""
+    """The requested version was removed by a trim (code 1000).
+
+    Read again from ``first_version``, the oldest version that remains.
+    """
 
     retry_action = RetryAction.REREAD
     code = 1000
@@ -139,7 +142,7 @@ class InvalidWriteError(LogRejectedError):
 
 
 class MalformedWriteError(InvalidWriteError):
-    """The request has no aggregates, or a part has no events. Nothing was sent."""
+    """The write names no aggregates, or has no events for one of them. Nothing was sent."""
 
     outcome = Outcome.NOT_SENT
 
@@ -173,7 +176,10 @@ class NotLeaderError(LogRejectedError):
 
 
 class NoFeedError(LogRejectedError):
-    """The node does not support the feed extension. Read each aggregate separately instead."""
+    """The server cannot list changes across all aggregates (the feed).
+
+    Read each aggregate separately instead.
+    """
 
 
 class NodeFailedError(LogRejectedError):

@@ -30,7 +30,7 @@ def dashed_uuid(text: str) -> UUID | None:
 
 
 def _uuid(packed: bytes) -> UUID:
-    """Return ``UUID(bytes=packed)``, about twice as fast."""
+    """Return the same as ``UUID(bytes=packed)``, but about twice as fast."""
     made = _new(UUID)
     _set(made, "int", int.from_bytes(packed))
     _set(made, "is_safe", _UNKNOWN)
@@ -40,8 +40,9 @@ def _uuid(packed: bytes) -> UUID:
 class AggregateKey:
     """An aggregate's key: the UUIDs of its organization, type and instance.
 
-    Any 128-bit value is valid in each part, including zero (rule G1). The key is stored as 48
-    bytes, because it is hashed, compared and serialized far more often than its parts are read.
+    Any 128-bit value is valid in each part, including zero. The key is stored as 48 bytes, because
+    it is hashed, compared and serialized far more often than its parts are read. See rule G1 in
+    docs/rules.
     """
 
     __slots__ = ("packed",)
@@ -54,7 +55,7 @@ class AggregateKey:
 
     @classmethod
     def from_packed(cls, packed: bytes) -> AggregateKey:
-        """Build a key from its packed form.
+        """Build a key from 48 bytes: the organization, type and instance UUIDs, concatenated.
 
         Raises:
             ValueError: ``packed`` is not 48 bytes long.

@@ -15,10 +15,11 @@ from landed.log.model.types import U64, AggregateMissing, Batch, Details, Event,
 
 
 class ReadFilters(NamedTuple):
-    """Filters for a read. All must match, and all bounds are inclusive (rule R5).
+    """Filters for a read. All must match, and all bounds are inclusive.
 
     Version, client, user and server time filter whole batches. Type, event time, ``event_seq`` and
-    ``client_seq`` filter individual events. Fields are in protocol order.
+    ``client_seq`` filter individual events. Fields are in protocol order. See rule R5 in
+    docs/rules.
     """
 
     from_version: U64 = 1
@@ -82,7 +83,10 @@ def has_event_conditions(filters: ReadFilters) -> bool:
 
 
 def selects_event(filters: ReadFilters, event: Event) -> bool:
-    """Return whether an event matches the event filters (rule R6)."""
+    """Return whether an event matches the event filters.
+
+    See rule R6 in docs/rules.
+    """
     if filters.include_types and event.type_major not in filters.include_types:
         return False
     return (
@@ -107,7 +111,10 @@ def _within(value: int, low: int | None, high: int | None) -> bool:
 
 
 def build_details(key: AggregateKey, head: Head) -> Details | AggregateMissing:
-    """Build the response to ``GetDetails`` from a committed head (rules N1, N3)."""
+    """Build the response to ``GetDetails`` from an aggregate's committed version and status.
+
+    See rules N1 and N3 in docs/rules.
+    """
     if head.lifecycle is Lifecycle.NEVER:
         return AggregateMissing(key)
     is_deleted = head.lifecycle is Lifecycle.DELETED
@@ -150,13 +157,16 @@ class Part(NamedTuple):
 
     @property
     def only_expects(self) -> bool:
-        """Whether the part is a guard that only checks the version."""
+        """Whether this part only checks the aggregate's version and appends no events."""
         is_guard = self.expected_version is not None
         return is_guard and not (self.events or self.allow_create or self.enforce_sequence)
 
 
 class Write(NamedTuple):
-    """An atomic write request. Either all parts are appended or none (rule M1)."""
+    """An atomic write request. Either all parts are appended or none.
+
+    See rule M1 in docs/rules.
+    """
 
     client_id: ClientId
     parts: tuple[Part, ...]
@@ -185,7 +195,7 @@ PlainEvent = tuple[int, int, EventId | bytes | None, int, int, int, bytes, bytes
 
 
 class PlainWrite(Struct, frozen=True, gc=False):
-    """A compact form of the most common write: one event with an enforced sequence.
+    """A compact form of the most common write: one event, deduplicated by client sequence number.
 
     It is equivalent to ``as_write()``, which takes longer to build than to validate.
     """
@@ -213,7 +223,10 @@ class PlainWrite(Struct, frozen=True, gc=False):
 
 
 class Trim(NamedTuple):
-    """Request to make an aggregate's versions below ``keep_from`` unreadable (rule T1)."""
+    """Request to make an aggregate's versions below ``keep_from`` unreadable.
+
+    See rule T1 in docs/rules.
+    """
 
     key: AggregateKey
     keep_from: U64

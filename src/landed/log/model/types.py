@@ -23,8 +23,8 @@ Iv = Annotated[bytes, Meta(min_length=12, max_length=12)]
 class Event(NamedTuple):
     """An immutable event in the log. Fields are in protocol order.
 
-    The writer sets every field except ``event_seq``, which the log overwrites (rule W11). This is a
-    named tuple because a page can hold 100,000 events.
+    The writer sets every field except ``event_seq``, which the log overwrites. This is a named
+    tuple because a page can hold 100,000 events. See rule W11 in docs/rules.
     """
 
     client_seq: U64
@@ -248,7 +248,7 @@ class FeedPage(NamedTuple):
 
 @_distinct_type
 class NoEvents(NamedTuple):
-    """Rejection of a write that has a part without events."""
+    """Rejection of a write that has no events for one of its aggregates."""
 
     key: AggregateKey | None
 
@@ -263,9 +263,9 @@ class ReservedType(NamedTuple):
 
 @_distinct_type
 class SequenceTaken(NamedTuple):
-    """Rejection of a client sequence at or below the highest durable one.
+    """Rejection of a write whose client sequence number is not above the highest one committed.
 
-    The earlier write may be a different request (rule I12).
+    The earlier write may be a different request. See rule I12 in docs/rules.
     """
 
     key: AggregateKey | None
@@ -275,7 +275,10 @@ class SequenceTaken(NamedTuple):
 
 @_distinct_type
 class SequenceInFlight(NamedTuple):
-    """Rejection of a client sequence at or below one that is not yet durable (rule I9)."""
+    """Rejection of a write while the same or a higher client sequence number is being committed.
+
+    See rule I9 in docs/rules.
+    """
 
     key: AggregateKey | None
     highest_seq: int | None

@@ -37,10 +37,13 @@ from landed.log.model.types import (
 
 
 class KnownState(Protocol):
-    """The state produced by all accepted changes, durable or not (rule W9)."""
+    """The state that requests are validated against, including changes not yet committed.
+
+    See rule W9 in docs/rules.
+    """
 
     def head(self, key: AggregateKey) -> Head:
-        """Return the aggregate's head, or ``NEVER`` if it was never written."""
+        """Return the aggregate's version and status, or ``NEVER`` if it was never written."""
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
         """Return the client's highest committed sequence for the aggregate, or 0."""
@@ -67,7 +70,7 @@ def validate_write(
 ) -> AdmittedChanges | Rejection:
     """Validate a write and return its changes, or the rejection of the first invalid part.
 
-    All parts are validated before any is appended (rules M1, M3).
+    All parts are validated before any is appended. See rules M1 and M3 in docs/rules.
 
     Args:
         write: One or more parts, each for a different aggregate.
@@ -117,12 +120,13 @@ def check_version_and_sequence(
 ) -> Rejection | None:
     """Check a part's expected version and client sequence. Return a rejection or ``None``.
 
-    The arguments are plain integers so that single-event writes can call this directly.
+    The arguments are plain integers so that single-event writes can call this directly. See rules
+    W5 and W6 in docs/rules.
 
     Args:
         key: The aggregate, reported in the rejection.
-        expected_version: The version the writer expects, or ``None`` for any (rule W5).
-        version: The current version, or the version at deletion (rule W6).
+        expected_version: The version the writer expects, or ``None`` for any.
+        version: The current version, or the version at deletion.
         lowest: The part's lowest client sequence.
         highest: The part's highest client sequence.
         taken: The writer's highest durable sequence (0 if none). ``None`` skips the check.
@@ -152,7 +156,8 @@ def validate_delete(
 ) -> AdmittedChanges | Rejection:
     """Validate an atomic delete and return its changes or a rejection.
 
-    A missing aggregate takes precedence over a version conflict in any part (rule D2).
+    A missing aggregate takes precedence over a version conflict in any part. See rule D2 in
+    docs/rules.
     """
     for part in delete.parts:
         if state.head(part.key).lifecycle is not Lifecycle.LIVE:
@@ -178,7 +183,10 @@ def validate_delete(
 
 
 def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
-    """Validate a trim and return its change or a rejection (rules T1, T3)."""
+    """Validate a trim and return its change or a rejection.
+
+    See rules T1 and T3 in docs/rules.
+    """
     head = state.head(trim.key)
     if head.lifecycle is not Lifecycle.LIVE:
         return AggregateMissing(trim.key)
@@ -199,7 +207,10 @@ def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChan
 def _with_others(
     rejection: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
 ) -> Rejection:
-    """Add the conflicts of all other parts, so the writer catches up in one step (rule M10)."""
+    """Extend a version conflict with those of the request's other aggregates.
+
+    The client can then catch up on all of them before it retries. See rule M10 in docs/rules.
+    """
     if not isinstance(rejection, VersionConflict) or len(parts) == 1:
         return rejection
     others = [
@@ -211,7 +222,10 @@ def _with_others(
 
 
 def _check_form(write: Write) -> Rejection | None:
-    """Run the checks that do not depend on stored state (rule W2)."""
+    """Run the checks that do not depend on stored state.
+
+    See rule W2 in docs/rules.
+    """
     is_empty = True
     for part in write.parts:
         if part.events:
@@ -225,7 +239,10 @@ def _check_form(write: Write) -> Rejection | None:
 
 
 def _check_existence(part: Part, head: Head) -> Rejection | None:
-    """Reject a write to a missing or deleted aggregate unless it may be created (rule W4)."""
+    """Reject a write to a missing or deleted aggregate unless it may be created.
+
+    See rule W4 in docs/rules.
+    """
     if head.lifecycle is Lifecycle.LIVE:
         return None
     if not part.events:
@@ -237,7 +254,10 @@ def _check_existence(part: Part, head: Head) -> Rejection | None:
 
 
 def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
-    """Return the lowest and highest client sequence of the events (rule I6)."""
+    """Return the lowest and highest client sequence of the events.
+
+    See rule I6 in docs/rules.
+    """
     if len(events) == 1:  # fast path for most writes, saves 2 microseconds
         return events[0].client_seq, events[0].client_seq
     seqs = [event.client_seq for event in events]
@@ -245,7 +265,10 @@ def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
 
 
 def _appended(head: Head, part: Part, write: Write, now_ms: int) -> Head:
-    """Return the head after appending one batch (rule W10)."""
+    """Return an aggregate's version and status after one batch of events is appended.
+
+    See rule W10 in docs/rules.
+    """
     version, event_seq = head.version + 1, head.event_seq + len(part.events)
     generation, first_version = head.generation, head.first_version
     if head.lifecycle is not Lifecycle.LIVE:
@@ -263,19 +286,20 @@ _ID_BYTES: Final = 16
 
 
 def shard_of(key: AggregateKey, limits: Limits) -> int:
-    """Return the key's 0-based shard, which is its routing ID modulo the shard count (rule G2).
+    """Return the key's 0-based shard, which is its routing ID modulo the shard count.
 
-    The ID is not hashed, so clients can co-locate aggregates by choosing their IDs.
+    The ID is not hashed, so clients can co-locate aggregates by choosing their IDs. See rule G2 in
+    docs/rules.
     """
     start = _ID_BYTES * ROUTING_RULES.index(limits.routing_rule)
     return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards
 
 
 def check_routing(request: Write | Delete, limits: Limits) -> Misrouted | None:
-    """Return a rejection if the request cannot be routed to one shard (rules M2, G6).
+    """Return a rejection if the request cannot be routed to one shard.
 
-    A duplicate key is also rejected (rule M9). A server detects that while decoding, but in-process
-    callers rely on this check.
+    A duplicate key is also rejected. A server detects that while decoding, but in-process callers
+    rely on this check. See rules M2, G6 and M9 in docs/rules.
     """
     parts = request.parts
     if len(parts) == 1:
@@ -305,13 +329,20 @@ _GUARD_TYPE: Final = UUID("6c616e64-6564-4000-8000-000000000065")
 
 
 def build_epoch_guard(org: UUID, log_id: UUID, restore_epoch: int) -> Part:
-    """Return a part that rejects its write in any other log or epoch. It must be the last part."""
+    """Build an extra write part that makes the write fail if the log was replaced or restored.
+
+    It must be the last part of the write.
+    """
     key = AggregateKey(org, _GUARD_TYPE, _guard_id(log_id, restore_epoch))
     return Part(key, (), 0, False, False)
 
 
 def check_epoch_guard(write: Write, log_id: UUID, restore_epoch: int) -> Write | VersionConflict:
-    """Return the write without its epoch guard, or a conflict if it names another epoch (rule W23)."""
+    """Check that the log was not replaced or restored, if the write asks for that check.
+
+    Return the write without the part from ``build_epoch_guard``, or a version conflict. See rule
+    W23 in docs/rules.
+    """
     if len(write.parts) < 2 or (key := write.parts[-1].key).type != _GUARD_TYPE:
         return write
     if key.id != _guard_id(log_id, restore_epoch):

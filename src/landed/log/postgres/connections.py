@@ -83,7 +83,7 @@ class TransactionPhase(Enum):
 
 
 class FailureKind(Enum):
-    """The outcome of a failed operation."""
+    """What a database error implies about whether the operation took effect."""
 
     NOT_SENT = "not sent"
     """The connection failed before COMMIT. Nothing was stored, and a retry is safe."""

@@ -58,7 +58,7 @@ class _Reader:
         return raw if _encode(raw) == body else self.read_fallback(body)
 
     def read_canonical(self, body: bytes) -> Any:
-        """Decode a canonically encoded body. Return ``None`` for any other."""
+        """Decode a body in the standard encoding that Landed writes. Return ``None`` otherwise."""
         try:
             raw = self._fast(body)
         except msgspec.DecodeError:
@@ -66,7 +66,7 @@ class _Reader:
         return raw if _encode(raw) == body else None
 
     def read_fallback(self, body: bytes) -> Any:
-        """Decode a body with the fallback decoder."""
+        """Decode a body with the slower decoder that accepts every valid encoding."""
         return self._read(Cursor(body))
 
 
@@ -87,7 +87,7 @@ def decode_events(data: bytes | bytearray | memoryview) -> tuple[Event, ...]:
     """
     raw = _EVENTS.read_canonical(bytes(data))
     if raw is None:
-        raise MalformedBodyError("the data is not an encoded list of events")
+        raise MalformedBodyError("The data is not an encoded list of events.")
     return tuple(raw)
 
 
@@ -128,11 +128,11 @@ def _check_events(body: bytes) -> None:
     except msgspec.DecodeError:
         return  # the fallback decoder has its own limit
     if (count := sum(map(_events_in, parts))) > EVENTS_MAX:
-        raise MalformedBodyError(f"{count} events in one request")
+        raise MalformedBodyError(f"The message is too large: it has {count} events in one request.")
 
 
 def _events_in(part: msgspec.Raw) -> int:
-    """Return the length of a part's event array from its header."""
+    """Return the number of events for one aggregate in a write, without decoding them."""
     start = bytes(memoryview(part)[1:6])
     size = {0xDC: 2, 0xDD: 4}.get(start[0], 0)
     return int.from_bytes(start[1 : 1 + size]) if size else start[0] & 0x0F
@@ -150,7 +150,7 @@ _PLAIN_WRITE: Final[Callable[[bytearray], Any]] = msgspec.msgpack.Decoder(
 
 
 def read_plain_write(body: bytearray) -> tuple[PlainWrite, Correlation] | None:
-    """Decode a canonically encoded single-event write. Return ``None`` for any other body."""
+    """Decode a write of one event in the standard encoding. Return ``None`` for any other body."""
     try:
         raw = _PLAIN_WRITE(body)
     except msgspec.DecodeError:
@@ -241,7 +241,7 @@ def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
     """
     check_types(request)
     if correlation is not None and not (type(correlation) is bytes and len(correlation) == 16):
-        raise MalformedBodyError("a correlation ID must have 16 bytes")
+        raise MalformedBodyError("The request's correlation ID must have 16 bytes.")
     try:
         return _encode(packing.request_tuple(request, correlation))
     except (OverflowError, TypeError, UnicodeEncodeError) as error:
@@ -249,7 +249,7 @@ def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
 
 
 def _twin(declared: Any) -> Any:
-    """Return a struct with the same fields, because msgspec does not validate exact instances."""
+    """Return a copy of a struct type, because msgspec skips validation for the original type."""
     if hasattr(declared, "_fields"):
         hints = get_type_hints(declared, include_extras=True).items()
         twins = [(name, _twin(hint)) for name, hint in hints]

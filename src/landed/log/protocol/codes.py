@@ -153,9 +153,10 @@ JUMP_ALLOWED_BY: Final = (
 
 
 def number_of(fields: Fields, name: str) -> int | None:
-    """Return an unsigned 64-bit detail field, or ``None`` if it is missing or invalid.
+    """Return an unsigned 64-bit field of an error response, or ``None`` if missing or invalid.
 
-    A missing field must not become 0, because the two lead to different retry actions (rule A3).
+    A missing field must not become 0, because the two lead to different retry actions. See rule A3
+    in docs/rules.
     """
     value = fields.get(name)
     if isinstance(value, int) and not isinstance(value, bool) and 0 <= value <= U64_MAX:
@@ -164,7 +165,7 @@ def number_of(fields: Fields, name: str) -> int | None:
 
 
 def text_of(fields: Fields, name: str) -> str | None:
-    """Return a string detail field, or ``None`` if it is missing or not a string."""
+    """Return a string field of an error response, or ``None`` if it is missing or not a string."""
     value = fields.get(name)
     return value if isinstance(value, str) else None
 
@@ -177,7 +178,9 @@ def failure_of(operation: Operation, response: WireResponse) -> Failure:
     """
     code = _CODES[operation].get(type(response))
     if code is None:
-        raise TypeError(f"{type(response).__name__} is not a rejection of {operation.name}")
+        raise TypeError(
+            f"{type(response).__name__} is not a rejection of the {operation.name} request."
+        )
     if isinstance(response, Misrouted) and response.is_nothing:
         code = _NOTHING_TO_ROUTE_BY
     names = _FIELDS[type(response)]
@@ -192,7 +195,7 @@ def failure_of(operation: Operation, response: WireResponse) -> Failure:
 
 
 def rejection_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
-    """Convert an error response to its rejection type, or return it unchanged if it has none."""
+    """Convert a generic error response to the specific class for its code, if there is one."""
     kind = VALUES[operation].get(failure.code)
     if kind is None:
         return failure
@@ -219,7 +222,7 @@ _FREE_TEXT: Final = frozenset({"detail", "parse_error", "validation_error", "com
 
 
 def _room(failure: Failure, body_max: int, *, has_correlation: bool) -> int:
-    """Return the bytes left after the array header, correlation ID, code and string header."""
+    """Return how many bytes of an error frame are available for its message text."""
     return body_max - 1 - (18 if has_correlation else 1) - (3 if failure.code < 2**16 else 5) - 3
 
 
@@ -262,7 +265,10 @@ def _shorten(fields: dict[str, object], excess: int) -> None:
 
 
 def failure_from(code: int, text: str) -> Failure:
-    """Parse an error frame's message. The code is kept even if it is not JSON (rule A4)."""
+    """Parse an error frame's message. The code is kept even if it is not JSON.
+
+    See rule A4 in docs/rules.
+    """
     try:
         fields = msgspec.json.decode(text)
     except (msgspec.DecodeError, RecursionError):
@@ -305,8 +311,8 @@ def error_of(operation: Operation, response: WireResponse | Failure | NotUnderst
     """Return the exception for an error response.
 
     A write has an unknown outcome unless the code proves a rejection. That includes unlisted codes
-    and codes meant for reads (rule A1). The message includes only the ``detail`` field, because
-    other fields may quote payloads (rule A6).
+    and codes meant for reads. The message includes only the ``detail`` field, because other fields
+    may quote payloads. See rules A1 and A6 in docs/rules.
 
     Raises:
         TypeError: The response is a success.

@@ -60,7 +60,8 @@ def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
     zstandard = import_optional("zstandard")
     if zstandard is None:
         raise MalformedBodyError(
-            f"the server compresses its responses: {install_hint('zstandard')}"
+            "Cannot read the response, because the server compresses its responses: "
+            f"{install_hint('zstandard')}"
         )
     reader = zstandard.ZstdDecompressor(dict_data=zstandard.ZstdCompressionDict(dictionary))
 
@@ -68,12 +69,16 @@ def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
         try:
             # zstandard ignores max_output_size if the frame declares its own size.
             if zstandard.frame_content_size(body) not in (-1, size):
-                raise MalformedBodyError("the decompressed size differs from the declared size")
+                raise MalformedBodyError(
+                    "The body's decompressed size differs from the size in its header."
+                )
             found: bytes = reader.decompress(body, max_output_size=size)
         except zstandard.ZstdError as error:
-            raise MalformedBodyError(f"cannot decompress the body: {error}") from None
+            raise MalformedBodyError(f"The message body cannot be decompressed: {error}") from None
         if len(found) != size:
-            raise MalformedBodyError("the decompressed size differs from the declared size")
+            raise MalformedBodyError(
+                "The body's decompressed size differs from the size in its header."
+            )
         return found
 
     return plain
@@ -218,7 +223,7 @@ class ReceivedPlain(Struct, frozen=True, gc=False):
 
 
 class ProtocolViolation(NamedTuple):
-    """A client's protocol violation.
+    """The result of receiving invalid data from a client, which ends the connection.
 
     The server responds to earlier requests, sends ``farewell``, drains the input and closes.
     """
@@ -385,7 +390,7 @@ class ServerConnection:
         return FIXED_BODY_MAX if type in REQUESTS_FIXED else self.request_max
 
     def _reject(self, header: Header) -> ProtocolViolation:
-        """Return the protocol error for an invalid header or an unknown message type."""
+        """Build the error that closes a connection after an invalid header or request type."""
         flaw = header.flaw(body_max=self._body_max(header.type))
         arrived = len(self._buffer) - HEADER_SIZE
         still_to_come = max(0, header.length - arrived)
@@ -442,7 +447,11 @@ class ClientConnection:
 
     @property
     def has_unread(self) -> bool:
-        """Whether bytes remain in the buffer, from the next response or unsolicited (rule P9)."""
+        """Whether received bytes remain in the buffer.
+
+        They belong to the next response, or the server sent them without a request. See rule P9 in
+        docs/rules.
+        """
         return len(self._buffer) > 0
 
     def request(self, request: WireRequest, correlation: bytes | None) -> bytes:
@@ -521,10 +530,12 @@ class ClientConnection:
                 return decoded
             return self._decode_failure(type, body, operation)
         except MalformedBodyError as error:
-            raise self._broken(f"invalid response to {operation.name}: {error}") from None
+            raise self._broken(
+                f"The server sent an invalid response to {operation.name}: {error}"
+            ) from None
 
     def _identified(self, response: WireResponse | Failure | NotUnderstood) -> None:
-        """Enable decompression if the node sent a dictionary."""
+        """Enable decompression if the server's handshake included a compression dictionary."""
         if isinstance(response, Identified) and response.dictionary is not None:
             self._decompress = decompressor(response.dictionary)
 

@@ -122,10 +122,10 @@ class Cursor:
         try:
             return self._text_bytes(byte).decode()
         except UnicodeDecodeError:
-            raise MalformedBodyError("a string is not UTF-8") from None
+            raise MalformedBodyError("A string in the message is not UTF-8.") from None
 
     def array(self) -> int:
-        """Read an array's header; returns how many elements follow."""
+        """Read an array's header and return how many elements follow."""
         byte = self._peek()
         if 0x90 <= byte <= 0x9F:
             self._pos += 1
@@ -135,7 +135,7 @@ class Cursor:
         raise self._unexpected("an array")
 
     def map(self) -> int:
-        """Read a map's header; returns how many pairs follow."""
+        """Read a map's header and return how many pairs follow."""
         byte = self._peek()
         if 0x80 <= byte <= 0x8F:
             self._pos += 1
@@ -147,23 +147,28 @@ class Cursor:
     def _counted(self, count: int, *, bytes_each: int) -> int:
         """Reject an element count that exceeds the remaining bytes or ``VALUES_MAX``."""
         if count * bytes_each > len(self._data) - self._pos:
-            raise MalformedBodyError(f"{count} elements are announced, more than the body holds")
+            raise MalformedBodyError(
+                f"The message declares {count} elements, more than the body holds."
+            )
         self._values += count
         if self._values > VALUES_MAX:
-            raise MalformedBodyError(f"more than {VALUES_MAX} values in a non-canonical encoding")
+            raise MalformedBodyError(
+                f"The message has more than {VALUES_MAX} values, which is the limit for a "
+                "non-canonical encoding."
+            )
         return count
 
     def _peek(self) -> int:
         if self._pos >= len(self._data):
-            raise MalformedBodyError("the body ends too early")
+            raise MalformedBodyError("The message body ends too early, in the middle of a value.")
         return self._data[self._pos]
 
     def _number(self, size: int) -> int:
-        """Read what follows a marker byte as a big-endian number of ``size`` bytes."""
+        """Read a big-endian number of ``size`` bytes that follows a MessagePack type byte."""
         start = self._pos + 1
         end = start + size
         if end > len(self._data):
-            raise MalformedBodyError("the body ends too early")
+            raise MalformedBodyError("The message body ends too early, in the middle of a value.")
         self._pos = end
         return int.from_bytes(self._data[start:end], "big")
 
@@ -179,13 +184,17 @@ class Cursor:
     def _bytes(self, length: int) -> bytes:
         end = self._pos + length
         if end > len(self._data):
-            raise MalformedBodyError(f"{length} bytes are announced, more than the body holds")
+            raise MalformedBodyError(
+                f"The message declares {length} bytes, more than the body holds."
+            )
         data = self._data[self._pos : end]
         self._pos = end
         return data
 
     def _unexpected(self, wanted: str) -> MalformedBodyError:
-        return MalformedBodyError(f"{wanted} is expected at byte {self._pos}")
+        return MalformedBodyError(
+            f"The message is malformed: {wanted} is expected at byte {self._pos}."
+        )
 
 
 # --- The MessagePack schema of every message.
@@ -211,7 +220,7 @@ def _number(name: str, fast: Any, bits: int) -> FieldType:
     def read(cursor: Cursor) -> int:
         value = cursor.integer()
         if value >> bits:
-            raise MalformedBodyError(f"{value} does not fit {bits} bits")
+            raise MalformedBodyError(f"The integer {value} does not fit {bits} bits.")
         return value
 
     return FieldType(name, fast, read)
@@ -220,7 +229,7 @@ def _number(name: str, fast: Any, bits: int) -> FieldType:
 def _iv(cursor: Cursor) -> bytes:
     data = cursor.payload()
     if len(data) != 12:
-        raise MalformedBodyError("an iv must have 12 bytes")
+        raise MalformedBodyError("An event's iv (initialization vector) must have 12 bytes.")
     return data
 
 
@@ -259,17 +268,22 @@ def list_of(shape: FieldType) -> FieldType:
 
 
 def map_of(key: FieldType, value: FieldType) -> FieldType:
-    """Return the schema of a map with at most ``AGGREGATES_MAX`` unique keys (rule M9)."""
+    """Return the schema of a map with at most ``AGGREGATES_MAX`` unique keys.
+
+    See rule M9 in docs/rules.
+    """
     key_type, value_type = key.fast, value.fast
 
     def read(cursor: Cursor) -> dict[Any, Any]:
         entries: dict[Any, Any] = {}
         if (count := cursor.map()) > AGGREGATES_MAX:
-            raise MalformedBodyError(f"{count} aggregates in one request")
+            raise MalformedBodyError(
+                f"The message is too large: it has {count} aggregates in one request."
+            )
         for _ in range(count):
             name = key.read(cursor)
             if name in entries:
-                raise MalformedBodyError("a key occurs twice")
+                raise MalformedBodyError("An aggregate key occurs twice in the message.")
             entries[name] = value.read(cursor)
         return entries
 
@@ -288,7 +302,9 @@ def struct(name: str, *fields: tuple[str, FieldType], optional_last: int = 0) ->
     def read(cursor: Cursor) -> tuple[Any, ...]:
         count = cursor.array()
         if not at_least <= count <= at_most:
-            raise MalformedBodyError(f"{name} has {at_most} fields, not {count}")
+            raise MalformedBodyError(
+                f"The message is malformed: {name} has {at_most} fields, not {count}."
+            )
         found = [shape.read(cursor) for shape in shapes[:count]]
         return (*found, *[None] * (at_most - count))
 

@@ -36,7 +36,7 @@ class Body:
         """Consume and return ``size`` bytes."""
         end = self._at + size
         if end > len(self._data):
-            raise MalformedBodyError("the body ends too early")
+            raise MalformedBodyError("The message body ends too early, in the middle of a value.")
         data, self._at = self._data[self._at : end], end
         return data
 
@@ -44,7 +44,9 @@ class Body:
         """Read a length prefix, which must not exceed the remaining bytes."""
         count = int.from_bytes(self.take(8), "little")
         if count > len(self._data) - self._at:
-            raise MalformedBodyError(f"{count} elements are announced, more than the body holds")
+            raise MalformedBodyError(
+                f"The message declares {count} elements, more than the body holds."
+            )
         return count
 
     def elements(self) -> int:
@@ -52,7 +54,9 @@ class Body:
         count = self.count()
         self._elements += count
         if self._elements > EVENTS_MAX:
-            raise MalformedBodyError(f"{self._elements} events in one request")
+            raise MalformedBodyError(
+                f"The message is too large: it has {self._elements} events in one request."
+            )
         return count
 
 
@@ -74,7 +78,7 @@ def _number(layout: str) -> Form:
 def _read_flag(body: Body) -> bool:
     byte = body.take(1)[0]
     if byte > 1:
-        raise MalformedBodyError("a flag must be 0 or 1")
+        raise MalformedBodyError("A boolean field in the message is neither 0 nor 1.")
     return byte == 1
 
 
@@ -86,7 +90,7 @@ def _read_text(body: Body) -> str:
     try:
         return body.take(body.count()).decode()
     except UnicodeDecodeError:
-        raise MalformedBodyError("a string is not UTF-8") from None
+        raise MalformedBodyError("A string in the message is not UTF-8.") from None
 
 
 U32, U64 = _number("<I"), _number("<Q")
@@ -139,10 +143,12 @@ def map_of(key: Form, value: Form) -> Form:
 
     def read(body: Body) -> dict[Any, Any]:
         if (count := body.count()) > AGGREGATES_MAX:
-            raise MalformedBodyError(f"{count} aggregates in one request")
+            raise MalformedBodyError(
+                f"The message is too large: it has {count} aggregates in one request."
+            )
         found = {key.read(body): value.read(body) for _ in range(count)}
         if len(found) < count:
-            raise MalformedBodyError("a key occurs twice")
+            raise MalformedBodyError("An aggregate key occurs twice in the message.")
         return found
 
     def write(out: bytearray, values: Any) -> None:

@@ -60,7 +60,10 @@ class Identify(NamedTuple):
     """Hash of the client's cached compression dictionary. Landed's client has none."""
 
     def __repr__(self) -> str:
-        """List the fields that are set, without their secret values (rule A6)."""
+        """List the fields that are set, without their secret values.
+
+        See rule A6 in docs/rules.
+        """
         given = ", ".join(name for name, value in self._asdict().items() if value is not None)
         return f"Identify({given})"
 
@@ -198,7 +201,7 @@ class Changes(NamedTuple):
 
 
 class Failure(NamedTuple):
-    """An error response without a dedicated type.
+    """An error response that has no class of its own, identified only by its error code.
 
     ``codes.error_of`` converts it to an exception.
     """
@@ -329,7 +332,7 @@ def frame(type: int, body: bytes, *, version: int = VERSION) -> bytes:
 
 
 def in_version(frame: bytes, version: int) -> bytes:
-    """Return a request frame with its version changed to another of ``CLIENT_VERSIONS``."""
+    """Return a copy of a request frame whose header specifies another protocol version."""
     return version.to_bytes(4, "little") + frame[4:]
 
 

@@ -63,13 +63,13 @@ _WRITERS_MAX: Final = 1024
 
 
 def details_request(raw: Any) -> Decoded:
-    """Build GetDetails from an AggregateDetailsRequest's elements."""
+    """Convert the decoded fields of an AggregateDetailsRequest message to ``GetDetails``."""
     correlation, key = raw
     return GetDetails(_key(key)), correlation
 
 
 def read_request(raw: Any) -> Decoded:
-    """Build a Read from a ReadRequest's elements."""
+    """Convert the decoded fields of a ReadRequest message to ``Read``."""
     correlation, key, filters = raw
     from_version, to_version, types, *rest = filters
     if types is not None:
@@ -78,7 +78,7 @@ def read_request(raw: Any) -> Decoded:
 
 
 def write_request(raw: Any) -> Decoded:
-    """Build a Write from a WriteRequest's elements."""
+    """Convert the decoded fields of a WriteRequest message to ``Write``."""
     correlation, client_id, user_id, writes = raw
     parts = []
     for key, (events, allow_create, expected_version, enforce_sequence) in writes.items():
@@ -94,13 +94,13 @@ def client_id_from_bytes(data: bytes) -> ClientId:
 
 
 def trim_request(raw: Any) -> Decoded:
-    """Build a Trim from a TrimStartRequest's elements."""
+    """Convert the decoded fields of a TrimStartRequest message to ``Trim``."""
     correlation, key, keep_from, client_id, user_id = raw
     return Trim(_key(key), keep_from, client_id, user_id), correlation
 
 
 def delete_request(raw: Any) -> Decoded:
-    """Build a Delete from a DeleteRequest's elements."""
+    """Convert the decoded fields of a DeleteRequest message to ``Delete``."""
     correlation, client_id, user_id, parts = raw
     return Delete(
         client_id, tuple([_delete_part(*part) for part in parts.items()]), user_id
@@ -113,13 +113,13 @@ def _delete_part(key: tuple[bytes, bytes, bytes], raw: Any) -> DeletePart:
 
 
 def identify_request(raw: Any) -> Decoded:
-    """Build Identify from an IdentifyRequest's elements."""
+    """Convert the decoded fields of an IdentifyRequest message to ``Identify``."""
     correlation, *fields = raw
     return Identify(*fields), correlation
 
 
 def list_request(kind: Callable[..., WireRequest]) -> Callable[[Any], Decoded]:
-    """Return a function that builds a list request of this type from its elements."""
+    """Return a function that converts decoded message fields to a list request of this type."""
 
     def build(raw: Any) -> Decoded:
         correlation, *fields = raw
@@ -129,14 +129,14 @@ def list_request(kind: Callable[..., WireRequest]) -> Callable[[Any], Decoded]:
 
 
 def watch_request(raw: Any) -> Decoded:
-    """Build WatchChanges from a WatchRequest's elements."""
+    """Convert the decoded fields of a WatchRequest message to ``WatchChanges``."""
     correlation, latency_ms, shard, *sets = raw
     wanted = [None if each is None else frozenset(each) for each in sets]
     return WatchChanges(latency_ms, shard, *wanted), correlation
 
 
 def listed_aggregates(_correlation: Correlation, rows: Any, cursor: int | None) -> ListedAggregates:
-    """Build ListedAggregates. Only the versions and the last timestamp are kept."""
+    """Convert a decoded aggregate listing, keeping only the versions and last timestamps."""
     found = [
         ListedAggregate(_key((org, kind, id_)), is_deleted, numbers[3], numbers[4], numbers[8])
         for is_deleted, org, kind, id_, *numbers in rows
@@ -145,13 +145,13 @@ def listed_aggregates(_correlation: Correlation, rows: Any, cursor: int | None) 
 
 
 def feed_request(raw: Any) -> Decoded:
-    """Build a FeedRead from a FeedRequest's elements."""
+    """Convert the decoded fields of a FeedRequest message to ``FeedRead``."""
     correlation, *fields = raw
     return FeedRead(*fields), correlation
 
 
 def probe_request(raw: Any) -> Decoded:
-    """Build a Probe from a ProbeRequest's elements."""
+    """Convert the decoded fields of a ProbeRequest message to ``Probe``."""
     (correlation,) = raw
     return Probe(), correlation
 
@@ -169,24 +169,28 @@ def _batch(raw: Any) -> Batch:
 
 
 def appended(_correlation: Correlation, version: int | None) -> Appended:
-    """Build Appended. A multi-part write has no versions on the wire (rule W12)."""
+    """Convert the decoded response to a write to ``Appended``.
+
+    The response to a write to several aggregates does not include their versions. See rule W12 in
+    docs/rules.
+    """
     return Appended(() if version is None else (version,))
 
 
 def page(_correlation: Correlation, batches: list[Any], next_version: int | None) -> Page:
-    """Build a Page from a ReadResponse's elements."""
+    """Convert the decoded fields of a ReadResponse message to ``Page``."""
     return Page(tuple([_batch(batch) for batch in batches]), next_version)
 
 
 def identified(_correlation: Correlation, *fields: Any) -> Identified:
-    """Build Identified.
+    """Convert the decoded response to an authentication request to ``Identified``.
 
     Raises:
         MalformedBodyError: The access level is unknown.
     """
     client_id, level, sha256, dictionary = fields
     if level is not None and level not in _LEVELS:
-        raise MalformedBodyError(f"unknown access level {level}")
+        raise MalformedBodyError(f"The server reported an unknown access level {level}.")
     return Identified(
         client_id,
         None if level is None else _LEVELS[level],
@@ -198,7 +202,7 @@ def identified(_correlation: Correlation, *fields: Any) -> Identified:
 def feed_page(
     _correlation: Correlation, entries: list[Any], next_after: int, is_at_end: bool
 ) -> FeedPage:
-    """Build a FeedPage.
+    """Convert the decoded response to a feed read to ``FeedPage``.
 
     Raises:
         MalformedBodyError: An entry has an unknown kind, or a missing or unexpected batch.
@@ -209,9 +213,12 @@ def feed_page(
 def _feed_entry(raw: Any) -> FeedEntry:
     position, key, kind, version, batch = raw
     if kind not in _KINDS:
-        raise MalformedBodyError(f"unknown feed entry kind {kind}")
+        raise MalformedBodyError(f"The response has an unknown feed entry kind {kind}.")
     if (kind == FeedKind.WRITTEN) != (batch is not None):
-        raise MalformedBodyError("a feed entry must have a batch if and only if it is a write")
+        raise MalformedBodyError(
+            "The response is invalid: a feed entry must have a batch of events if it is a "
+            "write, and none otherwise."
+        )
     return FeedEntry(
         position, _key(key), _KINDS[kind], None if batch is None else _batch(batch), version
     )
@@ -227,15 +234,17 @@ def _ids(key: AggregateKey) -> tuple[bytes, bytes, bytes]:
 
 def _once(count: int, parts: dict[Any, Any]) -> dict[Any, Any]:
     if len(parts) != count:
-        raise MalformedBodyError("an aggregate key occurs twice")
+        raise MalformedBodyError("An aggregate key occurs twice in the request.")
     return parts
 
 
 def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, ...]:
-    """Return a request's elements in wire order.
+    """Return a request's fields in the order in which they are encoded.
+
+    See rule M9 in docs/rules.
 
     Raises:
-        MalformedBodyError: An aggregate key occurs twice (rule M9).
+        MalformedBodyError: An aggregate key occurs twice.
     """
     match request:
         case Write(client_id, parts, user_id):
@@ -283,13 +292,15 @@ def conflict_elements(conflict: VersionConflict, correlation: Correlation) -> tu
 def version_conflict(
     correlation: Correlation, conflicts: Any
 ) -> tuple[VersionConflict, Correlation]:
-    """Build VersionConflict from a ConflictResponse's elements.
+    """Convert the decoded fields of a ConflictResponse message to ``VersionConflict``.
 
     Raises:
         MalformedBodyError: The list of conflicts is empty.
     """
     if not conflicts:
-        raise MalformedBodyError("the list of conflicts is empty")
+        raise MalformedBodyError(
+            "The server reported a version conflict, but the list of conflicts is empty."
+        )
     (key, expected, actual), *others = [
         (AggregateKey.from_packed(b"".join(ids)), *rest) for ids, *rest in conflicts
     ]

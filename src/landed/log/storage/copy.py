@@ -28,7 +28,7 @@ _Record = tuple[Any, ...]
 
 
 class CopiedEntry(NamedTuple):
-    """A batch, trim or delete in an engine-independent form."""
+    """One log record (appended events, a trim or a delete) in a form that any engine can store."""
 
     position: int
     """Position in the feed, starting at 1."""
@@ -57,7 +57,7 @@ class CopiedEntry(NamedTuple):
 
 
 class CopiedHead(NamedTuple):
-    """The head of one aggregate."""
+    """One aggregate's current version and status, in a form that any engine can store."""
 
     number: int
     key: bytes
@@ -68,7 +68,7 @@ class CopiedHead(NamedTuple):
 
 
 class CopiedSequence(NamedTuple):
-    """The highest sequence of one client on one aggregate. Never 0."""
+    """The highest sequence number that one client has used on one aggregate. It is never 0."""
 
     number: int
     client: bytes
@@ -76,7 +76,10 @@ class CopiedSequence(NamedTuple):
 
 
 class ShardingSettings(NamedTuple):
-    """The sharding settings, which are fixed when a log is created (rule G3)."""
+    """The sharding settings, which are fixed when a log is created.
+
+    See rule G3 in docs/rules.
+    """
 
     num_shards: int
     routing_rule: str
@@ -97,10 +100,10 @@ class ReadableLog(Protocol):
         """Yield all trims, deletes and readable batches after a position."""
 
     def heads(self) -> Iterator[CopiedHead]:
-        """Yield all heads, ordered by aggregate number."""
+        """Yield each aggregate's current version and status, ordered by aggregate number."""
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Yield all highest sequences, ordered by aggregate number and client."""
+        """Yield each client's highest sequence number, ordered by aggregate and client."""
 
 
 class CopySource(ReadableLog, Protocol):
@@ -134,16 +137,16 @@ class CopyTarget(ReadableLog, Protocol):
         """
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
-        """Store entries in one transaction."""
+        """Store the copied log records in one transaction."""
 
     def clear_heads(self) -> None:
-        """Delete the heads and highest sequences left by an earlier attempt."""
+        """Delete the aggregate versions and client sequence numbers of an interrupted copy."""
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
-        """Store heads in one transaction."""
+        """Store the current version and status of these aggregates in one transaction."""
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Store highest sequences in one transaction."""
+        """Store the clients' highest sequence numbers in one transaction."""
 
     def remove_unreadable(self) -> None:
         """Delete batches that were trimmed or deleted in the source since an earlier attempt."""
@@ -264,7 +267,7 @@ def _compare(source: CopySource, target: CopyTarget, steps: _Steps) -> CopyResul
 
 
 class _Comparison:
-    """A running comparison of the records in two logs."""
+    """A collector of the differences between the records of two logs."""
 
     def __init__(self, steps: _Steps) -> None:
         self._steps = steps

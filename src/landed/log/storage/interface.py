@@ -111,7 +111,7 @@ class Engine(Protocol):
         """Whether the engine has stopped permanently because a commit's outcome is unknown.
 
         All pending changes then receive ``Unknown``. A server closes its connections instead of
-        forwarding these responses (rule C7).
+        forwarding these responses. See rule C7 in docs/rules.
         """
 
     @property
@@ -124,7 +124,7 @@ class Engine(Protocol):
         Never raises or blocks. Changes are validated in submission order against the uncommitted
         state. For a rejection, ``done`` may be called before ``submit`` returns. For an accepted
         change, it is called once the change is durable. A submitted request completes even if the
-        caller stops waiting (rule W20).
+        caller stops waiting. See rule W20 in docs/rules.
         """
 
     def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
@@ -138,7 +138,7 @@ class Engine(Protocol):
 
 
 class Staged(Struct, frozen=True, gc=False):
-    """One aggregate's part of an accepted change, numbered and ready to be stored."""
+    """A validated change to one aggregate, with its version assigned and ready to be stored."""
 
     key: AggregateKey
     kind: FeedKind
@@ -183,7 +183,7 @@ class Staged(Struct, frozen=True, gc=False):
 
 
 class Stored(NamedTuple):
-    """The durable heads and highest sequences returned by ``LogStore.load``."""
+    """The committed aggregate versions and client sequence numbers that ``LogStore.load`` found."""
 
     heads: dict[AggregateKey, Head]
     sequences: dict[tuple[AggregateKey, ClientId], int]
@@ -211,7 +211,10 @@ class LogStore(Protocol):
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Return the heads and highest sequences found. Omitted ones were never written."""
+        """Load the stored versions of aggregates and the highest sequence numbers of clients.
+
+        Keys that were never written are omitted from the result.
+        """
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
         """Do the CPU-bound part of a commit in advance, without making anything visible.
@@ -227,7 +230,7 @@ class LogStore(Protocol):
         """
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Store a group atomically and durably, with one flush.
+        """Store a set of changes atomically and durably, with one flush to disk.
 
         One transaction stores every batch, head, highest sequence, first version and tombstone of
         the group.
@@ -240,18 +243,21 @@ class LogStore(Protocol):
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """Return one page of the generation in ``head``, limited to ``budget`` encoded bytes (R8).
+        """Return one page of an aggregate's events, limited to ``budget`` encoded bytes.
 
-        ``head`` is a live, visible head. Only versions within its range are returned, even if the
-        store holds others. If a later trim or delete has already reclaimed the batches, the
-        corresponding rejection is returned.
+        ``head`` is the committed state of an aggregate that exists. Only versions within its range
+        are returned, even if the store holds others. If a later trim or delete has already removed
+        the events, the corresponding rejection is returned. See rule R8 in docs/rules.
         """
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Return the trims, deletes and readable batches after a position."""
+        """Return the log's entries after a position, omitting trimmed and deleted events."""
 
     def reclaim(self) -> int:
-        """Remove a limited number of unreadable batches and return how many (rule C13)."""
+        """Remove some trimmed or deleted event batches from storage, and return how many.
+
+        See rule C13 in docs/rules.
+        """
 
     def close(self) -> None:
         """Release the store's files and connections."""
@@ -263,7 +269,7 @@ class LogStore(Protocol):
 def submit_request(engine: Engine, request: Request) -> asyncio.Future[LogResponse]:
     """Submit a request immediately and return a future for its response.
 
-    Cancelling the future does not cancel the request (rule W20).
+    Cancelling the future does not cancel the request. See rule W20 in docs/rules.
     """
     future: asyncio.Future[LogResponse] = asyncio.get_running_loop().create_future()
 

@@ -32,7 +32,9 @@ from landed.log.storage.interface import Engine, submit_all
 def list_page(
     request: ListRequest, engine: Engine, done: Callable[[LogResponse | Listed], None]
 ) -> None:
-    """Call ``done`` with one page of a listing. The cursor is a feed position.
+    """Call ``done`` with one page of the list of organizations, types or aggregates.
+
+    The pagination cursor is a position in the log.
 
     Shard 0 lists everything, regardless of the number of shards, because clients query all shards.
     """

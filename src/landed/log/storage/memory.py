@@ -78,7 +78,9 @@ class MemoryStore:
         """The log's id and restore epoch."""
 
     def check_settings(self, limits: Limits) -> None:
-        """Check that the sharding settings match those the log was created with (rule G3).
+        """Check that the sharding settings match those the log was created with.
+
+        See rule G3 in docs/rules.
 
         Raises:
             IncompatibleStorageError: The shard count or routing rule differs.
@@ -90,13 +92,13 @@ class MemoryStore:
             )
 
     def open(self) -> tuple[int, int]:
-        """Return the highest position ever used and the last server time."""
+        """Return the highest log position ever used and the timestamp of the last change."""
         return (self._entries[-1].position if self._entries else 0), self._last_ms
 
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Return the heads and highest sequences found. Omitted ones were never written."""
+        """Load aggregate versions and client sequence numbers. See ``LogStore.load``."""
         with self._lock:
             return Stored(
                 {key: self._heads[key] for key in keys if key in self._heads},
@@ -108,7 +110,7 @@ class MemoryStore:
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Store a group atomically."""
+        """Store a set of changes atomically."""
         with self._lock:
             for staged in group:
                 self._take(staged)
@@ -133,7 +135,7 @@ class MemoryStore:
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """Return one page of the generation in ``head``. See ``LogStore.read``.
+        """Return one page of an aggregate's events. See ``LogStore.read``.
 
         Raises:
             StorageDamagedError: A batch is missing although it was not trimmed or deleted.
@@ -164,9 +166,10 @@ class MemoryStore:
     def _reject_stale_read(
         self, read: Read, head: Head, version: int
     ) -> BelowFirstVersion | AggregateMissing:
-        """Return the rejection for a batch that was removed after ``head`` was read (rule R11).
+        """Build the error response for a read whose events were trimmed or deleted meanwhile.
 
-        A batch can be reclaimed before readers see the trim or delete that made it unreadable.
+        Events can be removed from storage before readers see the trim or delete. See rule R11 in
+        docs/rules.
         """
         now = self._heads[read.key]
         if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
@@ -216,7 +219,7 @@ class MemoryStore:
         return FeedEntry(entry.position, entry.key, entry.kind, batch, entry.version)
 
     def reclaim(self) -> int:
-        """Remove a limited number of unreadable batches and return how many."""
+        """Remove some trimmed or deleted event batches, and return how many."""
         dropped = 0
         with self._lock:
             while self._dead and dropped < _RECLAIM_SLICE:
@@ -239,7 +242,10 @@ class MemoryStore:
 
 
 def _may_select(filters: ReadFilters, batch: Batch) -> bool:
-    """Return whether a batch's metadata can match the filters (rule R7)."""
+    """Return False if a batch's metadata proves that none of its events match the filters.
+
+    See rule R7 in docs/rules.
+    """
     if not selects_batch(filters, batch):
         return False
     seqs = [event.client_seq for event in batch.events]

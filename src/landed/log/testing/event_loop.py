@@ -150,7 +150,7 @@ class _Worker:
 
 
 class Threads:
-    """The worker threads of one executor."""
+    """The simulated worker threads of one executor."""
 
     def __init__(
         self,
@@ -230,11 +230,11 @@ _TIMERS_MIN: Final = 128
 
 
 class SimulationStuckError(RuntimeError):
-    """The run is deadlocked, is in a busy loop, or has exceeded its time limit."""
+    """The simulation is deadlocked, is in a busy loop, or has exceeded its time limit."""
 
 
 class RunFailedError(AssertionError):
-    """The run left a pending task, an unretrieved exception or an unawaited coroutine."""
+    """The simulation left a pending task, an unretrieved exception or an unawaited coroutine."""
 
 
 class SimLoop(base_events.BaseEventLoop):
@@ -289,7 +289,7 @@ class SimLoop(base_events.BaseEventLoop):
         return self._now
 
     def stream(self, name: str) -> Random:
-        """Return a random generator derived from the run's seed and ``name``."""
+        """Return a random generator derived from the simulation's seed and ``name``."""
         return Random(f"{self.seed}/{name}")  # noqa: S311  # repeatable on purpose
 
     def clock(self, host: str | None = None) -> HostClock:
@@ -473,7 +473,7 @@ class SimLoop(base_events.BaseEventLoop):
     def run_in_executor(  # type: ignore[override]
         self, executor: Executor | None, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
-        """Run a call inline, at a random time.
+        """Run a function on the current thread after a random delay, in place of a real executor.
 
         Raises:
             RuntimeError: The executor is shut down.
@@ -498,7 +498,7 @@ class SimLoop(base_events.BaseEventLoop):
     # --- the end of a run -----------------------------------------------------------------------
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
-        """Record an unretrieved exception, which fails the run."""
+        """Record an unretrieved exception, which makes the simulation fail."""
         error = context.get("exception")
         self.unhandled.append(f"{context.get('message')}: {error!r}")
 
@@ -519,7 +519,7 @@ class SimLoop(base_events.BaseEventLoop):
                 left = _list_tasks(pending)
                 self._sweep(pending)
                 if is_clean and pending:
-                    raise RunFailedError(f"tasks left behind: {left}")
+                    raise RunFailedError(f"The simulation ended with tasks left behind: {left}")
         for reference in self._tasks:
             task = reference()
             if task is not None and task._log_traceback:

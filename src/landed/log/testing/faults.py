@@ -67,12 +67,12 @@ CALM: Final = FaultSettings()
 
 
 def draw_probability(rng: Random, most: float) -> float:
-    """Return 0 in half of the runs, and a probability up to ``most`` in the others."""
+    """Return a random fault probability: 0 half of the time, and otherwise up to ``most``."""
     return 0.0 if rng.random() < 0.5 else most * rng.random()
 
 
 def draw_faults(rng: Random, slow_s: float) -> FaultSettings:
-    """Draw fault settings whose delays are scaled to a timeout of ``slow_s`` seconds."""
+    """Return random fault settings, with delays scaled to a timeout of ``slow_s`` seconds."""
     return FaultSettings(
         latency_s=(0.0002, rng.choice((0.0006, 0.005, 0.03))),
         stall=draw_probability(rng, 0.1),

@@ -78,19 +78,19 @@ class NetworkPath(Protocol):
     loop: asyncio.AbstractEventLoop
 
     def arrival(self) -> float:
-        """Return the arrival time of a segment sent now, if no earlier segment delays it."""
+        """Return when a TCP segment sent now would arrive, if no earlier segment delays it."""
 
     def merges(self) -> bool:
-        """Return whether the next segment is merged with the previous one."""
+        """Decide whether the next TCP segment is delivered together with the previous one."""
 
     def meddle(self, sender: SimTransport, data: bytes, /) -> bool:
-        """Possibly inject a fault into a segment.
+        """Decide at random whether to inject a network fault for this TCP segment.
 
-        Return ``True`` if the caller must not send it.
+        Return ``True`` if the fault has taken over the segment, so the caller must not send it.
         """
 
     def landed(self, sender: SimTransport, count: int, /, *, is_end: bool, sent_at: float) -> None:
-        """Report that a segment has arrived."""
+        """Report that a TCP segment has reached its destination."""
 
     def reset_later(self, end: SimTransport, /) -> None:
         """Notify a transport, after a delay, that its connection was reset."""
@@ -283,7 +283,7 @@ class SimTransport(asyncio.Transport):
         self._high, self._low = high, low
 
     def _launch(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
-        """Send a segment, subject to fault injection."""
+        """Send a TCP segment, unless the simulated network injects a fault instead."""
         self._untaken += len(data)
         if self.is_cut:
             return
@@ -550,7 +550,7 @@ class SimServer(asyncio.AbstractServer):
 
 
 class Network:
-    """The listeners and connections of one run, and the faults injected into them."""
+    """A simulated TCP network: its listening ports, its connections and their injected faults."""
 
     def __init__(
         self,
@@ -674,24 +674,24 @@ class Network:
     # --- Per-segment decisions
 
     def arrival(self) -> float:
-        """Return the arrival time of a segment sent now, if no earlier segment delays it."""
+        """Return when a TCP segment sent now would arrive, if no earlier segment delays it."""
         return self.loop.time() + self._delay()
 
     def merges(self) -> bool:
-        """Return whether the next segment is merged with the previous one."""
+        """Decide whether the next TCP segment is delivered together with the previous one."""
         return self.faults.merge > 0 and self._rng.random() < self.faults.merge
 
     def landed(self, sender: SimTransport, count: int, *, is_end: bool, sent_at: float) -> None:
-        """Report that a segment has arrived."""
+        """Report that a TCP segment has reached its destination."""
         if self.tells_arrivals:
             self._tell(
                 "net.landed", sender.here, sender.there, bytes=count, is_end=is_end, sent_at=sent_at
             )
 
     def meddle(self, sender: SimTransport, data: bytes) -> bool:
-        """Possibly inject a fault into a segment.
+        """Decide at random whether to inject a network fault for this TCP segment.
 
-        Return ``True`` if the caller must not send it.
+        Return ``True`` if the fault has taken over the segment, so the caller must not send it.
         """
         faults, rng = self.faults, self._rng
         if sender.is_dialler:

@@ -47,10 +47,11 @@ _KeyAndClient = tuple[AggregateKey, ClientId]
 
 
 class CacheLoader:
-    """Loader of heads and highest sequences from the store into the writer's cache.
+    """A loader that reads aggregate versions and client sequence numbers into the writer's cache.
 
-    Only one lookup runs at a time. Its results are therefore at least as new as everything
-    published before it started, and concurrent misses for one key share a lookup (rule I17).
+    Only one database lookup runs at a time. Its results therefore include every commit that was
+    visible before it started, and concurrent cache misses for one key share a lookup. See rule I17
+    in docs/rules.
     """
 
     def __init__(
@@ -84,9 +85,9 @@ class CacheLoader:
         self._pace = CommitTiming(inline_ms)
 
     def request_for(self, change: Mutation | PlainWrite) -> bool:
-        """Schedule a lookup of the uncached state that a change needs.
+        """Schedule a database lookup if a request needs state that is not cached.
 
-        Return True if there is any.
+        Return True if a lookup is needed.
         """
         keys, pairs = self._uncommitted.uncached_parts(change)
         if is_cold := bool(keys or pairs):
@@ -172,7 +173,10 @@ _ENTRY_BYTES: Final = 256
 
 
 class RecentEntries:
-    """Entries published since the last trim or delete. Older entries are read from the store."""
+    """An in-memory buffer of the latest log entries, which saves feed reads a database query.
+
+    It holds only entries since the last trim or delete.
+    """
 
     def __init__(self, position: int, *, response_bytes: int) -> None:
         """Create an empty buffer that starts after ``position``."""
@@ -185,7 +189,7 @@ class RecentEntries:
         """Whether the feed has been read. Buffering slows writes, so it starts only then."""
 
     def add(self, group: Group) -> None:
-        """Add a newly visible group."""
+        """Add the entries of a commit that has just become visible to readers."""
         if group.has_removals or not self._is_followed:
             self._groups.clear()
             self._bytes = 0
@@ -224,7 +228,7 @@ class RecentEntries:
 
 
 class _PageRead(NamedTuple):
-    """A read that needs the store, with the head that it was validated against."""
+    """A read that must query the store, with the aggregate's state when the read was validated."""
 
     read: Read
     head: Head
@@ -241,7 +245,10 @@ class _Waiter(NamedTuple):
 
 
 class LogReader:
-    """Handler for reads. It uses the cached heads, and the store when events are needed."""
+    """The handler of read requests.
+
+    It uses cached metadata, and queries the store only for events.
+    """
 
     def __init__(
         self,
@@ -294,9 +301,9 @@ class LogReader:
             done(response)
 
     def _decide(self, request: Read | GetDetails, done: ResponseCallback) -> LogResponse | None:
-        """Return a response from the visible head, or None after queuing a fetch.
+        """Respond to a read from cached metadata, or queue a query for its events and return None.
 
-        Raises CacheMiss.
+        Raises ``CacheMiss`` if the aggregate is not cached.
         """
         head = self._uncommitted.visible(request.key)
         if isinstance(request, GetDetails):
@@ -315,7 +322,7 @@ class LogReader:
         return None
 
     def loaded(self, error: BaseException | None, damaged: Damaged) -> None:
-        """Resume the reads that were waiting for a lookup."""
+        """Resume the reads that were waiting for their aggregate to be loaded into the cache."""
         cold, self._cold = self._cold, []
         for request, done in cold:
             failure = error or damaged.get(request.key)
@@ -327,7 +334,10 @@ class LogReader:
     # --- pages
 
     def reclaiming(self) -> None:
-        """Record that batches are about to be removed, so that running reads are rechecked."""
+        """Record that trimmed or deleted events are about to be removed from storage.
+
+        Reads that are in progress are then checked again before their results are returned.
+        """
         self._reclaims += 1
 
     def _dispatch(self) -> None:
@@ -401,7 +411,7 @@ class LogReader:
         waiter.done(FeedPage((), waiter.read.after, True))
 
     def published(self, group: Group) -> None:
-        """Record a newly visible group and complete the feed reads waiting for it."""
+        """Buffer the entries of a new commit, and respond to the feed reads that wait for them."""
         self._recent.add(group)
         self.position = position = group.staged[-1].position
         together: dict[FeedRead, list[ResponseCallback]] = {}
@@ -454,10 +464,11 @@ class LogReader:
         self._on_finished()
 
     def _up_to(self, visible: int, read: FeedRead, page: FeedPage) -> FeedPage:
-        """Return the page without entries that were not yet visible when it was requested.
+        """Remove from a feed page the entries that were not yet visible when it was requested.
 
-        A client could not read a batch that is not yet published. Also, just after a commit the
-        store may see a batch before the head of its new generation, and skip it as obsolete.
+        Otherwise a client could see a batch in the feed that it cannot read yet. Also, just after a
+        commit that recreates a deleted aggregate, the store could mistake the new batch for a
+        deleted one and skip it.
         """
         if page.next_after <= visible:
             return page._replace(is_at_end=page.is_at_end and page.next_after >= self.position)

@@ -30,7 +30,7 @@ from landed.log.storage.interface import LogStore, ResponseCallback, Staged
 
 
 class FlushGate:
-    """A test hook that runs before each flush of one writer."""
+    """A hook that lets tests pause, delay or fail a writer's commits."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         is_test = environment.get("LANDED_TEST") == "1"
@@ -108,7 +108,7 @@ def run_inline(work: Callable[..., _T], *arguments: object) -> asyncio.Future[_T
 
 
 class CommitTiming:
-    """A decaying maximum of recent commit durations.
+    """A tracker of how long recent commits took. It keeps a maximum that decays over time.
 
     The committing thread updates it and the event loop reads it.
     """
@@ -136,12 +136,12 @@ class CommitTiming:
 
 
 class CommitDelay:
-    """Heuristic that delays a flush while clients of the previous group are still submitting.
+    """A heuristic that briefly delays a commit so that more writes can share it.
 
-    Clients that were acknowledged together submit again over several loop iterations. Flushing at
-    the first one would leave the rest to a second flush. The group therefore waits while each
-    iteration adds a change, up to the size of the previous group. After a single write there is no
-    delay (rule C4).
+    Clients whose writes were committed together send their next writes over several event loop
+    iterations. Committing at the first one would leave the rest to a second commit. The commit
+    therefore waits while each iteration adds a write, up to the size of the previous commit. After
+    a single write there is no delay. See rule C4 in docs/rules.
     """
 
     def __init__(self) -> None:
@@ -150,11 +150,11 @@ class CommitDelay:
         self._seen = 0
 
     def begin(self) -> None:
-        """Reset the count for a new group."""
+        """Reset the count of writes for the next commit."""
         self._seen = 0
 
     def is_arriving(self, count: int) -> bool:
-        """Return whether a group of ``count`` changes should wait one more loop iteration."""
+        """Return whether to wait one more loop iteration before committing ``count`` changes."""
         brings_more = count > self._seen
         self._seen = count
         return brings_more and count < self.last_count
@@ -169,7 +169,11 @@ _WAKE_TIMEOUT_S: Final = 0.0005
 
 
 class Committer:
-    """Runs one commit at a time: on the event loop if recent commits were fast, or else on the writer thread."""
+    """An executor that runs storage commits one at a time.
+
+    A commit normally runs on a background thread. If recent commits were fast, it runs directly on
+    the event loop, which saves the cost of switching threads.
+    """
 
     def __init__(
         self, store: LogStore, thread: Executor, gate: FlushGate, *, clock: Clock, inline_ms: float
@@ -206,7 +210,7 @@ class Committer:
         return self._hand_over(staged)
 
     def _hand_over(self, group: Sequence[Staged]) -> asyncio.Future[None]:
-        """Run the flush on the writer thread."""
+        """Run the commit on the background writer thread."""
         begun = threading.Event()
 
         def flush() -> None:
@@ -241,7 +245,7 @@ class Committer:
 
 
 class Reclaimer:
-    """Scheduler that removes unreadable batches on the commit thread, between commits."""
+    """A scheduler that removes trimmed and deleted events from storage between commits."""
 
     def __init__(
         self,
@@ -253,7 +257,10 @@ class Reclaimer:
         on_start: Callable[[], None],
         on_finished: Callable[[], None],
     ) -> None:
-        """Create a reclaimer. Each ``reclaim`` call is between ``on_start`` and ``on_finished``."""
+        """Create the scheduler.
+
+        ``on_start`` is called before each cleanup step, and ``on_finished`` after it.
+        """
         self._reclaim = reclaim
         self._executor = executor
         self._interval_s = interval_s
@@ -269,13 +276,13 @@ class Reclaimer:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no reclaim step is running."""
+        """Whether no cleanup step is running."""
         return self._running is None
 
     def expect(self) -> None:
-        """Schedule a reclaim step, because there may be unreadable batches.
+        """Schedule a cleanup step, because there may be trimmed or deleted events to remove.
 
-        A running step may have missed them, so another is scheduled after it.
+        A step that is already running may have missed them, so another is scheduled after it.
         """
         if self._running is not None:
             self._is_due = True
@@ -283,7 +290,7 @@ class Reclaimer:
             self._timer = self._loop.call_later(self._interval_s, self._begin)
 
     async def run(self) -> int:
-        """Run one reclaim step now and return the number of batches removed."""
+        """Run one cleanup step now and return the number of event batches removed."""
         while self._running is not None:
             await asyncio.wait([self._running])
         self._begin()
@@ -337,7 +344,7 @@ class WaitingChange(NamedTuple):
 
 
 class WaitingPlain(Struct, frozen=True):
-    """A queued single-event write, which remains eligible for the fast path."""
+    """A queued write of one event, stored in the compact form that is faster to validate."""
 
     change: PlainWrite
     done: ResponseCallback
@@ -397,18 +404,18 @@ class WaitingChanges(Generic[_W]):
         return taken
 
     def needed(self) -> Iterator[WriterOfAggregate]:
-        """Yield the (aggregate, client) pairs that queued changes need."""
+        """Yield the (aggregate, client) pairs whose state is needed to validate the queue."""
         for arrival in self.waiting:
             for key in keys_of(arrival.change):
                 yield key.packed, arrival.change.client_id.int
 
     def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
-        """Defer a change for revalidation after a group commits or fails."""
+        """Hold back a change, to validate it again once the pending commit succeeds or fails."""
         group.deferred.append((change, done))
         self._count(change)
 
     def take_deferred(self, group: Group) -> list[WaitingChange]:
-        """Return the changes that were deferred until the end of a group, and stop counting them."""
+        """Return the changes that ``defer`` held back, and stop counting them as waiting."""
         for change, _ in group.deferred:
             self._uncount(change)
         return [WaitingChange(change, done, True) for change, done in group.deferred]

@@ -66,10 +66,10 @@ _new_tuple = tuple.__new__  # bypasses the constructor on the hot path
 
 
 class ClientIdCache:
-    """A cache that lets all writes of one client share a client id object.
+    """A cache that lets all writes of one client share a single client id object.
 
-    Each decoded request has its own id object, and each cached head references the id of its last
-    write. Without interning, that costs about 100 bytes per aggregate.
+    Each decoded request has its own id object, and each cached aggregate references the id of its
+    last write. Without sharing, that costs about 100 bytes per aggregate.
     """
 
     def __init__(self) -> None:
@@ -105,7 +105,7 @@ _new = tuple.__new__
 
 
 class Group:
-    """Changes that are committed in one flush and succeed or fail together."""
+    """A set of changes that are committed in one transaction, and succeed or fail together."""
 
     __slots__ = (
         "_gathered",
@@ -135,11 +135,11 @@ class Group:
 
     @property
     def heads(self) -> dict[bytes, Head]:
-        """The latest head of each aggregate in the group, by packed key."""
+        """The version and status of each changed aggregate after this commit, by key bytes."""
         return {staged.key.packed: staged.head for staged in self.staged}
 
     def highest_seq(self, pair: WriterOfAggregate) -> int | None:
-        """Return a client's highest client_seq on an aggregate in this group, or None.
+        """Return a client's highest sequence number on an aggregate in this commit, or None.
 
         Computed lazily and incrementally, because most groups never need it.
         """
@@ -158,7 +158,7 @@ class Group:
         states: Sequence[AggregateState],
         position: int,
     ) -> int:
-        """Stage an accepted write after a feed position, and return the last position used."""
+        """Add a validated write to this commit, and return the last log position that it uses."""
         parts = write.parts
         if len(steps) < len(parts):
             parts = tuple([part for part in parts if part.events])  # the rest are guards
@@ -180,7 +180,7 @@ class Group:
         states: Sequence[AggregateState],
         position: int,
     ) -> int:
-        """Stage an accepted trim or delete, and return the last position used."""
+        """Add a validated trim or delete to this commit, and return its last log position."""
         self.has_removals = True
         kind = FeedKind.TRIMMED if type(change) is Trim else FeedKind.DELETED
         for step, state in zip(steps, states, strict=True):
@@ -204,7 +204,10 @@ def size_of(events: Sequence[Event]) -> int:
 
 
 def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
-    """Assign event sequences after ``event_seq``, ignoring the client's values (rule W11)."""
+    """Assign consecutive numbers after ``event_seq``, replacing the client's values.
+
+    See rule W11 in docs/rules.
+    """
     numbered = []
     for client_seq, _, event_id, event_ms, type_major, type_minor, value, iv in events:
         event_seq += 1
@@ -256,13 +259,14 @@ class CacheMiss(Exception):  # noqa: N818  # control flow, not an error
 
 
 class UncommittedState:
-    """Heads and client sequences, both including and excluding uncommitted changes.
+    """The writer's cache of aggregate versions and client sequence numbers.
 
-    A change is first accepted, and becomes visible after its commit. Heads are immutable, so an
-    aggregate has uncommitted changes exactly when ``accepted is not visible``.
+    Each aggregate has an ``accepted`` state, which includes uncommitted changes, and a ``visible``
+    state, which does not. Both are immutable, so an aggregate has uncommitted changes exactly when
+    ``accepted is not visible``.
 
-    Each known highest sequence is stored in one place: in the ``AggregateState`` for the last
-    writer, and in ``_sequences`` for other clients.
+    Each known highest sequence number is stored in one place: in the ``AggregateState`` for the
+    last writer, and in ``_sequences`` for other clients.
     """
 
     def __init__(self, *, heads_max: int, sequences_max: int) -> None:
@@ -279,7 +283,10 @@ class UncommittedState:
     # --- state for validation
 
     def head(self, key: AggregateKey) -> Head:
-        """Return the head including uncommitted changes. Raises CacheMiss."""
+        """Return the aggregate's version and status, including uncommitted changes.
+
+        Raises ``CacheMiss`` if the aggregate is not cached.
+        """
         state = self._states.get(key.packed)
         if state is None:
             raise CacheMiss
@@ -313,7 +320,10 @@ class UncommittedState:
     # --- state for readers
 
     def visible(self, key: AggregateKey) -> Head:
-        """Return the head that readers see. Raises CacheMiss."""
+        """Return the aggregate's committed version and status, which readers see.
+
+        Raises ``CacheMiss`` if the aggregate is not cached.
+        """
         state = self._states.get(key.packed)
         if state is None:
             raise CacheMiss
@@ -328,7 +338,8 @@ class UncommittedState:
     def depends_on_uncommitted(self, rejection: Rejection, change: Mutation) -> bool:
         """Return whether a rollback of uncommitted changes could invalidate a rejection.
 
-        Version conflicts are always final, because the rejected write appended nothing (rule W19).
+        Version conflicts are always final, because the rejected write appended nothing. See rule
+        W19 in docs/rules.
         """
         may_change = isinstance(rejection, AggregateClosed | AggregateMissing | TrimBeyondEnd)
         return may_change and any(map(self.has_pending, keys_of(change)))
@@ -336,13 +347,13 @@ class UncommittedState:
     # --- changes
 
     def begin(self, group: Group) -> None:
-        """Register the group that receives subsequently accepted changes."""
+        """Start collecting newly accepted changes in ``group``, which is committed as a unit."""
         self._pending.append(group)
 
     def accept_plain(
         self, write: PlainWrite, now_ms: int, position: int, seq_jump_max: int
     ) -> Staged | None:
-        """Validate and accept a single-event write on the fast path.
+        """Validate and accept a write of one event, using a shortcut for the common cases.
 
         The fast path handles the first write to an aggregate, and writes to a live aggregate from
         the client that made its last write and all its uncommitted changes.
@@ -405,9 +416,9 @@ class UncommittedState:
         return Staged(key, _WRITTEN, position, head, body, seq, state)
 
     def accept(self, steps: AdmittedChanges, client_id: ClientId | None) -> list[AggregateState]:
-        """Apply accepted steps to the uncommitted state and return the affected aggregates' states.
+        """Apply validated changes to the cache, and return the affected aggregates' entries.
 
-        ``client_id`` is None for a trim or delete. The caller adds the steps to the newest group.
+        ``client_id`` is None for a trim or delete. The caller adds the changes to the next commit.
         """
         client = None if client_id is None else client_id.int
         found = []
@@ -424,7 +435,10 @@ class UncommittedState:
         return found
 
     def publish(self, group: Group) -> None:
-        """Make the oldest group visible atomically (rules C2, M7)."""
+        """Make all changes of the oldest pending commit visible to readers at once.
+
+        See rules C2 and M7 in docs/rules.
+        """
         self._pending.popleft()
         if self._published is not None:
             self._published.append(group)
@@ -441,7 +455,10 @@ class UncommittedState:
     def _update_other_client(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, seq: int
     ) -> None:
-        """Increase another client's highest sequence if it is cached (rules I5, I18)."""
+        """Update the cached highest sequence number of a client that is not the last writer.
+
+        See rules I5 and I18 in docs/rules.
+        """
         highest_seq = self._sequences.pop((key.packed, client_id.int), None)
         if highest_seq is None:
             if state.visible.lifecycle is not Lifecycle.NEVER:
@@ -459,7 +476,10 @@ class UncommittedState:
         state.highest_seq = highest_seq
 
     def roll_back(self) -> None:
-        """Discard all uncommitted changes (rule C6)."""
+        """Discard all uncommitted changes.
+
+        See rule C6 in docs/rules.
+        """
         for group in self._pending:
             for staged in group.staged:
                 staged.state.accepted = staged.state.visible
@@ -501,11 +521,11 @@ class UncommittedState:
         return key.packed in self._states
 
     def begin_lookup(self) -> None:
-        """Start recording the groups that are published while a lookup runs."""
+        """Start tracking the commits that finish during a database lookup, which may miss them."""
         self._published = []
 
     def cancel_lookup(self) -> None:
-        """Stop recording published groups after a failed lookup."""
+        """Stop tracking commits, because the database lookup failed."""
         self._published = None
 
     def finish_lookup(
@@ -514,12 +534,12 @@ class UncommittedState:
         pairs: Iterable[tuple[AggregateKey, ClientId]],
         stored: Stored,
     ) -> None:
-        """Cache the results of a lookup. Keys that were not found have never been written.
+        """Cache the results of a database lookup. Keys that were not found were never written.
 
-        A head cannot change during its lookup, because changes need a cached head and no key is in
-        two lookups at once (see ``CacheLoader.request``). A highest sequence can increase, through
-        writes that do not enforce their sequence. The maximum of the loaded and published values is
-        therefore used.
+        An aggregate cannot change during its lookup, because only cached aggregates are changed and
+        no key is in two lookups at once (see ``CacheLoader.request``). A client's highest sequence
+        number can increase, through writes that do not enforce their sequence. The higher of the
+        loaded value and the newly committed value is therefore used.
         """
         self._lookups += 1
         for key in keys:

@@ -69,7 +69,7 @@ from landed.log.storage.interface import LogIdentity, LogStore, ResponseCallback
 
 
 class GroupCommitWriter:
-    """An ``Engine`` that adds caching and group commit to a ``LogStore``.
+    """An ``Engine`` that caches a ``LogStore`` and commits concurrent writes in one transaction.
 
     Its memory use depends on the cache and queue limits, not on the size of the log.
     """
@@ -171,7 +171,10 @@ class GroupCommitWriter:
 
     @property
     def is_stopped(self) -> bool:
-        """Whether a commit's outcome is unknown. All later responses are ``Unknown`` (rule C7)."""
+        """Whether the writer has stopped because the outcome of a commit is unknown.
+
+        Every later request gets the response ``Unknown``. See rule C7 in docs/rules.
+        """
         return self._stopped is not None
 
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
@@ -195,7 +198,7 @@ class GroupCommitWriter:
     def submit_plain(
         self, write: PlainWrite, done: ResponseCallback, whole: Write | None = None, /
     ) -> None:
-        """Submit a single-event write, using the fast path if possible.
+        """Submit a write of one event, in the compact form that is faster to validate.
 
         Pass ``write.as_write()`` as ``whole`` if it is already available.
         """
@@ -227,7 +230,10 @@ class GroupCommitWriter:
             self._shut_down()
 
     async def reclaim(self) -> int:
-        """Remove a limited number of unreadable batches and return how many (rule C13)."""
+        """Remove some trimmed or deleted event batches from storage, and return how many.
+
+        See rule C13 in docs/rules.
+        """
         return await self._reclaimer.run()
 
     # --- validation
@@ -275,7 +281,10 @@ class GroupCommitWriter:
         self._loader.request_for(arrival.change)
 
     def _validate(self, change: Mutation, done: ResponseCallback, *, is_revalidation: bool) -> None:
-        """Validate and stage a change in one step (rule W16). Raises CacheMiss."""
+        """Validate a change and, if it is valid, add it to the next commit.
+
+        Raises ``CacheMiss`` if the state that it needs is not cached. See rule W16 in docs/rules.
+        """
         now_ms, self._now_ms = self._time.stamp(), 0  # keeps timestamps monotonic
         result: AdmittedChanges | Rejection
         if isinstance(change, Write):
@@ -308,7 +317,10 @@ class GroupCommitWriter:
             self._respond([(done, rejection)])
 
     def _acknowledge_noop_trim(self, trim: Trim, done: ResponseCallback) -> None:
-        """Acknowledge a no-op trim once the trim that it duplicates is durable (rules C5, T3)."""
+        """Acknowledge a repeated trim, but only after the original trim has been committed.
+
+        See rules C5 and T3 in docs/rules.
+        """
         visible = self._uncommitted.visible(trim.key)
         if visible.lifecycle is Lifecycle.LIVE and trim.keep_from <= visible.first_version:
             self._respond([(done, Trimmed())])
@@ -322,7 +334,7 @@ class GroupCommitWriter:
         self._validate_waiting()
 
     def _loaded(self, error: BaseException | None, damaged: Damaged) -> None:
-        """Resume the requests that were waiting for a lookup."""
+        """Resume the requests that were waiting for their state to be loaded into the cache."""
         self._reads.loaded(error, damaged)
         if error is None:
             if damaged:
@@ -335,14 +347,17 @@ class GroupCommitWriter:
         self._check_drained()
 
     def _reject_damaged(self, damaged: Damaged) -> None:
-        """Fail the requests that need corrupt aggregates. A retry would not help (rule C12)."""
+        """Fail the requests that need corrupt aggregates. A retry would not help.
+
+        See rule C12 in docs/rules.
+        """
         refused = self._arrivals.take_affecting(damaged)
         message = "; ".join(map(str, damaged.values()))
         self._on_event("writer.load_failed", {"error": message, "changes": len(refused)})
         self._respond([(done, NotLoaded(str(damaged[key]))) for done, key in refused])
 
     def _validate_waiting(self) -> None:
-        """Validate queued changes in order, stopping at the first that needs a lookup."""
+        """Validate queued changes in order, stopping at the first whose state is not cached."""
         waiting = self._arrivals.waiting
         while waiting and not self._loader.request_for(waiting[0].change):
             arrival = self._arrivals.take()
@@ -357,9 +372,9 @@ class GroupCommitWriter:
     # --- staging and flushing
 
     def _stage_plain(self, write: PlainWrite, done: ResponseCallback) -> bool:
-        """Validate and stage a write on the fast path.
+        """Try to validate a single-event write by a shortcut and add it to the next commit.
 
-        Return False if it needs the general path.
+        Return False if the write needs full validation.
         """
         now_ms = self._now_ms or self._cached_timestamp()
         staged = self._uncommitted.accept_plain(write, now_ms, self._position + 1, self._jump_max)
@@ -399,7 +414,7 @@ class GroupCommitWriter:
             self._begin_flushing()
 
     def _open_group(self) -> Group:
-        """Return the current group, starting a new one if there is none or it is full."""
+        """Return the set of changes for the next commit, starting a new set if it is full."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
             group = self._forming = Group()
@@ -410,7 +425,8 @@ class GroupCommitWriter:
     def _begin_flushing(self) -> None:
         """Schedule a flush for the end of this loop iteration.
 
-        Changes that arrive together share a flush, and a single write is not delayed (rule C4).
+        Changes that arrive together share a flush, and a single write is not delayed. See rule C4
+        in docs/rules.
         """
         self._is_flushing = True
         self._delay.begin()
@@ -440,7 +456,10 @@ class GroupCommitWriter:
         self._check_drained()
 
     def _publish(self) -> None:
-        """Make the committed group visible, send its responses and start the next one (C1, C2)."""
+        """Make a commit visible to readers, send its responses and start the next commit.
+
+        See rules C1 and C2 in docs/rules.
+        """
         group = self._groups.popleft()
         self._uncommitted.publish(group)
         self._on_finished(group)
@@ -464,7 +483,11 @@ class GroupCommitWriter:
                 self._begin_flushing()
 
     def _roll_back(self, error: StorageError) -> None:
-        """Fail the group and all later groups, and release their versions and sequences (rule C6)."""
+        """Fail the changes of a failed commit, and all changes accepted after them.
+
+        Their versions and client sequence numbers can then be used again. See rule C6 in
+        docs/rules.
+        """
         groups = self._take_groups()
         self._uncommitted.roll_back()
         self._is_flushing = False
@@ -475,7 +498,10 @@ class GroupCommitWriter:
         self._revalidate(groups)
 
     def _stop(self, error: BaseException) -> None:
-        """Stop permanently after a commit with an unknown outcome (rule C7)."""
+        """Stop permanently after a commit with an unknown outcome.
+
+        See rule C7 in docs/rules.
+        """
         self._stopped = Unknown(
             f"The engine stopped because the outcome of its last commit is unknown: {error}"
         )

@@ -54,9 +54,9 @@ async def open_jetstream(
 
 
 def fit_limits(limits: Limits, payload_max: int) -> Limits:
-    """Return the limits, lowered so that every group fits in one stream message.
+    """Return the limits, lowered so that every commit fits in one JetStream message.
 
-    A group can exceed its byte limit by one maximum-size request. Each change also needs more
+    A commit can exceed its byte limit by one maximum-size request. Each change also needs more
     metadata in a message than in a request.
     """
     room = payload_max - HEADERS_BYTES

@@ -166,7 +166,10 @@ ASK_S: Final = 2.0
 
 
 def query_flushing(address: StreamAddress) -> dict[str, bool | None]:
-    """Return whether each server flushes, by monitoring address. None means no valid response."""
+    """Ask each NATS server whether it flushes writes to disk before acknowledging them.
+
+    The result maps each monitoring address to True, False, or None for no valid response.
+    """
     return {monitor: _flushes(monitor) for monitor in address.monitors}
 
 
@@ -183,9 +186,10 @@ def _flushes(monitor: str) -> bool | None:
 
 
 def describe_data_loss(flushing: Mapping[str, bool | None]) -> str:
-    """Return why acknowledged writes could be lost on power failure, or "" (rule J9).
+    """Return why acknowledged writes could be lost on power failure, or an empty string.
 
-    One responding server is enough, because the others may be restarting.
+    One responding server is enough, because the others may be restarting. See rule J9 in
+    docs/rules.
     """
     if lazy := [monitor for monitor, flushes in flushing.items() if flushes is False]:
         return (

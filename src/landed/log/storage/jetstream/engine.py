@@ -173,7 +173,7 @@ _T = TypeVar("_T")
 
 
 class JetStreamEngine:
-    """An ``Engine`` for one node.
+    """The ``Engine`` of one node in a cluster that replicates the log through NATS JetStream.
 
     The leader handles requests, and followers return ``NotLeader``.
     """
@@ -238,9 +238,9 @@ class JetStreamEngine:
 
     @property
     def is_stopped(self) -> bool:
-        """Always False.
+        """Always False, because this engine recovers from a commit with an unknown outcome.
 
-        After a commit with an unknown outcome, the node follows the stream again.
+        The node gives up leadership and catches up with the stream again.
         """
         return False
 
@@ -262,10 +262,10 @@ class JetStreamEngine:
             self._writer.submit(request, partial(self._respond, done))
 
     def _respond(self, done: ResponseCallback, response: LogResponse) -> None:
-        """Forward a response, or send ``NotLeader`` if it may be stale (rule J4).
+        """Pass on a response, or send ``NotLeader`` if another node may have become the leader.
 
         Changes that were pending when another node took over were not stored, and also get
-        ``NotLeader`` (rule J2).
+        ``NotLeader``. See rules J4 and J2 in docs/rules.
         """
         if type(response) is not Appended:
             store = self._store
@@ -302,7 +302,7 @@ class JetStreamEngine:
                 await self._sleep(self._address.lease_s)
 
     async def _follow(self) -> bool:
-        """Follow the stream. Return True on becoming the leader, or False on close."""
+        """Replicate the stream until this node becomes the leader (True) or is closed (False)."""
         lease_s = self._address.lease_s
         newest_since_s = reclaimed_s = boot_time_s()
         while not self._closing.is_set():
@@ -338,7 +338,10 @@ class JetStreamEngine:
         return store.claim()
 
     def _nodes_ahead(self) -> str:
-        """Return the file of a node that is ahead of the stream, or "" (rule J7)."""
+        """Return the file name of a node that has changes that the stream has lost.
+
+        Return an empty string if there is no such node. See rule J7 in docs/rules.
+        """
         nodes = query_nodes(self._servers, self._address)
         return next((n["file"] for n in nodes if n["position"] > self._store.position), "")
 

@@ -11,7 +11,7 @@ from landed.log.model import Appended, Deleted, LogResponse, Trimmed, Unknown
 
 
 class PublishResult(Enum):
-    """The stream's response to one conditional publish attempt."""
+    """JetStream's response to publishing a message at an expected sequence number."""
 
     ACKNOWLEDGED = auto()
     REJECTED = auto()
@@ -26,7 +26,7 @@ class PublishResult(Enum):
 
 
 class SequenceOwner(Enum):
-    """The owner of the message at the sequence that this node tried to publish to."""
+    """Which node published the message at the sequence number that this node tried to use."""
 
     OURS = auto()
     OTHER_NODE = auto()
@@ -46,10 +46,11 @@ class Outcome(Enum):
 
 
 def classify_publish(result: PublishResult, found: SequenceOwner, *, was_unknown: bool) -> Outcome:
-    """Return the outcome of a message after a publish attempt (rule J1).
+    """Decide whether a published message was stored, was not stored, or may have been.
 
     After an attempt with no response, a rejection proves nothing, because the earlier attempt may
-    still arrive. Only another message at the same sequence proves failure.
+    still arrive. Only another message at the same sequence proves failure. See rule J1 in
+    docs/rules.
     """
     if result is PublishResult.ACKNOWLEDGED:
         return Outcome.LANDED
@@ -88,7 +89,9 @@ _COMMITS: Final = (Appended, Trimmed, Deleted, Unknown)
 
 
 def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether a node may try to become the leader (rule J3).
+    """Return whether a node may try to become the leader.
+
+    See rule J3 in docs/rules.
 
     Args:
         newest_since_s: When the node last saw a new message.
@@ -99,10 +102,11 @@ def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
 
 
 def may_respond(response: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether a response is safe to send, given that leadership may have changed (rule J4).
+    """Return whether a response is safe to send, given that leadership may have changed.
 
     A commit's result is always valid. A read or rejection is valid only within one lease from the
-    start of this node's last commit, because no other node can write until then.
+    start of this node's last commit, because no other node can write until then. See rule J4 in
+    docs/rules.
     """
     return isinstance(response, _COMMITS) or now_s - committed_s < RESPONSE_SHARE * lease_s
 
@@ -144,7 +148,10 @@ A snapshot copies the whole file, so larger logs take them less often.
 
 
 def is_snapshot_due(changed_bytes: int, file_bytes: int, since_s: float) -> bool:
-    """Return whether enough data has changed for a new snapshot (rule J10)."""
+    """Return whether enough data has changed for a new snapshot.
+
+    See rule J10 in docs/rules.
+    """
     return any(
         since_s >= after_s and changed_bytes >= max(file_bytes // share, least)
         for after_s, share, least in _DUE

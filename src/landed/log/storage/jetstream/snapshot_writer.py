@@ -60,7 +60,7 @@ def _publish(servers: Servers, address: StreamAddress, copy: Path) -> Snapshot:
 
 
 def _opened_once(copy: Path, metadata: dict[str, str]) -> tuple[int, int]:
-    """Open and close the copy, so that nodes that restore it need no replay."""
+    """Open and close the snapshot file, so that a node that restores it needs no recovery."""
     limits = Limits(num_shards=int(metadata["num_shards"]), routing_rule=metadata["routing_rule"])
     store = SqliteStore(copy, limits=limits, replica_of=UUID(metadata["landed_log_id"]))
     ends = store.open()

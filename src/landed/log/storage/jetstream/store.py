@@ -57,7 +57,10 @@ _CONTINUATION: Final = 2
 
 
 class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
-    """An encoded ``Staged``. Its index in the message determines its position."""
+    """A change to one aggregate, as encoded in a JetStream message.
+
+    Its index in the message determines its position in the log.
+    """
 
     key: bytes
     kind: int
@@ -75,7 +78,10 @@ class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
 
 
 class GroupMessage(msgspec.Struct, array_like=True, frozen=True):
-    """A stream message. One without rows only claims, renews or releases leadership."""
+    """A JetStream message that holds the changes of one commit.
+
+    A message without changes only claims, renews or releases leadership.
+    """
 
     token: bytes
     """A random id that is unique to this message."""
@@ -91,7 +97,7 @@ class GroupMessage(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def position(self) -> int:
-        """The log's position after this group."""
+        """The log's last position after the changes in this message."""
         return self.first + len(self.rows) - 1 if self.rows else self.after
 
 
@@ -115,7 +121,7 @@ def decode(data: bytes) -> GroupMessage:
 
 
 def encode_rows(group: Sequence[Staged]) -> tuple[ChangeRow, ...]:
-    """Convert a group of changes to message rows."""
+    """Encode the changes of one commit as the rows of a JetStream message."""
     return tuple([_row(staged) for staged in group])
 
 
@@ -142,7 +148,7 @@ def _row(staged: Staged) -> ChangeRow:
 def decode_group(
     message: GroupMessage, state_of: Callable[[bytes], AggregateState]
 ) -> list[Staged]:
-    """Convert a message back to a group of changes."""
+    """Decode a JetStream message into the changes of one commit."""
     return [
         Staged(
             AggregateKey.from_packed(row.key),
@@ -182,7 +188,9 @@ class AheadOfStreamError(IncompatibleStorageError):
 
 
 def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
-    """Return the sequence of the last message whose changes are in the file (rule J7).
+    """Return the sequence of the last message whose changes are in the file.
+
+    See rule J7 in docs/rules.
 
     Args:
         stream: The log's stream.
@@ -402,7 +410,10 @@ class JetStreamStore:
         return state
 
     def _catch_up(self, last: int) -> None:
-        """Apply all messages up to sequence ``last``, without skipping any (rule J5)."""
+        """Apply all messages up to sequence ``last``, without skipping any.
+
+        See rule J5 in docs/rules.
+        """
         reads = 0
         while self.sequence < last:
             before = self.sequence
@@ -493,11 +504,11 @@ class JetStreamStore:
         return self.position, self._last_ms
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Return True. The file is written only after the stream has stored the group."""
+        """Return True without doing anything, because the stream is written before the file."""
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Store a group on a majority of the servers, then apply it to the file."""
+        """Store the changes on a majority of the NATS servers, then in the local file."""
         with self._lock:
             self._commit(group)
 
@@ -532,7 +543,9 @@ class JetStreamStore:
         is_last: bool = False,
         timeout_s: float = PUBLISH_TIMEOUT_S,
     ) -> None:
-        """Publish one message, retrying until its outcome is known (rule J1).
+        """Publish one message, retrying until its outcome is known.
+
+        See rule J1 in docs/rules.
 
         Raises:
             DeposedError: Another node is the leader. The message was not stored.
@@ -551,7 +564,7 @@ class JetStreamStore:
         data = encode(message)
         if len(data) > self._servers.payload_max:
             raise StorageError(
-                f"A group of {len(data)} bytes exceeds the stream's maximum message size."
+                f"A commit of {len(data)} bytes exceeds the stream's maximum message size."
             )
         until, tries, was_unknown = boot_time_s() + timeout_s, 0, False
         while True:
@@ -588,7 +601,7 @@ class JetStreamStore:
             time.sleep(min(0.02 * tries, WAIT_MAX_S))
 
     def _find_owner(self, message: GroupMessage) -> SequenceOwner:
-        """Return the owner of the message at the sequence that ``message`` was published to."""
+        """Find out which node's message holds the sequence number that ``message`` tried to use."""
         sequence = self.sequence + 1
         stored = self._stream.read(sequence, 1)
         if not stored or stored[0].sequence != sequence:
@@ -604,7 +617,7 @@ class JetStreamStore:
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Return heads and highest sequences from the local file."""
+        """Load aggregate versions and client sequence numbers from the local file."""
         return self.file.load(keys, pairs)
 
     def read(
@@ -618,7 +631,7 @@ class JetStreamStore:
         return self.file.feed(read, budget)
 
     def reclaim(self) -> int:
-        """Remove unreadable batches from the local file and return how many."""
+        """Remove trimmed or deleted event batches from the local file, and return how many."""
         with self._lock:
             return self.file.reclaim()
 

@@ -418,7 +418,7 @@ _decode: Final = msgspec.msgpack.Decoder(Snapshot).decode
 
 
 class Snapshots:
-    """The snapshot stream of one log. It retains the last two snapshots."""
+    """The JetStream stream that stores a log's two most recent snapshots."""
 
     def __init__(self, servers: Servers, name: str) -> None:
         self._part = f"landed.{name}.part"
@@ -519,7 +519,9 @@ class Snapshots:
             if reads == _READS_MAX:
                 raise StorageError(f"No NATS server has part {following} of the snapshot.")
         if digest.digest() != snapshot.digest:
-            raise StorageDamagedError("The snapshot does not match its digest.")
+            raise StorageDamagedError(
+                "The downloaded snapshot is corrupt: its content does not match its digest."
+            )
 
 
 def _parts(file: Path, size: int) -> Iterator[bytes]:

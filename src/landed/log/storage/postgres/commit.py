@@ -100,7 +100,7 @@ class ChangeResult(NamedTuple):
 
 
 class ValidatedGroup(NamedTuple):
-    """A locked group that has been validated against the stored state."""
+    """The validated changes for one transaction, whose aggregates are still locked."""
 
     results: list[ChangeResult]
     uncommitted: UncommittedState
@@ -286,7 +286,7 @@ pooler.
 
 
 class CommitResult(NamedTuple):
-    """The result of committing a group."""
+    """The result of committing one transaction of changes."""
 
     error: StorageError | None
     """The error if the commit failed or its outcome is unknown."""
@@ -307,7 +307,7 @@ class _LockTimeoutError(Exception):
 
 
 class Committer:
-    """The write path of the PostgreSQL engine. One thread uses it, with one connection."""
+    """The component that validates and commits changes. It uses one thread and one connection."""
 
     def __init__(
         self,
@@ -339,7 +339,7 @@ class Committer:
         """The identity when the previous group was validated."""
 
     def validate_group(self, arrivals: Sequence[WaitingChange]) -> ValidatedGroup:
-        """Begin a transaction, then lock, load and validate a group (first round trip).
+        """Begin a transaction, lock and load the affected aggregates, and validate the changes.
 
         Changes whose locks time out get ``Busy``, and the others proceed. If any change is
         accepted, the transaction stays open for ``commit``.
@@ -378,7 +378,7 @@ class Committer:
         )
 
     def commit(self, validated: ValidatedGroup) -> CommitResult:
-        """Write and commit the accepted changes (second round trip). Never raises.
+        """Write and commit the changes that ``validate_group`` accepted. Never raises.
 
         One transaction stores every entry, head, highest sequence and dead range of the group.
         """
@@ -465,7 +465,10 @@ class Committer:
         found, had = self._begin(keys, pairs, waited, tried, is_exclusive=is_exclusive)
         if self._validated_in != self.identity:
             self._validated_in = self.identity
-            raise EpochChangedError("The log was restored. Send the write again.")
+            raise EpochChangedError(
+                "The write was not applied, because the log was restored or failed over after "
+                "it was submitted. Send the write again."
+            )
         missed = {lock for lock, is_acquired in zip(tried, had, strict=True) if not is_acquired}
         self._stuck = (self._stuck - set(tried)) | missed
         if len(self._stuck) > _STUCK_MAX:
@@ -497,7 +500,10 @@ class Committer:
         *,
         is_exclusive: bool,
     ) -> tuple[list[Any], list[bool]]:
-        """Begin, lock and load in one round trip. Return the rows and the try-lock results."""
+        """Begin a transaction, then lock and load the aggregates, in one round trip.
+
+        Return the loaded rows, and which of the locks were acquired.
+        """
         self.connect()
         assert self.identity is not None
         limits = self._limits
@@ -527,13 +533,15 @@ class Committer:
         return rows[-1], [row[0] for row in rows[-2]] if tried else []
 
     def _decode_loaded(self, rows: Sequence[Any], pairs: Pairs) -> tuple[int, Stored]:
-        """Decode the loaded rows. Return the group's base position and the stored state."""
+        """Decode the loaded rows into the starting log position and the aggregates' state."""
         xid, shift, is_here = rows[0][:3]
         if not is_here:
             raise _ServerChangedError
         transaction_number = xid + shift
         if transaction_number > TRANSACTIONS_MAX:
-            raise StorageError("This log has exhausted its feed positions.")
+            raise StorageError(
+                "This log cannot accept more writes, because it has exhausted its feed positions."
+            )
         heads: dict[AggregateKey, Head] = {}
         sequences: dict[tuple[AggregateKey, ClientId], int] = {}
         numbers: dict[bytes, int] = {}
@@ -676,9 +684,10 @@ _DONE: Final = "DELETE FROM landed.landed_log_dead WHERE position = %s"
 
 
 def reclaim(connection: psycopg.Connection[Any]) -> int:
-    """Remove batches from one dead range, and delete the range once it is empty.
+    """Delete some trimmed or deleted event batches from the database.
 
-    One transaction removes the batches and updates the range's row.
+    A trim or delete records the range of batches to remove. One transaction removes batches from
+    one range and updates the range's row, which is deleted once the range is empty.
 
     Returns:
         The number of batches removed, or 0 if there is no unlocked range.

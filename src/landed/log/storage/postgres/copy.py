@@ -141,7 +141,7 @@ _COUNT: Final = (
 
 
 class SourceTables:
-    """A ``ReadableLog`` on one PostgreSQL connection."""
+    """A reader of a PostgreSQL log's tables, used to copy the log and to verify a copy."""
 
     def __init__(self, dsn: Dsn) -> None:
         self.name = dsn.label
@@ -157,7 +157,7 @@ class SourceTables:
             after = rows[-1][0]
 
     def heads(self) -> Iterator[CopiedHead]:
-        """Yield all heads, ordered by aggregate number."""
+        """Yield each aggregate's current version and status, ordered by aggregate number."""
         after = 0
         while rows := self._query(_HEADS, _int(after)):
             for row in rows:
@@ -166,7 +166,7 @@ class SourceTables:
             after = rows[-1][1]
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Yield all highest sequences, ordered by aggregate number and client."""
+        """Yield each client's highest sequence number, ordered by aggregate and client."""
         after = (_int(0), bytes(16))
         while rows := self._query(_SEQUENCES, *after):
             for row in rows:
@@ -291,7 +291,7 @@ class TablesTarget(SourceTables):
         return 0 if row is None or row[0] is None else int(row[0])
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
-        """Store entries in one transaction."""
+        """Store the copied log records in one transaction."""
         rows = []
         for entry in entries:
             low, high = entry.min_seq - HALF, entry.max_seq - HALF
@@ -310,7 +310,7 @@ class TablesTarget(SourceTables):
         )
 
     def clear_heads(self) -> None:
-        """Delete the heads and highest sequences left by an earlier attempt."""
+        """Delete the aggregate versions and client sequence numbers of an interrupted copy."""
 
         def forget() -> None:
             with self._connection.transaction():
@@ -320,19 +320,19 @@ class TablesTarget(SourceTables):
         self._call("writing to", forget)
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
-        """Store heads in one transaction."""
+        """Store the current version and status of these aggregates in one transaction."""
         numbers = {one.key: one.number for one in heads}
         self._add(_ADD_HEADS, encode_heads({one.key: one.head for one in heads}, numbers))
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Store highest sequences in one transaction."""
+        """Store the clients' highest sequence numbers in one transaction."""
         self._add(
             _ADD_SEQUENCES,
             encode_sequences({(one.number, one.client): one.highest_seq for one in sequences}),
         )
 
     def remove_unreadable(self) -> None:
-        """Delete batches that are no longer readable."""
+        """Delete the copied event batches that have since been trimmed or deleted."""
         self._call("writing to", lambda: self._connection.execute(_DEAD))
 
     def publish(self) -> LogIdentity:
@@ -358,7 +358,7 @@ def _int(number: int) -> bytes:
 
 
 def _entry_of(row: Sequence[Any]) -> CopiedEntry:
-    """Verify and decode a row of ``_ENTRIES``.
+    """Verify the checksum of a row that the ``_ENTRIES`` query returned, and decode it.
 
     Raises:
         StorageDamagedError: The row is corrupt.

@@ -83,10 +83,11 @@ def _rejection_for(error: BaseException) -> Busy | NotLoaded:
 
 
 class PostgresEngine:
-    """An ``Engine`` for a PostgreSQL database.
+    """An ``Engine`` that stores the log in a PostgreSQL database.
 
-    It never stops permanently. After a lost connection, the next group reconnects and reads the
-    current state. If the response to a COMMIT is lost, that group's changes get ``Unknown``.
+    It never stops permanently. After a lost connection, the next commit reconnects and reads the
+    current state. If the response to a COMMIT is lost, the changes in that transaction get the
+    response ``Unknown``.
     """
 
     not_leader = None
@@ -165,7 +166,7 @@ class PostgresEngine:
 
     @property
     def is_stopped(self) -> bool:
-        """Always False, because every group reads the current state from the database."""
+        """Always False, because every commit reads the current state from the database."""
         return False
 
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
@@ -218,7 +219,10 @@ class PostgresEngine:
             self._readers.shut_down()
 
     async def reclaim(self) -> int:
-        """Remove a limited number of unreadable batches and return how many (rule C13)."""
+        """Remove some trimmed or deleted event batches from storage, and return how many.
+
+        See rule C13 in docs/rules.
+        """
         return await self._reclaimer.run()
 
     # --- queuing changes
@@ -236,7 +240,7 @@ class PostgresEngine:
         return self._in_flight(change) if self._is_slow else None
 
     def _in_flight(self, change: Mutation) -> SequenceInFlight | None:
-        """Return ``SequenceInFlight`` if the change repeats a sequence in the current group."""
+        """Return ``SequenceInFlight`` if the client's sequence number is being committed."""
         if self._uncommitted is None or not isinstance(change, Write):
             return None
         try:
@@ -246,9 +250,10 @@ class PostgresEngine:
         return result if isinstance(result, SequenceInFlight) else None
 
     def _wake(self) -> None:
-        """Schedule a group for the end of this loop iteration.
+        """Schedule a commit of the queued changes for the end of this event loop iteration.
 
-        Changes that arrive together share a commit, and a single write is not delayed (rule C4).
+        Changes that arrive together share a commit, and a single write is not delayed. See rule C4
+        in docs/rules.
         """
         if not self._is_running:
             self._is_running = True
@@ -267,7 +272,7 @@ class PostgresEngine:
         future.add_done_callback(self._on_run_finished)
 
     def _take(self) -> list[WaitingChange]:
-        """Dequeue the next group, within the limits on changes, bytes and parts."""
+        """Dequeue as many changes as the limits allow in one transaction."""
         arrivals, limits = self._arrivals, self._limits
         group: list[WaitingChange] = []
         size = parts = 0
@@ -289,7 +294,7 @@ class PostgresEngine:
         return group
 
     def _run(self, group: list[WaitingChange]) -> tuple[ValidatedGroup, CommitResult | None]:
-        """Validate and commit a group on the commit thread, unless a test pauses the commit."""
+        """Validate and commit changes on the commit thread, unless a test pauses the commit."""
         validated = self._committer.validate_group(group)
         if not validated.group.staged:
             return validated, CommitResult(None, 0)
@@ -330,7 +335,7 @@ class PostgresEngine:
             )
 
     def _complete(self, validated: ValidatedGroup, outcome: CommitResult) -> None:
-        """Send the responses for a validated group, according to the outcome of its commit."""
+        """Send each change's response, according to the outcome of the commit."""
         error = outcome.error
         results = validated.results
         if error is None:
@@ -360,7 +365,7 @@ class PostgresEngine:
         self._respond(iter(failed))
 
     def _fail(self, error: BaseException) -> None:
-        """Fail a group that could not be validated. Nothing was written."""
+        """Fail the changes of a transaction that broke off during validation and wrote nothing."""
         group = self._running
         self._on_event(
             "writer.load_failed", {"error": str(error) or repr(error), "changes": len(group)}
@@ -374,7 +379,7 @@ class PostgresEngine:
         )
 
     def _end_group(self, answered: int) -> None:
-        """Reset the per-group state and start the next group."""
+        """Reset the state of the finished transaction and start the next one."""
         self._arrivals.count -= len(self._running)
         self._arrivals.bytes -= self._running_bytes
         self._running = []
@@ -388,7 +393,10 @@ class PostgresEngine:
             self._loop.call_soon(self._begin)
 
     def _on_slow(self) -> None:
-        """Reject queued changes that repeat a sequence of the slow commit (rules I9, I20)."""
+        """Reject queued retries of the writes in a commit that is taking a long time.
+
+        See rules I9 and I20 in docs/rules.
+        """
         self._is_slow = True
         self._slow_timer = self._loop.call_later(self._limits.commit_wait_s, self._on_stuck)
         rejected = []

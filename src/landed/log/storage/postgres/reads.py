@@ -153,7 +153,7 @@ def _int(number: int) -> bytes:
 
 
 def details_call(key: AggregateKey) -> BoundStatement:
-    """Return the statement that reads an aggregate's head."""
+    """Return the statement that reads an aggregate's current version and status."""
     return BoundStatement(_HEAD_OF, (key.packed,))
 
 
@@ -199,7 +199,7 @@ def decode_page(
 
 
 def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details | AggregateMissing:
-    """Return an aggregate's details from its head row, or ``AggregateMissing``.
+    """Decode an aggregate's metadata row, or return ``AggregateMissing`` if there is none.
 
     Raises:
         StorageDamagedError: The head is corrupt.
@@ -261,7 +261,7 @@ def _is_readable(head: Head, generation: int, version: int) -> bool:
 
 
 def _check_contiguous(read: Read, end: int, found: int, following: int | None) -> None:
-    """Check that no version within a page is missing (invariant 1)."""
+    """Raise ``StorageDamagedError`` if a version is missing from a page of events."""
     low = read.filters.from_version
     if following is not None and found:
         end = min(end, following - 1)
@@ -289,7 +289,7 @@ class _Waiter(NamedTuple):
 
 
 class Readers:
-    """Handler for reads. Reads from one loop iteration share threads and round trips."""
+    """The handler of read requests. Reads that arrive together share threads and round trips."""
 
     def __init__(
         self,
@@ -337,7 +337,7 @@ class Readers:
         self._enqueue(request, done)
 
     def published(self) -> None:
-        """Poll the feed for waiting reads after a commit."""
+        """Check for new entries on behalf of long-polling feed reads, after a commit."""
         if self._waiters:
             self._poll_feed()
 

@@ -207,7 +207,7 @@ HEAD_WIDTH: Final = len(HEAD_COLUMNS)
 
 
 class PostgresHeadRow(NamedTuple):
-    """A verified row of ``landed.landed_log_heads``."""
+    """An aggregate's version and status, as read from ``landed.landed_log_heads``."""
 
     number: int
     key: AggregateKey
@@ -215,7 +215,7 @@ class PostgresHeadRow(NamedTuple):
 
 
 class EntryRow(NamedTuple):
-    """A verified row of ``landed.landed_log_entries``."""
+    """One log record, as read from ``landed.landed_log_entries``."""
 
     position: int
     kind: FeedKind
@@ -225,7 +225,7 @@ class EntryRow(NamedTuple):
 
 
 def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[bytes]:
-    """Encode a group's entries as one array per column of ``ENTRY_COLUMNS``."""
+    """Encode the log records of one commit as one array per column of ``ENTRY_COLUMNS``."""
     rows: list[tuple[int, ...]] = []
     clients: list[bytes] = []
     users: list[bytes | None] = []
@@ -267,7 +267,7 @@ def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[b
 
 
 def encode_heads(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[bytes]:
-    """Encode heads as one array per column of ``HEAD_COLUMNS``."""
+    """Encode aggregates' versions and statuses as one array per column of ``HEAD_COLUMNS``."""
     rows: list[tuple[int, ...]] = []
     clients: list[bytes] = []
     users: list[bytes | None] = []
@@ -292,7 +292,7 @@ def encode_heads(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[by
 
 
 def encode_sequences(sequences: dict[tuple[int, bytes], int]) -> list[bytes]:
-    """Encode highest sequences as arrays of number, client, highest_seq and row_check."""
+    """Encode the clients' highest sequence numbers as one array per table column."""
     rows = [
         (number, client, highest_seq - HALF, _sequence_check(number, client, highest_seq - HALF))
         for (number, client), highest_seq in sequences.items()
@@ -302,7 +302,7 @@ def encode_sequences(sequences: dict[tuple[int, bytes], int]) -> list[bytes]:
 
 
 def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
-    """Verify and decode a row of ``HEAD_COLUMNS``.
+    """Verify the checksum of an aggregate's metadata row, and decode it.
 
     Raises:
         StorageDamagedError: The row is corrupt.
@@ -311,7 +311,7 @@ def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
         client = row[10].bytes
         user = None if row[11] is None else row[11].bytes
         if _head_check(row[0], row[1:9], client, user) != row[9]:
-            raise StorageDamagedError(_damaged(f"the head of aggregate number {row[1]}"))
+            raise StorageDamagedError(_damaged(f"the version record of aggregate number {row[1]}"))
         head = Head(
             Lifecycle(row[2]),
             row[4],
@@ -326,22 +326,26 @@ def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
         )
         return PostgresHeadRow(row[1], AggregateKey.from_packed(bytes(row[0])), head)
     except _MALFORMED:
-        raise StorageDamagedError(_damaged(f"the head of aggregate number {row[1]}")) from None
+        raise StorageDamagedError(
+            _damaged(f"the version record of aggregate number {row[1]}")
+        ) from None
 
 
 def decode_sequence(number: int, client: UUID, column: int, row_check: int) -> int:
-    """Verify and return a stored highest sequence.
+    """Verify the checksum of a client's stored highest sequence number, and return the number.
 
     Raises:
         StorageDamagedError: The row is corrupt.
     """
     if _sequence_check(number, client.bytes, column) != row_check:
-        raise StorageDamagedError(_damaged(f"a highest sequence of aggregate number {number}"))
+        raise StorageDamagedError(
+            _damaged(f"a client's sequence number for aggregate number {number}")
+        )
     return column + HALF
 
 
 def decode_entry(row: Sequence[Any]) -> EntryRow:
-    """Verify and decode a row of ``ENTRY_COLUMNS``, including its events.
+    """Verify the checksum of a log record's row, and decode it with its events.
 
     Raises:
         StorageDamagedError: The row is corrupt.

@@ -78,7 +78,10 @@ class BoundStatement(NamedTuple):
 
 
 class StatementPipeline:
-    """A pipeline on one connection. Transactions are controlled by the statements that it runs."""
+    """A wrapper that sends several SQL statements in one round trip on one connection.
+
+    It does not manage transactions. Send BEGIN and COMMIT as statements.
+    """
 
     __slots__ = ("_connection", "_pgconn", "_poll", "_prepared", "_prepares")
 
@@ -107,7 +110,7 @@ class StatementPipeline:
         """
         pgconn = self._pgconn
         if pgconn.status != ConnStatus.OK:
-            raise psycopg.OperationalError("the connection is lost")
+            raise psycopg.OperationalError("The connection to PostgreSQL was lost.")
         pgconn.enter_pipeline_mode()
         try:
             expected = [self._send(call) for call in calls]
@@ -201,7 +204,9 @@ class StatementPipeline:
             ready = self._poll.poll(None if within_s is None else within_s * 1000)
             self._poll.unregister(descriptor)
             if not ready:
-                raise psycopg.OperationalError(f"the server did not respond within {within_s:g} s")
+                raise psycopg.OperationalError(
+                    f"The PostgreSQL server did not respond within {within_s:g} s."
+                )
             ((_, events),) = ready
             if events & ~select.POLLOUT:
                 pgconn.consume_input()
@@ -262,15 +267,17 @@ class _Found(NamedTuple):
 
 
 def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIdentity:
-    """Create or update the ``landed_log`` row for this server, and return the log's identity.
+    """Return the log's id and restore epoch, recording any database failover or restore.
 
-    Called for each new write connection, and after a transaction detects a failover or restore.
+    The ``landed_log`` row records which server the log was last used on, and is created if it is
+    missing. If the server has changed, the same transaction increases the offset that is added to
+    new log positions, so that they are higher than all earlier ones.
 
-    After a failover or restore, the same transaction raises the offset of feed positions
-    (``shift``), so that new positions are higher than all earlier ones.
+    This is called for each new write connection, and when a write detects a failover or restore.
+    See rule G3 in docs/rules.
 
     Raises:
-        IncompatibleStorageError: The sharding settings differ (rule G3), the log is an incomplete
+        IncompatibleStorageError: The sharding settings differ, the log is an incomplete
             copy, or its positions are exhausted.
         StorageError: The database failed.
     """
@@ -297,7 +304,10 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
             if is_copy or found.timeline != timeline:
                 shift = max(highest >> ORDINAL_BITS, xid + found.shift) + MARGIN - xid
                 if xid + shift + MARGIN > TRANSACTIONS_MAX:
-                    raise IncompatibleStorageError("This log has exhausted its feed positions.")
+                    raise IncompatibleStorageError(
+                        "This log cannot accept more writes, because it has exhausted its feed "
+                        "positions."
+                    )
                 connection.execute(
                     "UPDATE landed.landed_log SET restore_epoch = %s, cluster = %s, table_oid = %s, "
                     "timeline = %s, shift = %s",
@@ -321,7 +331,10 @@ def _make(
 
 
 def _cluster(connection: psycopg.Connection[Any]) -> str:
-    """Return the cluster id, or "" without the privilege. The table OID then detects restores."""
+    """Return the PostgreSQL cluster's id, or an empty string if the role may not read it.
+
+    Without the id, a restore is detected by a change in the table's OID.
+    """
     try:
         with connection.transaction():
             row = connection.execute(
@@ -330,7 +343,9 @@ def _cluster(connection: psycopg.Connection[Any]) -> str:
     except psycopg.errors.InsufficientPrivilege:
         return ""
     if row is None:
-        raise StorageError("pg_control_system() returned no row.")
+        raise StorageError(
+            "Cannot identify the PostgreSQL cluster, because pg_control_system() returned no row."
+        )
     return str(row[0])
 
 
@@ -433,7 +448,7 @@ class Sessions:
             )
 
     def _commits_of(self, server: ServerSettings) -> str:
-        """Return the server's ``synchronous_commit`` value, raising weaker replica modes to "on"."""
+        """Return the ``synchronous_commit`` value to use. Weak replica modes become "on"."""
         if server.unsafe_settings and not self._accepts_loss:
             raise ConfigurationError(
                 f"The server can lose acknowledged writes ({', '.join(server.unsafe_settings)}). "

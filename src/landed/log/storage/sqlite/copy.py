@@ -79,7 +79,7 @@ _SEQUENCES: Final = "SELECT pair, highest_seq, row_check FROM sequences ORDER BY
 
 
 class SourceFile:
-    """A ``ReadableLog`` on one SQLite connection."""
+    """A reader of a SQLite log file, used to copy the log and to verify a copy."""
 
     def __init__(self, path: Path, connection: sqlite3.Connection | None) -> None:
         self._path = path
@@ -122,12 +122,15 @@ class SourceFile:
                 )
 
     def heads(self) -> Iterator[CopiedHead]:
-        """Yield all heads, ordered by aggregate number."""
+        """Yield each aggregate's current version and status, ordered by aggregate number."""
         for row in self._head_rows():
             yield CopiedHead(row.number, row.key.packed, row.head, row.last_position)
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Yield all highest sequences. A value in a head takes precedence over the table."""
+        """Yield each client's highest sequence number, ordered by aggregate and client.
+
+        A value in the aggregate's own record takes precedence over the ``sequences`` table.
+        """
         own = (
             (encode_pair(row.number, row.last_writer), 0, row.highest_seq, row.last_writer)
             for row in self._head_rows()
@@ -185,7 +188,9 @@ class FileSource(SourceFile):
         """
         real = resolve(path)
         if not real.exists():
-            raise ConfigurationError(f"There is no log at {real}. Check the path.")
+            raise ConfigurationError(
+                f"There is no log at {real}: the SQLite file does not exist. Check the path."
+            )
         self._lock = FileLock(real, advice=_LOCK_ADVICE)
         self._lock.acquire()
         try:
@@ -209,7 +214,7 @@ class FileSource(SourceFile):
         return ShardingSettings(int(self._settings["num_shards"]), self._settings["routing_rule"])
 
     def count(self) -> int:
-        """Return the approximate number of records. Sequences stored in heads are not counted."""
+        """Return the approximate number of records, for progress reporting."""
         tables = ("aggregates", "sequences")
         rows = sum(next(self._rows(f"SELECT count(*) FROM {table}"))[0] for table in tables)
         return int(rows) + newest_position(self._connection)
@@ -265,19 +270,19 @@ class FileTarget(SourceFile):
         return 0
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
-        """Store entries in one transaction."""
+        """Store the copied log records in one transaction."""
         self._insert(INSERT_PACK, pack(map(_drafted, entries)))
 
     def clear_heads(self) -> None:
-        """Delete the heads and highest sequences left by an earlier attempt."""
+        """Delete the aggregate versions and client sequence numbers of an interrupted copy."""
         with Transaction(self._connection):
             for table in ("aggregates", "heads", "sequences", "anchors"):
                 self._connection.execute(f"DELETE FROM {table}")
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
-        """Store heads without sequences.
+        """Store the current version and status of these aggregates.
 
-        The next write moves its client's sequence into the head.
+        The last writer's sequence number is left out. The next write to the aggregate fills it in.
         """
         rows = [
             HeadRow(h.number, AggregateKey.from_packed(h.key), h.head, h.last_position, None, 0)
@@ -287,7 +292,7 @@ class FileTarget(SourceFile):
             create_heads(self._connection, rows)
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Store highest sequences in one transaction."""
+        """Store the clients' highest sequence numbers in one transaction."""
         self._insert(
             UPSERT_SEQUENCE,
             [
@@ -299,7 +304,7 @@ class FileTarget(SourceFile):
         )
 
     def remove_unreadable(self) -> None:
-        """Delete batches that are no longer readable."""
+        """Delete the copied event batches that have since been trimmed or deleted."""
         with Transaction(self._connection):
             batches = (entry for entry, _ in self._entries(0) if entry.kind == FeedKind.WRITTEN)
             drop(self._connection, [one.position for one in batches if not self._is_readable(one)])

@@ -345,10 +345,10 @@ def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
 
 
 def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
-    """Flush the recovered write-ahead log before its commits become visible (rule C10).
+    """Flush the recovered write-ahead log before its commits become visible.
 
     A killed process may have written a commit without flushing it. The checkpoint is skipped if the
-    disk is full, so that reads still work.
+    disk is full, so that reads still work. See rule C10 in docs/rules.
 
     Raises:
         StorageError: The flush failed.
@@ -372,7 +372,9 @@ def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def check_sharding(settings: dict[str, str], limits: Limits, path: Path) -> None:
-    """Check that the sharding settings match those the log was created with (rule G3).
+    """Check that the sharding settings match those the log was created with.
+
+    See rule G3 in docs/rules.
 
     Raises:
         IncompatibleStorageError: The shard count or routing rule differs.
@@ -477,7 +479,10 @@ def _check_frames(path: Path) -> None:
 
 
 def _frames_behind(wal: BinaryIO, last: int) -> Iterator[bool]:
-    """Yield whether each frame after ``last`` ends a commit, skipping frames with an old salt."""
+    """Yield, for each write-ahead log frame after ``last``, whether it ends a commit.
+
+    Frames left over from before the write-ahead log was last reset are skipped.
+    """
     header = wal.read(_WAL_HEADER_BYTES)
     if len(header) < _WAL_HEADER_BYTES:
         return

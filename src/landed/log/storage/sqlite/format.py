@@ -167,24 +167,27 @@ MALFORMED: Final = (
 
 
 def encode_pair(aggregate: int, client: bytes) -> bytes:
-    """Return the ``sequences`` key, which sorts by aggregate number and then by client."""
+    """Return the primary key of the ``sequences`` table for an aggregate and a client.
+
+    Keys sort by aggregate number and then by client.
+    """
     return _PAIR.pack(aggregate, client)
 
 
 def decode_aggregate_number(pair: bytes) -> int:
-    """Return the aggregate number from a verified ``sequences`` key."""
+    """Extract the aggregate number from a primary key of the ``sequences`` table."""
     number: int = _PAIR.unpack(pair)[0]
     return number
 
 
 def sequence_row(pair: bytes, highest_seq: int) -> tuple[bytes, int, int]:
-    """Return a ``sequences`` row with its checksum."""
+    """Build the checksummed row that stores a client's highest sequence number."""
     column = to_column(highest_seq)
     return (pair, column, crc32(_SEQUENCE.pack(pair, column)))
 
 
 def decode_sequence(row: Sequence[Any]) -> int:
-    """Verify a ``sequences`` row (pair, highest_seq, row_check) and return its sequence.
+    """Verify the checksum of a ``sequences`` row and return the sequence number in it.
 
     Raises:
         StorageDamagedError: The row is corrupt.
@@ -195,11 +198,11 @@ def decode_sequence(row: Sequence[Any]) -> int:
             return from_column(column)
     except MALFORMED:
         pass
-    raise StorageDamagedError(corruption_message("a highest sequence"))
+    raise StorageDamagedError(corruption_message("a client's highest sequence number"))
 
 
 def meta_row(name: str, value: str) -> tuple[str, str, int]:
-    """Return a ``meta`` row with its checksum."""
+    """Build the checksummed row that stores one setting in the ``meta`` table."""
     return (name, value, crc32(f"{name}={value}".encode()))
 
 
@@ -248,7 +251,7 @@ SMALL_BODY_BYTES: Final = PAGE_BYTES
 
 
 class PackedEntry(NamedTuple):
-    """Verified metadata of a batch, trim or delete."""
+    """The metadata of one log record: a batch of events, a trim or a delete."""
 
     position: int
     aggregate: int
@@ -316,7 +319,10 @@ _BODIES: Final = "SELECT bodies FROM packs WHERE position = ?"
 
 
 def pack(drafted: Iterable[EntryFields]) -> list[Pack]:
-    """Encode entries, ordered by position, as rows of ``packs``."""
+    """Encode log entries as rows of the ``packs`` table, each of which holds several entries.
+
+    The entries must be ordered by position.
+    """
     packs: list[Pack] = []
     rows: list[_Packed] = []
     bodies: list[bytes] = []
@@ -387,12 +393,15 @@ def _row(
 
 
 def _pack_checksum(first: int, meta: bytes) -> bytes:
-    """Return the checksum. It includes the position, so that a moved row is detected."""
+    """Return a row's checksum. It covers the position, so that a moved row is detected."""
     return crc32(meta, crc32(first.to_bytes(8))).to_bytes(_CHECK_BYTES)
 
 
 class DecodedPack:
-    """A decoded pack with verified metadata. Payloads are verified separately."""
+    """A decoded row of the ``packs`` table, which holds several consecutive log entries.
+
+    Their metadata has passed its checksum. Their payloads are verified separately.
+    """
 
     __slots__ = ("_bodies", "_ms", "_names", "_rows", "first")
 
@@ -539,7 +548,7 @@ def find_body(connection: sqlite3.Connection, position: int) -> object:
 def packs_from(
     connection: sqlite3.Connection, position: int, *, with_bodies: bool = False
 ) -> Iterator[Sequence[Any]]:
-    """Yield unverified rows, starting with the one that covers ``position``.
+    """Yield raw rows of log entries, starting with the row that contains ``position``.
 
     ``with_bodies`` includes small payloads. The caller verifies each row with ``DecodedPack`` and
     decides how to handle corruption.
@@ -548,12 +557,12 @@ def packs_from(
 
 
 def whole_packs(connection: sqlite3.Connection, position: int) -> Iterator[Sequence[Any]]:
-    """Yield unverified rows with all payloads, starting with the one that covers ``position``."""
+    """Yield raw rows of log entries with all payloads, from the row that contains ``position``."""
     yield from connection.execute(_ALL, (position,))
 
 
 def newest_packs(connection: sqlite3.Connection) -> Iterator[DecodedPack]:
-    """Yield packs without payloads, newest first.
+    """Yield the decoded rows of log entries, newest first and without payloads.
 
     Raises:
         StorageDamagedError: A pack is corrupt.
@@ -573,7 +582,7 @@ def newest_position(connection: sqlite3.Connection) -> int:
 
 
 def drop(connection: sqlite3.Connection, positions: Iterable[int]) -> None:
-    """Remove entries from their packs in the current transaction.
+    """Delete log entries from the rows that hold them, in the current transaction.
 
     Raises:
         StorageDamagedError: A pack is corrupt.
@@ -625,7 +634,7 @@ _REPLACE: Final = "REPLACE INTO heads VALUES (?, ?)"
 
 
 class HeadRow(Struct, frozen=True, gc=False):
-    """An aggregate's head with its storage metadata."""
+    """An aggregate's current version and status, with the metadata that locates its events."""
 
     number: int
     key: AggregateKey
@@ -638,7 +647,7 @@ class HeadRow(Struct, frozen=True, gc=False):
 
 
 def _states_of(rows: Sequence[HeadRow]) -> list[bytes]:
-    """Encode heads as slot contents, without checksums."""
+    """Encode each aggregate's version and status as fixed-size bytes, without a checksum."""
     pack, heads = _STATE.pack, [row.head for row in rows]
     return [
         pack(
@@ -662,7 +671,7 @@ def _states_of(rows: Sequence[HeadRow]) -> list[bytes]:
 
 
 def decode_head(row: Sequence[Any]) -> HeadRow:
-    """Verify and decode a row of ``HEAD_COLUMNS``.
+    """Verify the checksum of an aggregate's stored version and status, and decode them.
 
     Raises:
         StorageDamagedError: The row is corrupt.
@@ -708,12 +717,12 @@ def decode_head(row: Sequence[Any]) -> HeadRow:
         )
     except MALFORMED:
         raise StorageDamagedError(
-            corruption_message(f"the head of aggregate number {number}")
+            corruption_message(f"the version record of aggregate number {number}")
         ) from None
 
 
 def checked_state(number: int, key: bytes, slot: bytes) -> bytes:
-    """Verify a row of ``HEAD_COLUMNS`` and return its slot without the checksum.
+    """Verify an aggregate's stored version and status, and return their bytes undecoded.
 
     Raises:
         StorageDamagedError: The row is corrupt.
@@ -725,7 +734,9 @@ def checked_state(number: int, key: bytes, slot: bytes) -> bytes:
             return state
     except MALFORMED:
         pass
-    raise StorageDamagedError(corruption_message(f"the head of aggregate number {number}"))
+    raise StorageDamagedError(
+        corruption_message(f"the version record of aggregate number {number}")
+    )
 
 
 def _slot_checksum(number: int, key: bytes, state: bytes) -> int:
@@ -733,13 +744,16 @@ def _slot_checksum(number: int, key: bytes, state: bytes) -> int:
 
 
 def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
-    """Insert new aggregates and their heads in the current transaction, ordered by number."""
+    """Insert new aggregates with their version and status, in the current transaction.
+
+    They must be ordered by aggregate number.
+    """
     connection.executemany(_CREATE, [(row.number, row.key.packed) for row in rows])
     write_heads(connection, rows)
 
 
 def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
-    """Store each aggregate's head (the summary of its state) in the current transaction.
+    """Save the current version and status of each aggregate, in the current transaction.
 
     ``rows`` must be ordered by aggregate number.
     """
@@ -756,7 +770,10 @@ def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None
 
 
 def _chunks_of(connection: sqlite3.Connection, numbers: Iterable[int]) -> dict[int, bytearray]:
-    """Return the rows for these heads. Missing slots are zeroed, so reading one fails its check."""
+    """Build the table rows for these aggregates. Each row holds the state of several.
+
+    The space for a missing aggregate is filled with zeros, which fail the checksum when read.
+    """
     chunks = sorted({number // _SLOTS for number in numbers})
     found = dict(connection.execute(f"{_STATES} ({', '.join('?' * len(chunks))})", chunks))
     return {chunk: bytearray(found.get(chunk, b"").ljust(_CHUNK_BYTES, b"\0")) for chunk in chunks}

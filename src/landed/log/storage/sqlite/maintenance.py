@@ -103,7 +103,9 @@ def verify(
     real = resolve(path)
     lock = FileLock(real)
     if not real.exists():
-        raise ConfigurationError(f"There is no log at {real}. Check the path.")
+        raise ConfigurationError(
+            f"There is no log at {real}: the SQLite file does not exist. Check the path."
+        )
     lock.acquire()
     try:
         if not check_header(real):
@@ -133,7 +135,11 @@ class _Check:
         self._dirty: dict[bytes, HeadRow] = {}
 
     def run(self, until: int) -> VerifyReport:
-        """Run all checks. Heads after position ``until`` are rebuilt from the entries."""
+        """Run all checks on the file.
+
+        Stored aggregate versions are current only up to position ``until``, so later entries are
+        replayed first.
+        """
         for (text,) in self._connection.execute(f"PRAGMA integrity_check({FINDINGS_MAX})"):
             if text != "ok":
                 self._find(f"SQLite integrity check: {text}")
@@ -166,7 +172,7 @@ class _Check:
                 self._progress(self._done, self._all)
 
     def _entries(self) -> Iterator[tuple[PackedEntry, object]]:
-        """Yield the entries and payloads of all intact packs, and report corrupt packs."""
+        """Yield each intact log entry with its payload, and report the corrupt rows."""
         for row in whole_packs(self._connection, 0):
             try:
                 yield from DecodedPack(row).after(0)
@@ -419,7 +425,9 @@ def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
     """Lock a closed log and yield a write connection to it."""
     real = resolve(path)
     if not real.exists():
-        raise ConfigurationError(f"There is no log at {real}. Check the path.")
+        raise ConfigurationError(
+            f"There is no log at {real}: the SQLite file does not exist. Check the path."
+        )
     lock = FileLock(real)
     lock.acquire()
     try:
@@ -441,7 +449,10 @@ def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
 
 
 def _recover(connection: sqlite3.Connection, path: Path) -> None:
-    """Write back heads left dirty by a crash, so that a later replay cannot undo a repair."""
+    """Save the aggregate versions that a crash left out of date, before a repair.
+
+    Otherwise the recovery at the next open could undo the repair.
+    """
     settings = read_meta(connection, path)
     until = int(settings[HEADS_UNTIL])
     rows = replay(connection, until)

@@ -87,7 +87,7 @@ _SEQUENCE_AFTER: Final = (
 
 
 def find_head(connection: sqlite3.Connection, key: bytes) -> HeadRow | None:
-    """Return the verified head for a packed key, or None if the aggregate was never written.
+    """Return an aggregate's stored version and status, or None if it was never written.
 
     Raises:
         StorageDamagedError: The row or one of its neighbours is corrupt.
@@ -98,7 +98,7 @@ def find_head(connection: sqlite3.Connection, key: bytes) -> HeadRow | None:
 def find_heads_by_key(
     connection: sqlite3.Connection, keys: Iterable[bytes]
 ) -> dict[bytes, HeadRow]:
-    """Return the verified heads for packed keys, omitting aggregates that were never written."""
+    """Return the stored version and status of each of these aggregates that exists in the file."""
     ordered = sorted(keys)  # neighbours share pages of the index
     found = {}
     for wanted, number, key, slot in _nearest(connection, _FROM, ordered):
@@ -119,7 +119,10 @@ def find_heads_by_key(
 def _nearest(
     connection: sqlite3.Connection, side: str, keys: Sequence[bytes]
 ) -> Iterator[tuple[bytes, int, bytes, bytes]]:
-    """Yield each key with the unverified ``HEAD_COLUMNS`` of its nearest row on one side."""
+    """Yield each key with the closest aggregate row on one side of it in the index.
+
+    The caller must verify the rows' checksums.
+    """
     if len(keys) == 1:  # the simple query is twice as fast
         for row in connection.execute(_FOR_ONE[side], keys).fetchall():
             yield keys[0], *row
@@ -134,19 +137,21 @@ def _nearest(
 
 
 def find_head_by_number(connection: sqlite3.Connection, number: int) -> HeadRow:
-    """Return the head of an aggregate by its number.
+    """Return an aggregate's stored version and status, given its internal number.
 
     Raises:
         StorageDamagedError: The head is missing or corrupt.
     """
     row = connection.execute(_HEAD_BY_NUMBER, (number,)).fetchone()
     if row is None:
-        raise StorageDamagedError(f"The head of aggregate number {number} is missing.")
+        raise StorageDamagedError(
+            f"The log file is corrupt: the version record of aggregate number {number} is missing."
+        )
     return decode_head(row)
 
 
 def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterator[HeadRow]:
-    """Yield the heads for a sorted list of distinct aggregate numbers.
+    """Yield the stored version and status for each of these sorted, distinct aggregate numbers.
 
     Raises:
         StorageDamagedError: A head is missing or corrupt.
@@ -157,7 +162,10 @@ def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterat
         rows = connection.execute(query, some).fetchall()
         if len(rows) < len(some):
             gone = min(set(some) - {row[0] for row in rows})
-            raise StorageDamagedError(f"The head of aggregate number {gone} is missing.")
+            raise StorageDamagedError(
+                f"The log file is corrupt: the version record of aggregate number {gone} is "
+                "missing."
+            )
         yield from map(decode_head, rows)
 
 
@@ -195,7 +203,7 @@ FoundEntry = tuple[PackedEntry, object]
 
 
 class _GoneError(Exception):
-    """A link points to an entry that has been removed."""
+    """A batch of events refers to an earlier batch that has been removed from the file."""
 
 
 def read_page(
@@ -205,15 +213,17 @@ def read_page(
     budget: int,
     dirty: Mapping[bytes, HeadRow],
 ) -> Page | BelowFirstVersion | AggregateMissing:
-    """Return one page of the generation in ``head``. See ``LogStore.read``.
+    """Return one page of an aggregate's events. See ``LogStore.read``.
 
-    ``dirty`` contains the heads that are newer than their rows. Every batch that passes the batch
-    filters counts toward ``budget``, even if the event filters remove all its events.
+    ``dirty`` holds the aggregate states that are not yet saved to the file. Every batch that passes
+    the batch filters counts toward ``budget``, even if the event filters remove all its events.
     """
     filters = read.filters
     stored = dirty.get(read.key.packed) or find_head(connection, read.key.packed)
     if stored is None:
-        raise StorageDamagedError(f"The head of aggregate {read.key} is missing.")
+        raise StorageDamagedError(
+            f"The log file is corrupt: the version record of aggregate {read.key} is missing."
+        )
     low = max(filters.from_version, head.first_version)
     high = head.version if filters.to_version is None else min(filters.to_version, head.version)
     with_body = not _has_batch_conditions(filters)
@@ -249,7 +259,7 @@ def walk_generation(
     low: int,
     with_bodies: bool = False,
 ) -> Iterator[FoundEntry]:
-    """Yield the batches of one generation from version ``low`` to ``head.version``.
+    """Yield an aggregate's event batches from version ``low`` to ``head.version``.
 
     Each item is a verified entry and its unverified payload. The payload is None unless
     ``with_bodies`` is set and it is small.
@@ -268,9 +278,10 @@ def _chunk(
     low: int,
     with_bodies: bool,
 ) -> list[FoundEntry]:
-    """Return the batches from ``low`` to the next anchor or the latest batch, in ascending order.
+    """Return consecutive batches from version ``low``, in ascending order.
 
-    Links point to older batches, so the search runs backwards.
+    Each batch points to the previous one, so the search runs backwards. It starts at the next batch
+    that is indexed (an anchor), or at the latest batch.
     """
     anchor = connection.execute(_ANCHOR, (stored.number, generation, low)).fetchone()
     position = stored.last_position if anchor is None else anchor[1]
@@ -315,7 +326,10 @@ def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool
 def _reject_stale_read(
     read: Read, head: Head, stored: HeadRow
 ) -> BelowFirstVersion | AggregateMissing:
-    """Return the error for a read whose events were trimmed or deleted while it ran (rule R11)."""
+    """Build the error response for a read whose events were trimmed or deleted meanwhile.
+
+    See rule R11 in docs/rules.
+    """
     now = stored.head
     if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
         return AggregateMissing(read.key)
@@ -329,7 +343,10 @@ def _has_batch_conditions(filters: ReadFilters) -> bool:
 
 
 def _may_select(filters: ReadFilters, entry: PackedEntry) -> bool:
-    """Return whether a batch's metadata can match the filters (rule R7)."""
+    """Return False if a batch's metadata proves that none of its events match the filters.
+
+    See rule R7 in docs/rules.
+    """
     first_event_seq = entry.event_seq - entry.event_count + 1
     return (
         (filters.min_client_seq is None or entry.max_seq >= filters.min_client_seq)
@@ -358,9 +375,9 @@ def _with_events(connection: sqlite3.Connection, entry: PackedEntry, body: objec
 def read_feed(
     connection: sqlite3.Connection, read: FeedRead, budget: int, dirty: Mapping[bytes, HeadRow]
 ) -> FeedPage:
-    """Return the entries after a position. See ``LogStore.feed``.
+    """Return the log's entries after a position. See ``LogStore.feed``.
 
-    The page ends before a corrupt pack. An error is raised if that pack is the first, or if it
+    The page ends before a corrupt row. An error is raised if that row is the first, or if it
     contains ``read.after``, because a corrupt position may have misdirected the search.
     """
     entries: list[FeedEntry] = []
@@ -400,7 +417,7 @@ def _entries_after(
 
 
 def _is_served(entry: PackedEntry, head: Head) -> bool:
-    """Return True for a trim, a delete, or a batch that is still readable."""
+    """Return whether the feed includes this entry. Trimmed and deleted batches are omitted."""
     return entry.kind != FeedKind.WRITTEN or (
         head.lifecycle is Lifecycle.LIVE
         and entry.generation == head.generation
@@ -432,10 +449,10 @@ FindHighestSeq = Callable[[int, bytes], int]
 
 
 def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
-    """Return the heads that result from the entries after position ``until``, by packed key.
+    """Recompute aggregates' versions and statuses from the entries after position ``until``.
 
-    After an interrupted write-back, some rows already include these entries. Replaying them again
-    is safe, because entries hold absolute values.
+    If saving them was interrupted, some stored rows already include these entries. Replaying them
+    again is safe, because entries hold absolute values.
 
     Raises:
         StorageDamagedError: An entry or head is corrupt.
@@ -459,7 +476,7 @@ def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
 
 
 def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
-    """Return the head after applying an entry, without validating the change again.
+    """Return an aggregate's version and status after one log entry, without revalidating it.
 
     ``row`` may already include the entry. The result is the same once all entries are applied.
     """
@@ -527,8 +544,9 @@ def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow])
         # Ignore the highest sequence, because a repair may have lowered it.
         if after(row, entry, lambda _, __: 0).head != row.head or _lags(row, entry):
             raise StorageDamagedError(
-                f"The head of aggregate number {entry.aggregate} does not match its latest "
-                f"entry, at position {entry.position}. Restore the log from a backup."
+                f"The stored version of aggregate number {entry.aggregate} does not match "
+                f"its latest entry, at position {entry.position}. Restore the log from a "
+                "backup."
             )
     return ends
 

@@ -99,7 +99,7 @@ class SqliteStore(OwnedByProcess):
         """Open the log, creating it if it does not exist.
 
         Complete commits that a killed process left in the write-ahead log are flushed before they
-        become readable (rule C10).
+        become readable. See rule C10 in docs/rules.
 
         Returns:
             The highest position ever used and the last server time, or (0, 0) for an empty log.
@@ -107,7 +107,8 @@ class SqliteStore(OwnedByProcess):
         Raises:
             ConfigurationError: The path is invalid or not accessible.
             StorageInUseError: This or another process has the log open.
-            IncompatibleStorageError: The file is not a Landed log, or its schema or sharding settings
+            IncompatibleStorageError: The file is not a Landed log, or its schema or sharding
+                settings
                 differ.
             StorageDamagedError: The file is corrupt.
             StorageError: SQLite could not open the file.
@@ -146,7 +147,9 @@ class SqliteStore(OwnedByProcess):
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Return heads and highest sequences, using only index lookups (rule I17).
+        """Load aggregate versions and client sequence numbers, using only index lookups.
+
+        See rule I17 in docs/rules.
 
         Raises:
             StorageDamagedError: A row is corrupt.
@@ -155,12 +158,12 @@ class SqliteStore(OwnedByProcess):
         return self._reading(lambda connection: _load(connection, keys, pairs, dirty))
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Write a group's rows and leave the transaction open. See ``LogStore.prepare``."""
+        """Write the changes and leave the transaction open. See ``LogStore.prepare``."""
         assert self._appender is not None, "call open() first"
         return self._appender.prepare(group)
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Store a group atomically and durably. See ``LogStore.commit``."""
+        """Store a set of changes atomically and durably. See ``LogStore.commit``."""
         assert self._appender is not None, "call open() first"
         assert self._writer is not None, "call open() first"
         assert self._files is not None, "call open() first"
@@ -170,7 +173,7 @@ class SqliteStore(OwnedByProcess):
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """Return one page of the generation in ``head``. See ``LogStore.read``."""
+        """Return one page of an aggregate's events. See ``LogStore.read``."""
         dirty = self._dirty.rows
         return self._reading(lambda connection: read_page(connection, read, head, budget, dirty))
 
@@ -180,13 +183,13 @@ class SqliteStore(OwnedByProcess):
         return self._reading(lambda connection: read_feed(connection, read, budget, dirty))
 
     def reclaim(self) -> int:
-        """Remove a limited number of unreadable batches and return how many."""
+        """Remove some trimmed or deleted event batches from the file, and return how many."""
         assert self._writer is not None, "call open() first"
         assert self._appender is not None, "call open() first"
         return reclaim(self._writer, self._appender)
 
     def close(self) -> None:
-        """Write dirty heads, close all connections and release the lock. Idempotent."""
+        """Save pending state, close the connections and release the lock. Idempotent."""
         while self._idle:
             self._idle.pop().close()
         writer, self._writer = self._writer, None

@@ -60,7 +60,7 @@ _NUMBER: Final = attrgetter("number")
 
 
 class DirtyHeadBatch(NamedTuple):
-    """Heads to be written back in one transaction."""
+    """The aggregate versions and statuses to save to the file in one transaction."""
 
     rows: list[HeadRow]
     """The heads, ordered by aggregate number."""
@@ -69,11 +69,14 @@ class DirtyHeadBatch(NamedTuple):
 
 
 class DirtyHeads:
-    """The dirty heads and the progress of the current write-back pass.
+    """The aggregate versions and statuses that have changed but are not yet saved to the file.
 
-    Only the commit thread modifies it. Readers take a reference to ``rows`` before they query the
-    file. Entries are never removed from that mapping (it is replaced when a pass starts or ends),
-    so it contains every head that the file lacked at that time.
+    They are saved gradually, in passes that span several commits. After a crash they are recomputed
+    from the log's entries.
+
+    Only the commit thread modifies this object. Readers take a reference to ``rows`` before they
+    query the file. Items are never removed from that mapping (it is replaced when a pass starts or
+    ends), so it contains everything that the file lacked at that time.
     """
 
     rows: Mapping[bytes, HeadRow]
@@ -82,7 +85,10 @@ class DirtyHeads:
     """The position up to which the heads in the file are current."""
 
     def __init__(self, rows: dict[bytes, HeadRow], *, until: int, changes_max: int) -> None:
-        """Start with ``rows``. Stored heads lag by at most about ``changes_max`` entries."""
+        """Start with the unsaved states in ``rows``.
+
+        The saved states lag behind the log by at most about ``changes_max`` entries.
+        """
         self.rows = self._changed = rows
         self.until = until
         self._changes_max = changes_max
@@ -93,14 +99,14 @@ class DirtyHeads:
         self._due = 0
 
     def add(self, rows: dict[bytes, HeadRow]) -> None:
-        """Add the heads of a committed group."""
+        """Record the aggregate states that a commit has changed."""
         self._changed.update(rows)
 
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
-        """Return the heads to write back with a commit of ``changes`` changes, or None.
+        """Return the aggregate states to save with a commit of ``changes`` changes, or None.
 
-        ``position`` is the last durable position. A pass starts as late as ``changes_max`` allows.
-        Heads stay dirty until ``mark_clean`` is called.
+        ``position`` is the last durable position. Saving starts as late as ``changes_max`` allows.
+        The states count as unsaved until ``mark_clean`` is called.
         """
         if not self._queue:
             behind = position + changes - self.until
@@ -116,12 +122,12 @@ class DirtyHeads:
         )
 
     def everything(self, position: int) -> DirtyHeadBatch:
-        """Return all dirty heads as of the durable ``position``."""
+        """Return all unsaved aggregate states, as of the committed log ``position``."""
         self._begin(dict(self.rows), position)
         return DirtyHeadBatch(self._queue, position)
 
     def mark_clean(self, written: DirtyHeadBatch) -> None:
-        """Record that a batch of heads has been committed."""
+        """Record that these aggregate states have been saved to the file."""
         self._due = 0
         self._at += len(written.rows)
         if written.until is not None:
@@ -130,7 +136,7 @@ class DirtyHeads:
             self._queue = []
 
     def _begin(self, rows: dict[bytes, HeadRow], position: int) -> None:
-        """Start a pass over ``rows``. Later changes belong to the next pass."""
+        """Start saving ``rows`` gradually. Later changes wait until these are all saved."""
         self._queue = sorted(rows.values(), key=_NUMBER)
         self._at = 0
         self._pass_until = position
@@ -152,7 +158,7 @@ UPDATE_META: Final = "UPDATE meta SET value = ?, row_check = ? WHERE name = ?"
 
 
 class GroupRows:
-    """The rows to write for one group."""
+    """The table rows to write in one commit."""
 
     __slots__ = ("anchors", "created", "dead", "heads", "packs", "sequences")
 
@@ -170,11 +176,11 @@ class GroupRows:
 
 
 class Appender:
-    """The write path of the SQLite store, on its single write connection.
+    """The component that writes changes to the SQLite file, on its only write connection.
 
-    A commit writes the entries, the heads of new aggregates, and the highest sequence of each
-    client that is no longer an aggregate's last writer. Other heads become dirty (see
-    ``DirtyHeads``).
+    A commit writes the log entries, the state of new aggregates, and the highest sequence number of
+    each client that is no longer an aggregate's last writer. The state of existing aggregates is
+    saved later (see ``DirtyHeads``).
 
     Each aggregate's latest row is cached in its ``AggregateState``, so the next append needs no
     lookup.
@@ -199,7 +205,7 @@ class Appender:
             self._waits = waits
 
     def prepare(self, group: Sequence[Staged]) -> bool:
-        """Write a group without committing. Return False if the file is locked.
+        """Write the changes without committing. Return False if the file is locked.
 
         Raises:
             StorageError: Nothing was written and no transaction is open.
@@ -214,10 +220,11 @@ class Appender:
         return self._prepared is not None
 
     def append(self, group: Sequence[Staged]) -> None:
-        """Write a group if it is not already prepared, and commit it.
+        """Write the changes, unless ``prepare`` already has, and commit them.
 
-        One transaction stores every entry, new head, displaced highest sequence, anchor and dead
-        range of the group, and some heads that earlier commits changed.
+        One transaction stores every log entry, new aggregate, replaced client sequence number,
+        index entry and range of batches to remove. It also saves some aggregate states that earlier
+        commits changed.
 
         Raises:
             StorageError: Nothing was written (``is_outcome_known``), or COMMIT failed with an
@@ -259,9 +266,9 @@ class Appender:
         return draft, heads_due
 
     def write_back(self) -> None:
-        """Write all dirty heads, so that the next open needs no replay.
+        """Save all pending aggregate states, so that the next open need not recompute them.
 
-        One transaction stores all changed heads and the new ``heads_until`` position.
+        One transaction stores all of them and the new ``heads_until`` position.
 
         Raises:
             StorageError: As for ``append``. The heads remain dirty.
@@ -270,7 +277,10 @@ class Appender:
             return
         if self._is_outcome_unknown:
             raise StorageError(
-                "Cannot write heads after a commit with an unknown outcome. Reopen the log.",
+                (
+                    "Cannot save aggregate versions after a commit with an unknown outcome. "
+                    "Reopen the log."
+                ),
                 is_outcome_known=False,
             )
         self.set_waiting(waits=True)
@@ -281,7 +291,10 @@ class Appender:
 
     @property
     def written_back_until(self) -> int:
-        """The position up to which stored heads are current. Entries up to it may be removed."""
+        """The log position up to which the saved aggregate states are current.
+
+        Entries up to this position may be removed.
+        """
         return self._dirty.until
 
     def _keep(
@@ -302,7 +315,7 @@ class Appender:
         return draft
 
     def _entries(self, group: Sequence[Staged], draft: GroupRows) -> Iterator[EntryFields]:
-        """Yield a group's entries, and add its other rows to ``draft``."""
+        """Yield the log entries of one commit, and add its rows for other tables to ``draft``."""
         heads, client_id, client = draft.heads, None, b""
         for staged in group:
             key, head, events, state = staged.key, staged.head, staged.appended, staged.state
@@ -354,7 +367,7 @@ class Appender:
             )
 
     def _find(self, staged: Staged, draft: GroupRows) -> HeadRow:
-        """Return the row of an aggregate that has none cached, assigning a number if it is new."""
+        """Load the row of an uncached aggregate, or assign it a number if it is new."""
         key, head = staged.key.packed, staged.head
         known = self._dirty.rows.get(key)
         if known is not None:
@@ -366,11 +379,17 @@ class Appender:
             return HeadRow(number, staged.key, NEVER, 0, None, 0)
         row = find_head(self._connection, key)
         if row is None:
-            raise StorageDamagedError(f"The head of aggregate {staged.key} is missing.")
+            raise StorageDamagedError(
+                f"The log file is corrupt: the version record of aggregate {staged.key} is missing."
+            )
         return row
 
     def _change_writer(self, row: HeadRow, client: bytes, draft: GroupRows) -> int:
-        """Move the previous writer's highest sequence to the table, and return the new writer's."""
+        """Handle a write by a different client than the aggregate's last writer.
+
+        The previous client's highest sequence number moves to the ``sequences`` table, and the new
+        client's is returned.
+        """
         number, displaced = row.number, row.last_writer
         if displaced is not None:
             draft.sequences[encode_pair(number, displaced)] = row.highest_seq
@@ -425,7 +444,7 @@ class Appender:
             write(INSERT_DEAD, draft.dead)
 
     def _write_heads(self, heads_due: DirtyHeadBatch) -> None:
-        """Write dirty heads, and advance ``heads_until`` if the pass is complete."""
+        """Save pending aggregate states, and advance ``heads_until`` once all are saved."""
         write_heads(self._connection, heads_due.rows)
         if heads_due.until is not None:
             name, value, row_check = meta_row(HEADS_UNTIL, str(heads_due.until))
@@ -521,7 +540,7 @@ _ANCHOR: Final = (
 
 
 class _Dead(NamedTuple):
-    """A row of ``dead``."""
+    """A range of trimmed or deleted event batches that have yet to be removed from the file."""
 
     position: int
     aggregate: int
@@ -531,11 +550,12 @@ class _Dead(NamedTuple):
 
 
 def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
-    """Remove some unreadable batches and release free pages. Shrink the file when none remain.
+    """Remove some trimmed or deleted event batches, and release the free space.
 
-    Dirty heads are written back first, because replay would need the removed batches.
+    The file is shrunk when none remain. Pending aggregate states are saved first, because
+    recomputing them would need the removed batches.
 
-    One transaction removes the batches and their anchors, and stores the position to continue
+    One transaction removes the batches and their index entries, and stores the position to continue
     from. An empty range is deleted in its own transaction.
 
     Returns:
@@ -552,7 +572,7 @@ def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
 
 
 def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | None:
-    """Remove batches from the next dead range. Return how many, or None if there is no range."""
+    """Remove some trimmed or deleted batches. Return how many, or None if no work remains."""
     try:
         row = connection.execute("SELECT * FROM dead ORDER BY position LIMIT 1").fetchone()
         if row is None:
@@ -564,7 +584,9 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
             appender.write_back()
         obsolete, start = _walk(connection, dead)
     except sqlite3.Error as error:
-        raise translate_error(error, "Cannot find batches to reclaim") from error
+        raise translate_error(
+            error, "Cannot look up the trimmed or deleted events to remove"
+        ) from error
     with Transaction(connection):
         drop(connection, [entry.position for entry in obsolete])
         if obsolete:
@@ -587,7 +609,7 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
 
 
 def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry], int]:
-    """Return the next entries to remove from a dead range and where to continue (0 at the end).
+    """Return the next trimmed or deleted entries to remove, and where to continue (0 if done).
 
     A range ends at the first batch or at one that was already removed. It also ends at a corrupt
     entry, whose link cannot be trusted, so earlier batches are never reclaimed.

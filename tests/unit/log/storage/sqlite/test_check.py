@@ -69,7 +69,7 @@ def test_a_missing_highest_sequence_is_found(path: Path) -> None:
 
 
 def test_a_missing_head_is_found(path: Path) -> None:
-    assert "The head of aggregate number 3 is missing" in findings(
+    assert "version record of aggregate number 3 is missing" in findings(
         path, "DELETE FROM aggregates WHERE number = 3"
     )
 
