@@ -123,7 +123,7 @@ class Lifecycle(IntEnum):
 
 
 class Head(Struct, frozen=True, gc=False):
-    """An immutable summary of an aggregate's current state.
+    """An immutable summary of an aggregate: its current version and whether it exists.
 
     One is created per write. A struct is fast to build and is skipped by the garbage collector.
     """

@@ -232,8 +232,8 @@ class LogStore(Protocol):
     def commit(self, group: Sequence[Staged]) -> None:
         """Store a set of changes atomically and durably, with one flush to disk.
 
-        One transaction stores every batch, head, highest sequence, first version and tombstone of
-        the group.
+        One transaction stores the events, the aggregates' new versions, the clients' highest
+        sequence numbers, and any trims and deletes.
 
         Raises:
             StorageError: The commit failed. If ``is_outcome_known`` is true, nothing was stored.

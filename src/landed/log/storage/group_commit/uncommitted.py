@@ -141,7 +141,7 @@ class Group:
     def highest_seq(self, pair: WriterOfAggregate) -> int | None:
         """Return a client's highest sequence number on an aggregate in this commit, or None.
 
-        Computed lazily and incrementally, because most groups never need it.
+        Computed lazily and incrementally, because most commits never need it.
         """
         seqs = self._seqs
         for staged in self.staged[self._gathered :]:
@@ -355,7 +355,7 @@ class UncommittedState:
     ) -> Staged | None:
         """Validate and accept a write of one event, using a shortcut for the common cases.
 
-        The fast path handles the first write to an aggregate, and writes to a live aggregate from
+        The shortcut handles the first write to an aggregate, and writes to a live aggregate from
         the client that made its last write and all its uncommitted changes.
 
         Args:

@@ -380,7 +380,8 @@ class Committer:
     def commit(self, validated: ValidatedGroup) -> CommitResult:
         """Write and commit the changes that ``validate_group`` accepted. Never raises.
 
-        One transaction stores every entry, head, highest sequence and dead range of the group.
+        One transaction stores the log entries, the aggregates' new versions, the clients' highest
+        sequence numbers, and the ranges of trimmed or deleted batches to remove later.
         """
         try:
             self._gate.raise_if_failing()

@@ -202,7 +202,7 @@ def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details 
     """Decode an aggregate's metadata row, or return ``AggregateMissing`` if there is none.
 
     Raises:
-        StorageDamagedError: The head is corrupt.
+        StorageDamagedError: The row is corrupt.
     """
     return build_details(key, _head(key, rows[0]) if rows else NEVER)
 

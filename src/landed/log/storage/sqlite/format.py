@@ -529,7 +529,7 @@ def find_entry(
     The payload is None unless ``with_body`` is set and it is small.
 
     Raises:
-        StorageDamagedError: The pack is corrupt.
+        StorageDamagedError: The row that holds the entry is corrupt.
     """
     row = connection.execute(_BOTH if with_body else _META, (position,)).fetchone()
     return None if row is None else DecodedPack(row).find(position)
@@ -565,7 +565,7 @@ def newest_packs(connection: sqlite3.Connection) -> Iterator[DecodedPack]:
     """Yield the decoded rows of log entries, newest first and without payloads.
 
     Raises:
-        StorageDamagedError: A pack is corrupt.
+        StorageDamagedError: A row is corrupt.
     """
     yield from map(DecodedPack, connection.execute(_NEWEST))
 
@@ -574,7 +574,7 @@ def newest_position(connection: sqlite3.Connection) -> int:
     """Return the last position in the file, or 0 for an empty log.
 
     Raises:
-        StorageDamagedError: The last pack is corrupt.
+        StorageDamagedError: The last row is corrupt.
     """
     for opened in newest_packs(connection):
         return max(entry.position for entry in opened.entries())
@@ -585,7 +585,7 @@ def drop(connection: sqlite3.Connection, positions: Iterable[int]) -> None:
     """Delete log entries from the rows that hold them, in the current transaction.
 
     Raises:
-        StorageDamagedError: A pack is corrupt.
+        StorageDamagedError: A row is corrupt.
     """
     by_pack: dict[int, set[int]] = {}
     for position in positions:

@@ -140,7 +140,7 @@ def find_head_by_number(connection: sqlite3.Connection, number: int) -> HeadRow:
     """Return an aggregate's stored version and status, given its internal number.
 
     Raises:
-        StorageDamagedError: The head is missing or corrupt.
+        StorageDamagedError: The row is missing or corrupt.
     """
     row = connection.execute(_HEAD_BY_NUMBER, (number,)).fetchone()
     if row is None:
@@ -154,7 +154,7 @@ def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterat
     """Yield the stored version and status for each of these sorted, distinct aggregate numbers.
 
     Raises:
-        StorageDamagedError: A head is missing or corrupt.
+        StorageDamagedError: A row is missing or corrupt.
     """
     for start in range(0, len(numbers), _MANY):
         some = numbers[start : start + _MANY]
@@ -455,7 +455,7 @@ def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
     again is safe, because entries hold absolute values.
 
     Raises:
-        StorageDamagedError: An entry or head is corrupt.
+        StorageDamagedError: A row is corrupt.
     """
 
     def highest_seq(number: int, client: bytes) -> int:
@@ -525,7 +525,7 @@ def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow])
     corrupt.
 
     Raises:
-        StorageDamagedError: An entry is corrupt or does not match its head.
+        StorageDamagedError: An entry is corrupt or disagrees with the stored aggregate version.
     """
     newest: dict[int, PackedEntry] = {}
     ends = (0, 0)

@@ -271,7 +271,7 @@ class Appender:
         One transaction stores all of them and the new ``heads_until`` position.
 
         Raises:
-            StorageError: As for ``append``. The heads remain dirty.
+            StorageError: As for ``append``. The states remain pending.
         """
         if self._dirty.until == self._position:
             return
