@@ -464,7 +464,7 @@ class Landed(Registrations):
 
     @asynccontextmanager
     async def _expiring_responses(self) -> AsyncIterator[None]:
-        """Apply ``response_ttl`` for the duration of the block."""
+        """Periodically erase responses that are older than ``response_ttl``, while the block runs."""
         async with AsyncExitStack() as stack:
             if self._response_ttl is not None:
                 erasing = asyncio.create_task(self._erase_every_hour(self._response_ttl))
@@ -538,7 +538,10 @@ class Landed(Registrations):
                 'Landed(..., caller=current_user), or caller="anonymous".'
             )
         if self._is_mounted:
-            raise ConfigurationError("Call landed.browser_sync(...) before landed.asgi().")
+            raise ConfigurationError(
+                "The ASGI application was already created. "
+                "Call landed.browser_sync(...) before landed.asgi()."
+            )
         log = self._aggregates()
         self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
 

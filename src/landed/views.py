@@ -19,7 +19,7 @@ _LOGGER: Final = logging.getLogger("landed")
 
 
 def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Any:
-    """Build the callable that ``@landed.once`` returns."""
+    """Build the wrapper that ``@landed.once`` returns in place of the decorated function."""
     if "django" in sys.modules:
         from landed.django import views
 
@@ -66,7 +66,10 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Any:
 
 
 def call_directly(once: OnceFunction, args: tuple[Any, ...], given: dict[str, Any]) -> Any:
-    """Call a decorated function without HTTP, as a task queue does. A key function makes that idempotent."""
+    """Call a decorated function without HTTP, as a task queue does.
+
+    The call is idempotent if the function has a ``key=`` function.
+    """
     if not callable(once.key):  # there is no key outside a request
         return once.function(*args, **given)
     is_async = inspect.iscoroutinefunction(once.function)

@@ -103,7 +103,7 @@ class Live:
 
 
 def _changes(known: dict[str, Json], found: list[Json]) -> list[Json]:
-    """Return the documents that have changed, and update ``known``."""
+    """Return the dashboard data that has changed since the last poll, and update ``known``."""
     changes = [one for one in found if _plain(known.get(one["id"], {})) != _plain(one)]
     known.update({one["id"]: one for one in found if not one.get("ended")})
     return changes

@@ -73,7 +73,7 @@ class _Connected(OwnedByProcess):
         self._is_usable_in_child = is_usable_in_child
 
     def leave_to_parent(self) -> None:
-        """Drop the inherited connections without closing them."""
+        """Drop the connections that a forked child inherited, without closing them for the parent."""
         keep_open(self._engine.pool)
         self._engine.dispose(close=False)
         if not self._is_usable_in_child:
@@ -173,11 +173,14 @@ class AppContext:
         return int(self.clock.wall_ms()) * _MICROS
 
     def not_below(self, stored_us: int) -> int:
-        """Keep ``now_us`` at or above a stored time. Return how far the host's clock lags."""
+        """Keep ``now_us`` from returning less than a stored time.
+
+        Return how far the host's clock is behind that time.
+        """
         return self._time.not_below(stored_us)
 
     def identity_digest(self, *parts: str) -> bytes:
-        """Return the keyed digest of an identity's parts."""
+        """Return a keyed hash of the values that identify a record, such as a source and an event id."""
         return keyed_digest(self.digest_key, *(part.encode() for part in parts))
 
     def content_digest(self, content: bytes) -> bytes:
@@ -248,7 +251,10 @@ def uuid_text(conn: Connection, column: ColumnElement[UUID]) -> ColumnElement[st
 
 @lru_cache
 def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
-    """Insert the dashes. Cached, because building this takes longer than most queries."""
+    """Return an SQL expression that adds the dashes to a hexadecimal UUID.
+
+    It is cached, because building it takes longer than most queries.
+    """
     raw = type_coerce(column, Text)
     parts = [func.substr(raw, start, size) for start, size in _UUID_PARTS]
     return reduce(lambda text, part: text.concat("-").concat(part), parts[1:], parts[0])
@@ -483,7 +489,7 @@ def transact(
             if is_retryable(e) and not is_lost and attempt < tries_max:
                 continue
             raise failure_of(e, is_committing=is_committing) from e
-    raise AssertionError("unreachable")
+    raise AssertionError("The retry loop ended without returning or raising.")
 
 
 def read(engine: Engine, work: Callable[[Connection], T]) -> T:

@@ -72,7 +72,7 @@ class WorkerDatabase:
             )
 
     async def transact_by_key(self, work: Callable[[AppConnection], T]) -> T:
-        """Run a durable transaction whose statements all look up rows by key, whatever the statistics say.
+        """Run a durable transaction in which PostgreSQL uses indexes, even for tables that seem small.
 
         ``work`` may run on an event loop, so it must not block or use another connection.
         """
@@ -125,15 +125,19 @@ HEARTBEAT_GAP_MAX_US: Final = 60_000_000
 
 
 def ingest_us() -> ColumnElement[int]:
-    """Return an SQL expression for the ingest clock, in microseconds."""
+    """Return an SQL expression for the ingest clock, in microseconds.
+
+    That clock advances only while some process is able to receive events.
+    """
     ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)
 
 
 def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
-    """Record a heartbeat, which advances the ingest clock unless the gap exceeds ``gap_max_us``.
+    """Record a heartbeat, which advances the clock that measures the receivers' uptime.
 
-    Every process that can receive events calls this regularly.
+    A gap longer than ``gap_max_us`` does not advance it. Every process that can receive events
+    calls this regularly.
     """
     at = db.now
     statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)

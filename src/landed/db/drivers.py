@@ -58,7 +58,7 @@ def _start_loop(_pid: int) -> asyncio.AbstractEventLoop:
 
 
 def run_on(loop: asyncio.AbstractEventLoop, function: Callable[[], R]) -> R:
-    """Run a function that uses an adapted driver on another thread's loop, and return its result.
+    """Run a function that uses an async driver on another thread's event loop, and return its result.
 
     Raises:
         ConnectionAbortedError: The loop shut down. The function may or may not have taken effect.
@@ -110,9 +110,10 @@ class BridgedConnection:
             raise operational_error(self._dialect, e) from e
 
     def run_in_place(self, function: Callable[[], R]) -> R:
-        """Run a function that uses only this connection on its loop, which saves two thread switches per call.
+        """Run a function on this connection's event loop, to avoid two thread switches per statement.
 
-        The function must not block, since other connections share the loop.
+        The function must use no other connection. The function must not block, since other
+        connections share the loop.
         """
         if self.loop is not private_loop():
             return function()
@@ -195,7 +196,10 @@ def operational_error(dialect: Dialect, error: Exception) -> Exception:
 
 
 class _ServerSideCursor:
-    """A cursor for ``yield_per``, whose every call is a round trip to the loop."""
+    """A server-side cursor for ``yield_per``.
+
+    Each of its calls runs on the connection's event loop.
+    """
 
     def __init__(self, connection: BridgedConnection, cursor: Any) -> None:
         self._connection = connection
@@ -207,7 +211,7 @@ class _ServerSideCursor:
 
 
 class _BufferedCursor:
-    """A cursor that executes and fetches all rows in one round trip to the loop."""
+    """A cursor that executes a statement and fetches all rows in one call to the event loop."""
 
     def __init__(self, connection: BridgedConnection, adapted: Any) -> None:
         self._connection = connection
@@ -327,7 +331,10 @@ class CancellableConnection(sqlite3.Connection):
                 self._end()
 
     def _end(self) -> None:
-        """Roll back and close, unless a call is in progress, which then does so. Idempotent."""
+        """Roll back and close the connection.
+
+        If a call is in progress, that call does so when it returns. Repeating this is safe.
+        """
         if not self._lock.acquire(blocking=False):
             return
         try:

@@ -88,7 +88,7 @@ def reencrypt_stored(
 def _rewrite(
     conn: Connection, table: Table, columns: Sequence[Column[Any]], last: Sequence[Any]
 ) -> tuple[int, Sequence[Any] | None]:
-    """Rewrite the batch after ``last``.
+    """Re-encrypt the next batch of rows after the primary key ``last``.
 
     Return its size and last key, which is ``None`` at the end.
     """
@@ -121,7 +121,7 @@ def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]
 
 
 def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
-    """Return the prefix of a stored value that names its key, and that prefix for the newest key."""
+    """Return the prefix that identifies a stored value's encryption key, and the newest key's prefix."""
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
         part = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)

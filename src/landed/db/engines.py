@@ -195,7 +195,10 @@ def _pool_options(source: Engine, *, is_dedicated: bool) -> dict[str, Any]:
 
 
 def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
-    """Derive from a synchronous engine. Handlers run on these connections, so all listeners apply."""
+    """Create Landed's engine from the application's synchronous engine.
+
+    Handlers run on its connections, so all event listeners apply to it.
+    """
     arguments = None if is_postgres(source.dialect) else connect_arguments(source)
 
     def connect(rec: ConnectionPoolEntry) -> Any:
@@ -220,7 +223,10 @@ def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
 
 
 def _from_async(source: Engine, options: dict[str, Any]) -> Engine:
-    """Derive from an ``AsyncEngine``. Handlers use the application's sessions, never these connections."""
+    """Create Landed's synchronous engine from the application's ``AsyncEngine``.
+
+    Handlers use the application's sessions, never this engine's connections.
+    """
     connector = _AsyncConnector(source)
     dialect = source.dialect if is_postgres(source.dialect) else create_engine("sqlite://").dialect
     pool = QueuePool(connector.connect, dialect=dialect, **options)
@@ -274,7 +280,7 @@ class _AsyncConnector:
         return BridgedConnection(adapted, source.dialect, loop)
 
     def check(self, connection: object, *_: object) -> None:
-        """Have the pool replace a connection that is dead or that lives on the wrong loop."""
+        """Make the pool replace a connection that is dead or is bound to the wrong event loop."""
         if not isinstance(connection, BridgedConnection):
             return
         if connection.is_closed or connection.loop is not self._loop():
@@ -307,7 +313,7 @@ class _AsyncConnector:
         return adapted
 
     def _open_sqlite3(self, record: ConnectionPoolEntry) -> sqlite3.Connection | None:
-        """Bypass aiosqlite, which only passes its arguments and calls to sqlite3 on another thread."""
+        """Open a sqlite3 connection directly, because aiosqlite only forwards calls to it."""
         if self._arguments is None:
             return None
         args, kwargs = self._arguments
@@ -327,7 +333,7 @@ class _AsyncConnector:
 
 
 def _connect(source: Engine, open_connection: Callable[[], Any]) -> Any:
-    """Report any failure to connect, such as one of a token service, as a database failure."""
+    """Open a connection, and report any failure as a database error, even that of a token service."""
     try:
         return open_connection()
     except source.dialect.loaded_dbapi.Error:

@@ -173,7 +173,7 @@ def installation(db: AppConnection) -> str:
 
 
 def digest_key(engine: Engine) -> bytes:
-    """Return the digest key that was generated with the tables.
+    """Return the secret for Landed's keyed hashes, which was generated with the tables.
 
     Raises:
         ConfigurationError: The key was exported and is no longer in the database.
@@ -278,7 +278,10 @@ def keep(db: AppConnection) -> None:
 
 
 def resume(db: AppConnection) -> int:
-    """Continue from the latest stored time. Return how many microseconds the clock lags."""
+    """Keep this process's clock from going below the latest time stored in the database.
+
+    Return how many microseconds the host's clock is behind.
+    """
     if is_postgres(db.conn.dialect):
         return 0
     # The ids are version 7 UUIDs, so the primary key index gives the latest time.

@@ -28,7 +28,7 @@ _DRIVERS: Final = ("psycopg", "psycopg2", "asyncpg")
 
 
 class Notifier:
-    """Sends notifications from a background thread, after the commits that they announce.
+    """A sender of PostgreSQL notifications, which runs on a background thread after each commit.
 
     A ``NOTIFY`` inside the application's transaction would hold a server-wide lock until the commit is on
     disk, and so serialize all transactions that enqueue tasks.

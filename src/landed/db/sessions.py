@@ -145,7 +145,10 @@ class DeferredEnqueue(Awaitable[T]):
         return self._result
 
     def do_at_commit(self, session: Session) -> None:
-        """Run the write unless it has run. If its savepoint is rolled back, it runs again later."""
+        """Run the deferred write before a commit, unless it has already run.
+
+        If its savepoint is rolled back, it runs again later.
+        """
         if self._done_within is None:
             self._result = self._work(session)
             self._done_within = _innermost(session)

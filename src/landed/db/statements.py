@@ -132,7 +132,10 @@ class StatementParts:
         return self._columns[name]
 
     def has_id(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
-        """Return a condition that ``element`` equals each row's id ``name``, and is found through its index."""
+        """Return an SQL condition that ``element`` equals the id parameter ``name`` of each input row.
+
+        It is written so that PostgreSQL uses the index on ``element``.
+        """
         is_equal: ColumnElement[bool] = element == self[name]
         if not self._is_json:
             return is_equal
@@ -142,7 +145,10 @@ class StatementParts:
         return and_(is_equal, element == any_(func.array(select(ids).scalar_subquery())))
 
     def with_fresh_plan(self, name: str) -> ColumnElement[bool]:
-        """Return a true condition that has PostgreSQL plan each execution. Parameter ``name`` must not be null."""
+        """Return an always-true condition that keeps PostgreSQL from reusing a cached query plan.
+
+        The parameter ``name`` must not be null.
+        """
         return case((self[name].is_not(None), true()), else_=_EXPENSIVE)
 
     def among(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
@@ -332,7 +338,10 @@ class Each(Prepared):
 
 
 class Step(NamedTuple):
-    """A write and its rows. Only an ``Each`` may have several rows. Without rows, the step is skipped."""
+    """A write statement and its parameter rows, for ``run_steps``.
+
+    Only an ``Each`` may have several rows. Without rows, the step is skipped.
+    """
 
     statement: Prepared
     rows: Sequence[Values]

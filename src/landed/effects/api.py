@@ -206,7 +206,7 @@ def format_error(error: BaseException) -> str:
 
 
 def _adjust_contract(given: Contract) -> Contract:
-    """Return the default contract with the fields and status codes that ``given`` sets."""
+    """Return the default contract, overridden by the fields and status codes set in ``given``."""
     blank = Contract()
     changes = {
         field.name: getattr(given, field.name)

@@ -168,7 +168,10 @@ class BegunAttempt(Struct, frozen=True, gc=False):
 
 
 class AttemptNotBegun(NamedTuple):
-    """An effect that was not started, because it changed, is held, or may not be sent yet."""
+    """An effect for which no attempt was started.
+
+    It changed concurrently, was put on hold by an operator, or may not be sent yet.
+    """
 
     effect: EffectView | None
 
@@ -196,7 +199,7 @@ def begin_all(
 ) -> list[BegunAttempt | AttemptNotBegun]:
     """Start the next attempt of several effects, and return their results in the same order.
 
-    Each update has its own guard, so an effect that cannot start does not block the others.
+    Each row is updated conditionally, so an effect that cannot start does not block the others.
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
@@ -257,7 +260,7 @@ def begin_all(
 
 
 def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
-    """Set effects to ``sending``, skipping those whose guard no longer holds."""
+    """Set effects to ``sending``, skipping those that no longer meet the conditions to start."""
     # Lock the rows in a consistent order, so that two workers cannot deadlock.
     in_order = sorted(rows, key=lambda row: row["effect_id"].int)
     return [_Opened(*row) for row in _OPEN.returned(db, in_order)]
@@ -302,7 +305,10 @@ def _opening(each: StatementParts) -> Update:
 
 
 def _opening_and_recording(each: StatementParts) -> Executable:
-    """On PostgreSQL, the same statement inserts the attempts. On SQLite, ``_RECORD`` follows."""
+    """Build the statement that sets effects to ``sending``.
+
+    On PostgreSQL it also inserts the attempt rows. On SQLite, ``_RECORD`` does that afterwards.
+    """
     if not each.is_postgres:
         return _opening(each)
     opened = _opening(each).returning(each["worker"]).cte("opened")
@@ -389,7 +395,10 @@ def _apply(
     attempt_no: int,
     delays: completion.Delays,
 ) -> EffectState | None:
-    """Apply a late outcome. Return the state, or ``None`` if the effect changed meanwhile."""
+    """Apply an outcome that arrived after its attempt was closed.
+
+    Return the effect's state, or ``None`` if the effect was changed concurrently.
+    """
     result = outcome.result if isinstance(outcome, Success) else None
     is_same = (
         result is None
@@ -447,7 +456,7 @@ class FinishedAttempt(Struct, frozen=True, gc=False):
 
     @property
     def is_newest(self) -> bool:
-        """Whether this is the effect's open attempt."""
+        """Whether this is the effect's latest attempt, and is still in progress."""
         return (
             self.effect.state is EffectState.SENDING and self.attempt_no == self.effect.attempt_no
         )
@@ -497,7 +506,7 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
 
 
 def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
-    """Retry the update once, if an earlier attempt has reported success since this one started."""
+    """Retry a failed state update once, if an earlier attempt has reported success in the meantime."""
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
         return None
@@ -608,7 +617,7 @@ class _Target(Struct, frozen=True, gc=False):
 
 
 def _target(one: FinishedAttempt) -> _Target:
-    """Look up the transition for the outcome of an open attempt."""
+    """Return the effect's next state and column values, given the outcome of its current attempt."""
     effect, contract, outcome = one.effect, one.contract, one.outcome
     first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
     transition = decide(
@@ -715,7 +724,7 @@ _MOVE: Final = Each(
 
 
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
-    """Return the certainty.
+    """Return how certain the effect's final state is.
 
     A failure is only as certain as the evidence that allowed this attempt.
     """

@@ -50,7 +50,10 @@ class BlockedWriteError(LandedError):
 
 @dataclass(slots=True)
 class Exchange:
-    """One request through ``api``. It is unknown until its response has been read completely."""
+    """One HTTP request of an effect function.
+
+    Its outcome is unknown until the response has been read completely.
+    """
 
     outcome: AttemptOutcome = Ambiguous("no response")  # noqa: RUF009  # immutable
     is_replay: bool = False
@@ -59,10 +62,10 @@ class Exchange:
 
 
 class Recorder:
-    """The record of what one attempt did with ``api``. It also decides which writes may be sent.
+    """A record of the HTTP requests that an effect function makes during one attempt.
 
-    A sync function keeps running in its thread after a timeout, so access is locked, and nothing
-    is sent or returned after ``close``.
+    It also blocks writes that are not safe to send. A sync function keeps running in its thread
+    after a timeout, so access is locked, and nothing is sent or returned after ``close``.
 
     Args:
         api: The provider.
@@ -104,7 +107,7 @@ class Recorder:
         self._lock = threading.Lock()
 
     def close(self) -> tuple[Send, ...]:
-        """End the attempt and return the sends of its write."""
+        """End the attempt, and return the result of each time that its write request was sent."""
         with self._lock:
             self._is_closed = True
             return tuple(Send(one.outcome, one.is_replay) for one in self.writes)
@@ -117,7 +120,10 @@ class Recorder:
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
-        """Return the slot to move to the request's host, or ``None`` if the request needs no other one."""
+        """Return the attempt's concurrency slot if it must be transferred to the request's host.
+
+        Otherwise return ``None``.
+        """
         if any(not isinstance(one.outcome, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
         api = self.api
@@ -128,7 +134,9 @@ class Recorder:
     def record(
         self, request: httpx.Request, *, is_admitted: bool = True
     ) -> Iterator[Callable[[httpx.Response, bytes], None]]:
-        """Admit a request and record its result. Yields the function to call with the response.
+        """Check that a request may be sent, and record its result.
+
+        Yields the function to call with the response.
 
         Raises:
             BlockedWriteError: The request must not be sent, or the attempt has ended.
@@ -204,7 +212,7 @@ class Recorder:
 
 
 class Unrestricted(Recorder):
-    """The recorder of a lookup or tombstone function, whose requests are not the effect's write."""
+    """A recorder that blocks no writes, for ``lookup`` and ``tombstone`` functions."""
 
     def _begin(self, request: httpx.Request) -> Exchange:
         self._check_open(request)
@@ -218,7 +226,7 @@ def _check_admitted(request: httpx.Request, *, is_admitted: bool) -> None:
 
 
 class _RecordingTransport(BufferingTransport):
-    """Records below the client, so that the requests of auth flows and redirects are seen too."""
+    """An httpx transport that records every request, including those of auth flows and redirects."""
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder, api = recorder, recorder.api
@@ -409,7 +417,7 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
 
 
 def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: Send | None) -> bool:
-    """Return whether the last read met an outage, and no other client failed after it."""
+    """Return whether the function failed because the provider was unavailable for its last read."""
     if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
         return False
     status = getattr(read.outcome, "code", "")

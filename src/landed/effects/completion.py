@@ -91,7 +91,7 @@ def terminal_values(
 
 
 class Moved(Struct, frozen=True, gc=False):
-    """A transition that has been written to an effect's row."""
+    """A change of state that has been written to an effect's row."""
 
     effect: EffectView
     """The effect before the transition."""
@@ -138,7 +138,7 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
 
 
 def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
-    """Add the ``done`` functions that only other releases have."""
+    """Add the ``done`` functions that only other deployed versions of the application registered."""
     subscribers = Subscribers(conn, {effect_topic(move.effect.effect_type) for move in moves})
     found = []
     for move in moves:
@@ -170,7 +170,10 @@ def _report_rejection(db: AppConnection, move: Moved) -> None:
 
 
 def _may_have_incident(effect: EffectView) -> bool:
-    """Return whether an incident may be open. An effect that ends at its first attempt has none."""
+    """Return whether the effect may have an open incident.
+
+    An effect that ends at its first attempt has none.
+    """
     is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
     return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
 
@@ -206,9 +209,10 @@ def _schedule_next(db: AppConnection, move: Moved) -> None:
 
 
 def _shared_cause(effect: EffectView, outcome: AttemptOutcome | None) -> str:
-    """Group effects that raised the same error on the same line, so that one decision releases them.
+    """Return a grouping key for effects that raised the same error on the same line.
 
-    A lost response is never grouped, because each one may or may not have been executed.
+    An operator can then resolve them together. A lost response is never grouped, because each one
+    may or may not have been executed.
     """
     grouped = (EffectReason.FUNCTION_ERROR, EffectReason.NO_SINGLE_WRITE)
     if not isinstance(outcome, Ambiguous) or outcome.halt not in grouped:
@@ -251,7 +255,7 @@ def open_incident(
 
 
 def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
-    """Apply a cancellation that was requested during an attempt that proved not to be executed."""
+    """Cancel an effect whose cancellation was requested during an attempt that was not executed."""
     transition = decide(
         Trigger.CANCEL, EffectSituation(state=effect.state, has_unknown_attempt=False)
     )
@@ -372,10 +376,7 @@ def _requeue(
 
 
 def _count_failed_attempts(conn: Connection, effect_id: UUID) -> int:
-    """Count the attempts since an operator's last retry.
-
-    In the state ``retry``, all have failed.
-    """
+    """Count an effect's failed attempts since an operator last retried it."""
     return conn.execute(
         select(func.count())
         .select_from(attempts.join(effects, effects.c.effect_id == attempts.c.effect_id))
@@ -388,7 +389,7 @@ def _count_failed_attempts(conn: Connection, effect_id: UUID) -> int:
 
 
 def _park(db: AppConnection, effect: EffectView) -> None:
-    """Park an effect in the state ``retry`` that has no retries left, and open an incident."""
+    """Stop retrying an effect that has no retries left (state ``parked``), and open an incident."""
     transition = decide(
         Trigger.RETRIES_EXHAUSTED, EffectSituation(state=effect.state, has_unknown_attempt=False)
     )
@@ -410,7 +411,10 @@ def _park(db: AppConnection, effect: EffectView) -> None:
 def _supersede_older(
     db: AppConnection, newer: EffectView, contract: Contract, delays: Delays
 ) -> None:
-    """Cancel the older versions of a confirmed effect. Check those whose outcome is unresolved."""
+    """Cancel the older effects with the same order key, now that a newer one has succeeded.
+
+    Those with an unresolved outcome are checked instead.
+    """
     rows = db.conn.execute(
         select(effects.c.effect_id).where(
             effects.c.order_domain == newer.order_domain,
@@ -666,10 +670,10 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
 
 
 def wake_older(db: AppConnection, effect: EffectView) -> int:
-    """Make the older unknown effects with the same order key due, and return their number.
+    """Schedule an immediate check of older effects with the same order key and an unknown outcome.
 
-    They were waiting for an operator. Now that they block a newer effect, a tombstone may resolve
-    them.
+    Return their number. They were waiting for an operator. Now that they block a newer effect, a
+    tombstone may resolve them.
     """
     if effect.order_domain is None:
         return 0
@@ -701,7 +705,7 @@ class UnresolvedAge(NamedTuple):
 
 
 def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
-    """Return one entry per recipient.
+    """Return the number of unresolved effects, and the age of the oldest, for each recipient.
 
     Ages start at the first attempt that may have been executed.
     """

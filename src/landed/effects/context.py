@@ -52,7 +52,7 @@ class WorkerContext:
         self.on_event("crash_point", {"point": point})
 
     def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
-        """Return an effect's contract, or ``None`` if this release cannot read it."""
+        """Return an effect's contract, or ``None`` if this version of Landed cannot parse it."""
         known = effects_of(self.registry).contracts.get(effect.contract_digest)
         if known is None:
             try:
@@ -65,7 +65,7 @@ class WorkerContext:
         return known if known is None or effect_type is None else effect_type.adjust(known)
 
     def effect_type(self, effect: EffectView) -> Effect[Any] | None:
-        """Return the registered effect for a row, or ``None`` if this release does not have it."""
+        """Return the registered effect for a row, or ``None`` if the running code does not define it."""
         return effects_of(self.registry).effect_types.get((effect.recipient, effect.effect_type))
 
     def delays(self, effect: EffectView) -> completion.Delays:
@@ -87,7 +87,10 @@ class WorkerContext:
         )
 
     def lookup_us(self, effect: EffectView) -> int:
-        """Return the delay before the next check. Jitter removes at most half, so that it grows."""
+        """Return the delay before the next status lookup, in microseconds.
+
+        Jitter removes at most half of it, so that successive delays grow.
+        """
         backoff_us = self._backoff_us(effect, effect.lookup_count)
         if backoff_us:  # with backoff=0, a lookup would poll without a pause
             return backoff_us

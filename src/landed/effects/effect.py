@@ -259,7 +259,7 @@ class Effect(Task[Result], Generic[P]):
             kwargs.pop("replaces", None),
         )
         if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
-            raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone")
+            raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone.")
         key, document = self._arguments.encode(args, kwargs)
         enqueue = partial(
             self._enqueue,
@@ -317,7 +317,8 @@ class Effect(Task[Result], Generic[P]):
     def _check_key(self, tx: Tx, key: str) -> None:
         if not key or len(key) > EFFECT_KEY_CHARS_MAX:
             raise ConfigurationError(
-                f"effect {self.name}: its key has {len(key)} characters. Use 1 to {EFFECT_KEY_CHARS_MAX}"
+                f"effect {self.name}: its key has {len(key)} characters. Use 1 to "
+                f"{EFFECT_KEY_CHARS_MAX} characters."
             )
         if tx.event is not None and not tx.event.is_unique_occurrence and key == tx.event.id:
             raise ConfigurationError(
@@ -333,7 +334,7 @@ class Effect(Task[Result], Generic[P]):
             version.isascii() and version.isdecimal() and int(version) < 2**63
         ):
             raise TypeError(
-                f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1"
+                f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1."
             )
         return records.Ordered(
             domain=f"{self.recipient}/{self.recipient}",
@@ -444,8 +445,8 @@ class Effect(Task[Result], Generic[P]):
             )
         if final_after is not None and self._provider.contract.lookup is not None:
             raise ConfigurationError(
-                f"{self.name}.lookup: the contract of {self._provider.name} describes its lookup. Remove "
-                "either that or final_after="
+                f"{self.name}.lookup: the contract of {self._provider.name} already defines a lookup. "
+                "Remove either that definition or final_after=."
             )
 
         def register(found: F) -> F:
@@ -530,7 +531,7 @@ class Effect(Task[Result], Generic[P]):
         return function.call(session, self.result(ended))
 
     def _contract(self) -> Contract:
-        """Return the provider's contract with what this effect adds to it."""
+        """Return the provider's contract, extended with this effect's own options."""
         contract = self._provider.contract
         if self._on_unknown == "retry":
             contract = replace(
@@ -591,7 +592,7 @@ class Effect(Task[Result], Generic[P]):
         return self._lookup is not None
 
     def adjust(self, contract: Contract) -> Contract:
-        """Apply this release's limits, lookup and tombstone to the contract an effect was enqueued under.
+        """Return a stored contract, updated with the effect's current limits, lookup and tombstone.
 
         They describe the application and not the provider, so they also apply to waiting effects.
         """
@@ -634,7 +635,10 @@ class Effect(Task[Result], Generic[P]):
         timeout_s: float,
         slot: Slot,
     ) -> AttemptOutcome:
-        """Call the function once and return the outcome. ``headers`` are set on its write."""
+        """Call the effect function once, and return the outcome.
+
+        ``headers`` are added to its write request.
+        """
         effect = begun.effect
         assert isinstance(effect.payload, bytes), "an attempt begins only with readable arguments"
         recorder = Recorder(
@@ -679,7 +683,7 @@ class Effect(Task[Result], Generic[P]):
         )
 
     async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupOutcome:
-        """Call the ``lookup`` function and return its finding."""
+        """Call the ``lookup`` function, and return what it reports about the effect."""
         match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
                 return models.Present(_encode_found(value))
@@ -691,7 +695,7 @@ class Effect(Task[Result], Generic[P]):
                 return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
 
     async def run_tombstone(self, effect: EffectView, contract: Contract) -> TombstoneOutcome:
-        """Call the ``tombstone`` function and return its finding."""
+        """Call the ``tombstone`` function, and return what it reports about the effect."""
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
                 return models.AlreadyCompleted(_encode_found(value))
@@ -776,7 +780,10 @@ def _encode_found(value: Any) -> bytes:
     if not hasattr(value, "status_code"):
         return encode_result(value)
     if not 200 <= value.status_code < 300:
-        raise ValueError(f"Found() was given a response with status {value.status_code}")
+        raise ValueError(
+            f"Found() was given a response with status {value.status_code}. "
+            "Pass only a successful response."
+        )
     return (
         bytes(value.content)
         if len(value.content) <= RESULT_BYTES_MAX

@@ -62,7 +62,7 @@ LOOKUPS_BEFORE_INCIDENT: Final = 10
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evidence:
-    """The source of a check's result.
+    """A description of how an effect's outcome was determined, such as by a lookup.
 
     ``text`` is shown to operators and must not contain a payload.
     """
@@ -74,7 +74,7 @@ class Evidence:
 
 
 class CheckResult(NamedTuple):
-    """The state of an effect after a check was stored."""
+    """The state of an effect after the result of a lookup or tombstone request was stored."""
 
     state: EffectState
     is_terminal: bool
@@ -194,7 +194,10 @@ def _late(
 def _schedule_next_check(
     db: AppConnection, effect: EffectView, contract: Contract, delays: completion.Delays
 ) -> None:
-    """Schedule another check. The delay grows, but the checks never stop."""
+    """Schedule the next check of an unresolved effect.
+
+    The delay grows, but the checks never stop.
+    """
     if effect.state in TERMINAL:
         return
     moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
@@ -214,7 +217,10 @@ def _store_check(
     *,
     finality: Finality | None = None,
 ) -> None:
-    """Store a check as a row, or count it on an earlier row after ``REPEATS_KEPT`` checks."""
+    """Store the result of a lookup or tombstone request.
+
+    After ``REPEATS_KEPT`` checks, increment a counter on an earlier row instead of adding one.
+    """
     label = _label(outcome)
     why = finality or (outcome.finality if isinstance(outcome, Absent) else Finality.NONE)
     if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
@@ -419,13 +425,16 @@ def _names(body: bytes, key: str, wanted: Mapping[str, str]) -> bool:
 
 
 def _is_about(value: Json, wanted: Mapping[str, str]) -> bool:
-    """Return whether one object contains all values. The items of a list are separate objects."""
+    """Return whether a single JSON object contains all the given values.
+
+    The items of a list count as separate objects.
+    """
     left = {name: text for name, text in wanted.items() if not _has(value, name, text, lists=False)}
     return not left or any(_is_about(item, left) for item in _items(value))
 
 
 def _has(value: Json, name: str | None, text: str, *, lists: bool = True) -> bool:
-    """Return whether a member at any depth has this value.
+    """Return whether a JSON document has a field with this name and value, at any depth.
 
     If ``name`` is ``None``, any member counts.
     """

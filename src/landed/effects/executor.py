@@ -50,7 +50,7 @@ BATCH_MAX: Final = 100
 
 
 class ClaimedEffect(Struct, frozen=True, gc=False):
-    """A claim, and the effect's row at the time of the claim."""
+    """An effect that this worker has leased from the queue, with its row as it was at that time."""
 
     claim: queue.Claim
     effect: EffectView | None
@@ -99,7 +99,7 @@ class RecipientAgent(QueueRunner[W]):
         self._attempts = Attempts(worker_context, rate_limiter)
 
     def claims_of(self, item: W) -> Sequence[queue.Claim]:
-        """Return the claim of an effect."""
+        """Return the queue lease of an effect."""
         return [item.claim]
 
     def _read(self, db: AppConnection, claims: Sequence[queue.Claim]) -> list[ClaimedEffect]:
@@ -109,7 +109,7 @@ class RecipientAgent(QueueRunner[W]):
 
 
 class Executor(RecipientAgent[AttemptToSend]):
-    """The runner of the queue ``effect:<recipient>``."""
+    """The worker loop that sends the effects in the queue ``effect:<recipient>``."""
 
     queue_of = staticmethod(effect_queue)
 
@@ -126,7 +126,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         rate_limiter.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
 
     def capacity(self) -> queue.ClaimRequest:
-        """Return the calls that may begin now. An attempt that has moved to another host holds no slot."""
+        """Return how many effects may be claimed now, within the concurrency and rate limits."""
         limiter = self._rate_limiter
         free = min(self.slots + limiter.elsewhere, self._total_max) - self.held.total()
         limit = limiter.available(min(free, BATCH_MAX))
@@ -235,7 +235,7 @@ class Executor(RecipientAgent[AttemptToSend]):
     def _inspect(
         self, db: AppConnection, claimed: ClaimedEffect, started_ms: float
     ) -> AttemptToSend:
-        """Load what an attempt needs, and check whether it can be made."""
+        """Load the data needed to send an effect, and check whether it can be sent."""
         effect = claimed.effect
         if effect is None:
             return AttemptToSend(claimed.claim, None, None, None, None, started_ms)
@@ -252,7 +252,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         )
 
     def _postpone(self, db: AppConnection, claim: queue.Claim, seen: EffectView) -> None:
-        """Postpone an effect that this release does not have, so that another release can run it."""
+        """Postpone an effect that the running code does not define, so that another version can run it."""
         effect = view(db.conn, seen.effect_id)
         if effect is None or effect.state in TERMINAL:
             queue.finish(db.conn, [claim])
@@ -312,7 +312,10 @@ class Executor(RecipientAgent[AttemptToSend]):
 def _within_limits(
     db: AppConnection, claims: Sequence[queue.Claim], limit: int, free: dict[str, int]
 ) -> list[queue.Claim]:
-    """Return the claims that fit the limits, and release the others. A resend may have taken their slots."""
+    """Return the claimed effects that fit the concurrency limits, and requeue the others.
+
+    A retry may have used up the capacity since they were claimed.
+    """
     kept: list[queue.Claim] = []
     excess = []
     for claim in claims:
@@ -327,14 +330,17 @@ def _within_limits(
 
 
 def report_undeclared(db: AppConnection, effect: EffectView) -> None:
-    """Open an incident for an effect that this release does not have. Effects of one type share it."""
+    """Open an incident for an effect that the running code does not define.
+
+    Effects of the same type share one incident.
+    """
     note = f"This release has no effect {effect.effect_type} for {effect.recipient}. Deploy one that has it"
     cause = incidents.cause_digest(MISMATCH, effect.recipient, effect.effect_type)
     completion.open_incident(db, effect, MISMATCH, note, severity="warning", cause=cause)
 
 
 def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | None:
-    """Return why this release cannot execute an effect, or ``None`` if it can."""
+    """Return why the running code cannot execute a stored effect, or ``None`` if it can."""
     if effect_type is None:
         return None
     payload = if_readable(effect.payload)

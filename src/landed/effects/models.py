@@ -139,7 +139,7 @@ class RejectedByRecipient(NamedTuple):
 
 
 class Fenced(NamedTuple):
-    """The recipient has a newer version, or a tombstone for this key."""
+    """The recipient rejected the request because it has a newer version, or has blocked this key."""
 
     code: str = ""
 
@@ -175,7 +175,10 @@ class KeyConflict(NamedTuple):
 
 
 class Ambiguous(NamedTuple):
-    """An unknown outcome. Every result that is not one of the others is this."""
+    """An unknown outcome: the request may or may not have been executed.
+
+    Any result that fits no other outcome class is classified as this one.
+    """
 
     detail: str = ""
     code: str = ""
@@ -185,7 +188,7 @@ class Ambiguous(NamedTuple):
 
 
 class Abandoned(NamedTuple):
-    """The attempt was still open after its deadline.
+    """The outcome of an attempt that recorded no result before its deadline.
 
     Only ``AttemptRecovery`` stores this outcome.
     """

@@ -28,7 +28,7 @@ UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
 
 
 class Send(NamedTuple):
-    """The result of sending the effect's write once."""
+    """The result of sending an effect's write request once."""
 
     outcome: AttemptOutcome
     is_replay: bool = False
@@ -93,7 +93,10 @@ def classify_attempt(attempt: Attempt) -> AttemptOutcome:
 
 
 def _classify_recorded(attempt: Attempt) -> Send:
-    """Classify an attempt by its recorded write, which outranks how the function ended."""
+    """Classify an attempt by the response to its write request.
+
+    The response takes precedence over what the function returned or raised.
+    """
     send = attempt.sends[-1]
     if not attempt.error or not isinstance(send.outcome, EXECUTED):  # rows 1 to 4
         return send
@@ -107,7 +110,7 @@ def _classify_recorded(attempt: Attempt) -> Send:
 
 
 def _classify_unrecorded(attempt: Attempt) -> Send:
-    """Classify an attempt that sent no write through ``api``."""
+    """Classify an attempt that sent no write request through Landed's HTTP client."""
     seen = attempt.unrecorded
     if not attempt.error and (seen is None or isinstance(seen.outcome, EXECUTED)):  # row 1
         result = b"null" if seen is None else getattr(seen.outcome, "result", b"null")
@@ -131,7 +134,11 @@ def _classify_unrecorded(attempt: Attempt) -> Send:
 
 
 def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
-    """Apply row 7: a repeat that fails says nothing about the unknown send before it."""
+    """Return the outcome of the last request, taking earlier requests into account.
+
+    If an earlier request had an unknown outcome, a failed retry does not prove that the effect was
+    not executed.
+    """
     outcome = send.outcome
     is_repeat = any(isinstance(one.outcome, UNKNOWN) for one in attempt.sends[:-1])
     if not (is_repeat or attempt.follows_unknown) or isinstance(outcome, EXECUTED + UNKNOWN):
@@ -152,14 +159,17 @@ def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
 
 
 def _refine_rejection(outcome: RejectedByRecipient, claim: AttemptOutcome | None) -> AttemptOutcome:
-    """Let the function describe a rejection, or mark it as temporary. Nothing was executed."""
+    """Combine a provider's rejection with the exception that the effect function raised.
+
+    The function may add details to the rejection, or mark it as temporary.
+    """
     if isinstance(claim, RejectedByRecipient):
         return outcome._replace(result=claim.result)
     return claim if isinstance(claim, NotExecuted) else outcome
 
 
 def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
-    """Apply row 6: halt an unknown outcome unless a retry is safe or was asked for."""
+    """Mark an unknown outcome as not retryable, unless a retry is safe or the application allows it."""
     stays_unknown = attempt.follows_unknown and isinstance(outcome, NOT_EXECUTED)
     if not (stays_unknown or isinstance(outcome, UNKNOWN)) or getattr(outcome, "halt", None):
         return outcome
@@ -185,7 +195,7 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
 
 
 def _explain_halt(attempt: Attempt) -> EffectReason:
-    """Return why an attempt without a recorded write is unknown, for the incident."""
+    """Return the reason to show in the incident for an unknown outcome with no recorded request."""
     seen = attempt.unrecorded
     if attempt.follows_unknown:
         return EffectReason.UNRECORDED_ERROR

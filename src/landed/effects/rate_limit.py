@@ -46,7 +46,7 @@ class _Host:
 
 
 class RateLimiter:
-    """One recipient's limits, shared by its executor and its reconciler.
+    """The rate limit, concurrency limit and circuit breakers for the calls to one recipient.
 
     The limits apply per process. With several workers, declare a share of the provider's own limit.
     """
@@ -96,9 +96,10 @@ class RateLimiter:
         return max(0, min(wanted, int(self._tokens)))
 
     async def take_for_resend(self) -> bool:
-        """Reserve one call, ahead of first attempts. Return ``False`` if none may begin soon.
+        """Reserve capacity to retry an unknown outcome, with priority over first attempts.
 
-        Under load the executor reserves every free slot, so a resend must wait for the next one.
+        Return ``False`` if no call may begin soon. Under load the executor reserves every free
+        slot, so a resend must wait for the next one.
         """
         self._resends_waiting += 1
         try:
@@ -111,7 +112,7 @@ class RateLimiter:
         return self._reserve(self.room(1)) == 1
 
     def available(self, wanted: int) -> int:
-        """Return how many of ``wanted`` calls ``take_some`` would reserve."""
+        """Return how many of ``wanted`` calls could be reserved now, without reserving them."""
         free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
         return self.room(min(wanted, free))
 
@@ -125,7 +126,7 @@ class RateLimiter:
 
     @property
     def free_by_type(self) -> Mapping[str, int]:
-        """The free slots of the effects that have their own ``concurrency``, by name."""
+        """The remaining capacity of each effect that has its own ``concurrency`` limit, by name."""
         return dict(self._free_by_type)
 
     def take_some(self, wanted: int) -> int:
@@ -145,7 +146,10 @@ class RateLimiter:
             self._tokens = min(self._burst, self._tokens + calls)
 
     def record_outcome(self, outcome: AttemptOutcome, *, host: _Host | None = None) -> None:
-        """Release a call. Only timeouts, server errors and failed connections count for the breaker."""
+        """Release a finished call's capacity, and update the circuit breaker.
+
+        Only timeouts, server errors and failed connections count as failures.
+        """
         host, settings = host or self._own, self._worker_settings
         fields = {"recipient": self.recipient, **({"host": host.name} if host.name else {})}
         if isinstance(outcome, Ambiguous | NotSent):
@@ -163,19 +167,22 @@ class RateLimiter:
         self._vacate(host, 1)
 
     def reserve_types(self) -> dict[str, int]:
-        """Reserve all free slots of the effects that have their own ``concurrency``, by name."""
+        """Reserve all remaining capacity of the effects that have their own ``concurrency`` limit."""
         reserved, self._free_by_type = self._free_by_type, dict.fromkeys(self._free_by_type, 0)
         return reserved
 
     def reserve_type(self, name: str) -> bool:
-        """Reserve one slot of an effect. Return ``False`` if its ``concurrency`` is used up."""
+        """Reserve one call for an effect.
+
+        Return ``False`` if its ``concurrency`` limit is reached.
+        """
         if self._free_by_type.get(name) == 0:
             return False
         self.release_types({name: -1})
         return True
 
     def release_types(self, slots: Mapping[str, int]) -> None:
-        """Release slots that were reserved with ``reserve_types`` or ``reserve_type``."""
+        """Release the capacity that was reserved with ``reserve_types`` or ``reserve_type``."""
         for name in slots.keys() & self._free_by_type.keys():
             self._free_by_type[name] += slots[name]
 
@@ -192,7 +199,10 @@ class RateLimiter:
         return host is not None and not self._room_at(host)
 
     async def move(self, slot: Slot, name: str) -> bool:
-        """Exchange an attempt's slot for one at another host. Return ``False`` if there is none."""
+        """Transfer an attempt's reserved call to another host.
+
+        Return ``False`` if that host accepts no call now.
+        """
         _remember(self._host_of, slot.effect_id, name)
         until_ms = self._now_ms() + slot.wait_max_s * 1000
         while not slot.is_released:
@@ -260,7 +270,7 @@ class RateLimiter:
 
 
 class Slot:
-    """The call that was reserved for one attempt."""
+    """One attempt's reservation against the per-host concurrency limit."""
 
     def __init__(self, limiter: RateLimiter, effect_id: UUID, timeout_s: float) -> None:
         self.effect_id = effect_id
@@ -284,7 +294,10 @@ class Slot:
         return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()
 
     def release(self, outcome: AttemptOutcome | None) -> None:
-        """End the call with its outcome, or with ``None`` if that says nothing about the host."""
+        """Release the reservation, and report the call's outcome to the circuit breaker.
+
+        Pass ``None`` if the outcome says nothing about the host's health.
+        """
         self.is_released = True
         if outcome is None or self.is_denied:
             self._limiter.release(host=self.host)

@@ -84,7 +84,7 @@ class UnresolvedEffect:
 
 
 class EvidenceWatcher(ConditionalLoop):
-    """Makes an effect with an unknown outcome due as soon as a received event may prove it."""
+    """A worker loop that schedules a check of an unknown outcome when a related event arrives."""
 
     ignores_wakeups = False
 
@@ -111,7 +111,10 @@ class EvidenceWatcher(ConditionalLoop):
 
 
 class Reconciler(RecipientAgent[ClaimedEffect]):
-    """The worker loop for the queue ``reconcile:<recipient>``."""
+    """The worker loop that resolves the unknown outcomes of one recipient's effects.
+
+    It serves the queue ``reconcile:<recipient>``.
+    """
 
     queue_of = staticmethod(reconcile_queue)
 
@@ -139,7 +142,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         return await super().run_once()
 
     def capacity(self) -> queue.ClaimRequest:
-        """Return the free slots."""
+        """Return how many more unresolved effects may be claimed now."""
         free = self.slots - self.held.total()
         return queue.ClaimRequest(limit=free, default_limit=free)
 
@@ -148,7 +151,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         return await self.database.query(lambda db: self._read(db, claims))
 
     async def work(self, claimed: ClaimedEffect) -> None:
-        """Try once to resolve one effect."""
+        """Try once to determine the outcome of one unresolved effect."""
         unresolved = await self._worker_context.transact(
             lambda db: self._load_unresolved(db, claimed)
         )

@@ -108,12 +108,12 @@ class EffectView(Struct, frozen=True, gc=False):
 
     @property
     def is_given_up(self) -> bool:
-        """Whether an operator ended it while its outcome was unknown."""
+        """Whether an operator abandoned the effect while its outcome was unknown."""
         return self.reason == EffectReason.GIVEN_UP.value
 
     @property
     def history(self) -> AttemptHistory:
-        """The fields that the state machine's rules depend on."""
+        """The summary of past attempts that the effect state machine needs."""
         return AttemptHistory(
             state=self.state,
             attempt_no=self.attempt_no,
@@ -211,7 +211,10 @@ _BY_IDENTITY: Final = Prepared(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrderedEffect:
-    """An effect's requested position. If ``version`` is ``None``, it gets the next one."""
+    """The version that an ordered effect requests.
+
+    If ``version`` is ``None``, the effect gets the next one for its order key.
+    """
 
     domain: str
     key: str
@@ -264,7 +267,7 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
 def record_version(
     conn: Connection, order: OrderedEffect, version: int, effect_id: UUID, *, is_newest: bool
 ) -> None:
-    """Assign a version to an effect. If it is the newest, advance the order key's head."""
+    """Assign a version to an effect, and record it as its order key's latest if it is the highest."""
     conn.execute(
         insert(order_versions).values(
             order_domain=order.domain, order_key=order.key, version=version, effect_id=effect_id

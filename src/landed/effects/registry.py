@@ -43,7 +43,7 @@ class EffectRegistry:
 
 
 def effects_of(registry: Registry) -> EffectRegistry:
-    """Return the effects' section of a registry."""
+    """Return the part of an application's registry that holds its effects."""
     return registry.section(EffectRegistry)
 
 

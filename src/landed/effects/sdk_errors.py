@@ -145,7 +145,10 @@ def _classify_one(api: Api | None, contract: Contract, error: Any) -> Send | Non
 
 
 def _classify_failed_read(send: Send, detail: str) -> Send:
-    """Return unknown, because the read may have followed the write. A rejection would only recur."""
+    """Classify a failed read request as an unknown outcome, because a write may have preceded it.
+
+    If the read was rejected, the effect is not retried, because it would be rejected again.
+    """
     is_rejected = isinstance(send.outcome, RejectedByRecipient)
     halt = EffectReason.UNRECORDED_ERROR if is_rejected else None
     code = getattr(send.outcome, "code", "")

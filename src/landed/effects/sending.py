@@ -95,7 +95,7 @@ WriteAlone = Callable[[PendingOutcome, bool], Coroutine[Any, Any, AttemptEnd]]
 
 
 class AttemptCompleter:
-    """A writer that stores the outcomes of attempts in groups.
+    """A writer that stores the outcomes of several attempts in one transaction (group commit).
 
     Outcomes that arrive during a commit form the next group. If a group fails, its outcomes are
     stored one by one, so that a bad one does not block the others.
@@ -193,7 +193,7 @@ _END_PAUSE_MAX_S: Final = 1.0
 
 
 class Attempts:
-    """The runner of attempts for one recipient."""
+    """The component that sends one recipient's effects and stores their outcomes."""
 
     def __init__(self, worker_context: WorkerContext, rate_limiter: RateLimiter) -> None:
         self._worker_context = worker_context
@@ -408,7 +408,7 @@ class Attempts:
             else:
                 worker_context.crash_point("crash-20")
                 return ended
-        raise AssertionError("unreachable")
+        raise AssertionError("The retry loop ended without returning or raising.")
 
     def _written(self, db: AppConnection, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
         ended = attempts.end_all(db, [one.finished for one in group])
@@ -450,7 +450,7 @@ def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
 
 
 def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
-    """Return the effect's state if this attempt's outcome is already stored (crash-20)."""
+    """Return the effect's state if this attempt's outcome is already stored, or else ``None``."""
     row = conn.execute(
         select(attempt_rows.c.ended_at, attempt_rows.c.outcome, attempt_rows.c.late_outcome).where(
             attempt_rows.c.effect_id == effect_id, attempt_rows.c.attempt_no == attempt_no

@@ -130,7 +130,7 @@ class Trigger(Enum):
 
 
 class TransitionKind(Enum):
-    """The kind of a cell in ``TABLE``."""
+    """The kind of an entry in the effect state transition table, ``TABLE``."""
 
     MOVE = "move"
     STAY = "stay"
@@ -145,14 +145,17 @@ class TransitionKind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Transition:
-    """The result of a table lookup. ``to`` is the current state unless ``kind`` is ``MOVE``."""
+    """The entry of the state transition table for one state and trigger.
+
+    ``to`` is the current state unless ``kind`` is ``MOVE``.
+    """
 
     kind: TransitionKind
     to: EffectState
 
 
 class EffectSituation(Struct, frozen=True, kw_only=True):
-    """An effect's state, and the conditions that cells of ``TABLE`` refer to."""
+    """An effect's state, and the conditions that determine its next state transition."""
 
     state: EffectState
     has_unknown_attempt: bool
@@ -247,7 +250,9 @@ def _holds(condition: str, situation: EffectSituation) -> bool:
         case "cancelling":
             return situation.is_cancelling
         case _:
-            raise AssertionError(f"the table names an unknown condition: {condition}")
+            raise AssertionError(
+                f"The state transition table has an unknown condition: {condition}."
+            )
 
 
 class LateMove(Enum):
@@ -298,7 +303,10 @@ def late(
 
 
 def late_target(step: LateMove, state: EffectState) -> EffectState:
-    """Return the state after a late outcome, which is confirmed or unchanged."""
+    """Return an effect's state after an outcome arrived for an attempt that was already closed.
+
+    The effect is either confirmed or unchanged.
+    """
     return EffectState.CONFIRMED if step is LateMove.CONFIRM else state
 
 
@@ -329,7 +337,7 @@ def situation_of(
     now_us: int | None = None,
     is_cancelling: bool = False,
 ) -> EffectSituation:
-    """Return the conditions that ``decide`` needs for an effect.
+    """Return the conditions that determine an effect's next state transition, for ``decide``.
 
     Args:
         history: The effect's attempts so far.
@@ -392,7 +400,7 @@ def can_resolve_automatically(
 
 
 def trigger_of(outcome: AttemptOutcome) -> Trigger:
-    """Return the trigger for an attempt's outcome."""
+    """Return the state machine event that corresponds to an attempt's outcome."""
     match outcome:
         case Success():
             return Trigger.SUCCESS
@@ -522,6 +530,9 @@ def final_absence(
 
 
 def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
-    """Return the certainty of a final absence, limited by that of the earlier evidence."""
+    """Return how certain it is that an effect which a lookup did not find was never executed.
+
+    The result is never more certain than the earlier evidence.
+    """
     rests = Certainty.CONTRACTUAL if finality is Finality.QUIESCENCE else Certainty.PROVEN
     return weakest(rests, so_far)

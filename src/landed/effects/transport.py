@@ -94,7 +94,7 @@ def trusted() -> ssl.SSLContext:
 
 
 class ConnectionPools:
-    """One provider's reusable connections: a pool per process, and one per event loop."""
+    """The HTTP connection pools for one provider: a synchronous one, and one per event loop."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

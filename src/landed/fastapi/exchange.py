@@ -128,18 +128,18 @@ _in_progress: Final[set[tuple[str, str | None]]] = set()
 
 
 class Route(Protocol):
-    """What an exchange needs from an idempotent route."""
+    """The interface of an idempotent route, as the per-request ``Exchange`` uses it."""
 
     once: OnceFunction
     has_callers: bool
     """False if all requests share one caller."""
 
     async def find_response(self, exchange: Exchange) -> None:
-        """Look up the stored response without the route's other dependencies, and replay it if allowed."""
+        """Send the request's stored response if that is allowed, without running other dependencies."""
 
 
 class ExchangeMiddleware:
-    """ASGI middleware around the router of ``owner``."""
+    """ASGI middleware that creates the idempotency state (an ``Exchange``) for each HTTP request."""
 
     def __init__(self, app: ASGIApp, owner: object) -> None:
         self._app, self._owner = app, owner
@@ -162,7 +162,10 @@ def record_session(session: Session, transaction: SessionTransaction) -> None:
 
 
 def reject_other_session(session: Session, *_flush: object) -> None:
-    """Stop a write that shows that Landed holds the wrong session. Listens to flushes and commits."""
+    """Raise an error if a route writes through a session that Landed does not control.
+
+    This listens to flushes and commits.
+    """
     exchange = _CURRENT.get()
     if exchange is None or not exchange.is_session_assumed or is_held(session):
         return
@@ -175,7 +178,10 @@ def reject_other_session(session: Session, *_flush: object) -> None:
 
 
 class Exchange:
-    """The state of one request. Requests to other routes pass through unchanged."""
+    """The idempotency state of one FastAPI request.
+
+    Requests to routes without ``@landed.once`` pass through unchanged.
+    """
 
     def __init__(self, app: object, scope: Scope, receive: Receive, send: Send) -> None:
         scope[SCOPE_KEY] = self
@@ -207,7 +213,11 @@ class Exchange:
 
     @property
     def route(self) -> Route | None:
-        """``None`` before routing, for other routes, and where a mounted application has its own exchange."""
+        """The idempotent route that handles this request, if any.
+
+        It is ``None`` before routing, for other routes, and if a mounted application handles the
+        request.
+        """
         if self.scope[SCOPE_KEY] is not self:
             return None
         return getattr(self.scope.get("endpoint"), ROUTE_ATTRIBUTE, None)
@@ -289,7 +299,10 @@ class Exchange:
                 self.returned.background = None
 
     async def _must_not_wait(self) -> bool:
-        """Return whether to commit before the event loop runs a request that may block on this one's locks."""
+        """Return whether the transaction must commit now, before control returns to the event loop.
+
+        Otherwise another request could block the loop while it waits for this one's locks.
+        """
         if not self.is_blocking or not self.has_started:
             return False
         held = self.transaction.held
@@ -353,7 +366,10 @@ class Exchange:
             self._has_timed_out = True
 
     async def lock(self, *names: str) -> None:
-        """Stand in for a database lock that would block the event loop, until the response is ready."""
+        """Acquire an in-process lock, and hold it until the response is ready.
+
+        It replaces a database lock that would block the event loop.
+        """
         name = digest_parts(*(each.encode() for each in names))
         await self._queue(_BLOCKING_LOCKS, name)
 
@@ -365,7 +381,9 @@ class Exchange:
             self._queued_s += time.monotonic() - began
 
     def identify(self, arguments: dict[str, Any] | None) -> IdempotentRequest:
-        """Return the request's identity. A lookup has no arguments.
+        """Return the request's idempotency key, caller and fingerprint.
+
+        ``arguments`` is ``None`` when only a stored response is being looked up.
 
         Raises:
             Rejected: there is no caller, or no valid key.
@@ -376,7 +394,10 @@ class Exchange:
         return request
 
     def open_session(self) -> Any:
-        """Return a session for a bare parameter. It is a dependency's if that avoids a second connection."""
+        """Return a session for a parameter that has no ``Depends``.
+
+        An equivalent session of a dependency is reused, to avoid a second connection.
+        """
         once = self._route.once
         own = once.store.open_session(once.opens_session)
         is_async = isinstance(own, AsyncSession)
@@ -392,7 +413,10 @@ class Exchange:
         return own
 
     def begin(self, session: Session, arguments: dict[str, Any]) -> bool:
-        """Hold the session's transaction, lock the key, and return whether the function must run."""
+        """Take control of the session's transaction, and lock the idempotency key.
+
+        Return whether the function must run.
+        """
         once = self._route.once
         self._transaction = IdempotentTransaction(
             session, auto_migrate=once.store.auto_migrate, is_fresh=session in self.begun
@@ -458,7 +482,7 @@ class Exchange:
             except asyncio.CancelledError:
                 await asyncio.gather(task, return_exceptions=True)
                 raise
-        raise AssertionError("unreachable")
+        raise AssertionError("The loop ended without returning or raising.")
 
     async def _finish(self, *, has_tasks: bool) -> bool:
         """Commit if the response allows it, and return whether it did. Otherwise ``_close`` rolls back."""
@@ -501,7 +525,10 @@ class Exchange:
         await route.find_response(self)
 
     def may_replay(self, stored: StoredResponse) -> bool:
-        """Return whether a rejected request has shown that it comes from the original request's sender."""
+        """Return whether a rejected retry may still receive the stored response.
+
+        It must have shown that it comes from the sender of the original request.
+        """
         if self._route.has_callers:
             return True
         if isinstance(self.error, RequestValidationError) and all(
@@ -545,7 +572,7 @@ class Exchange:
 
 
 def exchange_of(request: Request) -> Exchange:
-    """Return the exchange of a request to an idempotent route."""
+    """Return the idempotency state of a request to an idempotent route."""
     exchange: Exchange = request.scope[SCOPE_KEY]
     return exchange
 
@@ -567,7 +594,7 @@ def exempt_from_thread_limit() -> None:
 
 
 def _with_exemption(base: Any) -> Any:
-    """Subclass the limiter of one event loop, overriding only its public methods."""
+    """Subclass the thread limiter so that it exempts requests which are about to commit."""
 
     class Limiter(base):  # type: ignore[misc]
         __slots__ = ()

@@ -136,7 +136,9 @@ _DESCRIPTION: Final = (
 def make_endpoint(
     once: OnceFunction, caller: Callable[..., Any] | str, direct: Callable[..., Any]
 ) -> Callable[..., Any]:
-    """Build what ``@app.post`` receives. Calls that do not come from FastAPI go to ``direct``.
+    """Build the endpoint function that FastAPI registers for an idempotent route.
+
+    Calls that do not come from FastAPI go to ``direct``.
 
     Raises:
         ConfigurationError: the function returns a stream, or its session cannot be found.
@@ -168,7 +170,7 @@ def make_endpoint(
 
 
 class _LookupEnded(Exception):  # noqa: N818  # not an error
-    """Ends a lookup with an exception, so that dependencies roll back instead of committing."""
+    """Raised after a stored response is looked up, so that dependencies roll back and do not commit."""
 
 
 class _Lookup:
@@ -185,7 +187,7 @@ class _Lookup:
         exchange.begun.clear()
 
     def protect(self, session: Session) -> None:
-        """Make sure that the writes of the caller's dependency can be undone."""
+        """Make sure that any writes of the ``caller=`` dependency can be rolled back."""
         if session.in_transaction() and session not in self._exchange.begun:
             self._savepoint = session.begin_nested()  # a middleware's session, with work of its own
         else:
@@ -216,7 +218,10 @@ class _Lookup:
 
 
 class _Route:
-    """An idempotent function as a route, with one dependency before its own and one after them."""
+    """A FastAPI route for an idempotent function.
+
+    Landed adds one dependency before the function's own, and one after them.
+    """
 
     def __init__(self, once: OnceFunction, caller: Callable[..., Any] | str) -> None:
         async def constant_caller() -> Any:
@@ -548,7 +553,7 @@ class _Renderer:
         self.response = Response()
 
     def reset(self) -> None:
-        """Undo what a discarded run did to the request."""
+        """Undo the changes that the function made to the request, before it is called again."""
         injected = self._exchange.injected
         self._exchange.tasks.tasks[:] = self._tasks
         injected.status_code, injected.raw_headers[:] = self._status, self._headers
@@ -621,7 +626,10 @@ class _SyncOutsideFastApi:
 
 
 def _is_from_fastapi(given: dict[str, Any]) -> bool:
-    """Return whether FastAPI makes the call. Otherwise, remove the defaults that an MCP server fills in."""
+    """Return whether FastAPI is the caller.
+
+    If not, also remove the default arguments that an MCP server fills in.
+    """
     if isinstance(given.get(_FIRST), Exchange):
         return True
     for name in (_FIRST, _LAST):

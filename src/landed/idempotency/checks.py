@@ -62,7 +62,10 @@ def hints_of(function: Callable[..., Any], *, include_extras: bool = True) -> di
 
 
 def _is_flask_response(annotation: object) -> bool:
-    """Return whether it is Flask's ``ResponseReturnValue``, which cannot be resolved at run time."""
+    """Return whether an annotation is Flask's ``ResponseReturnValue``.
+
+    That type cannot be resolved at run time.
+    """
     if isinstance(annotation, str):
         return annotation.endswith("ResponseReturnValue")
     return annotation is getattr(sys.modules.get("flask.typing"), "ResponseReturnValue", ...)

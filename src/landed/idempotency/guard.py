@@ -109,7 +109,7 @@ class GuardedOperation:
 
 
 class _FenceState(NamedTuple):
-    """A fence's current version, and the digest of the key that set it."""
+    """The highest version accepted for an ordering key, and the hash of the request key that set it."""
 
     version: int | None
     by: bytes | None
@@ -199,7 +199,11 @@ class Guard:
         return self._operation
 
     def _can_insert(self, conn: Connection) -> bool:
-        """Try the key's insert. Unlike a SELECT, it sees past the snapshot and takes no predicate lock."""
+        """Return whether the idempotency key's row can be inserted.
+
+        Unlike a SELECT, an insert sees rows committed after the transaction's snapshot, and takes
+        no predicate lock.
+        """
         savepoint = conn.begin_nested()
         try:
             return conn.execute(_PROBE, self._record(StoredResponse(0))).first() is not None
@@ -271,7 +275,9 @@ class Guard:
     def store(
         self, conn: Connection, response: StoredResponse, *, check_role: bool = False
     ) -> None:
-        """Store the response and advance the fence, in the transaction of the change (rule K6).
+        """Store the response and advance the fence, in the transaction of the change.
+
+        See rule K6 in docs/rules.
 
         Args:
             conn: the connection that ``acquire`` was called with.

@@ -48,10 +48,11 @@ _WRITE_LOCKS: Final = text(
 
 
 class HeldTransaction:
-    """The database transaction of one session, until ``commit``, ``release`` or ``abort``.
+    """A session's database transaction, whose real commit Landed delays to store the response.
 
-    While it is held, the application's commit only sets a mark. A savepoint follows if more SQL does, and a
-    rollback returns to it. Before the first commit, a rollback is real.
+    It is held until ``commit``, ``release`` or ``abort``. While it is held, the application's
+    commit only sets a mark. A savepoint follows if more SQL does, and a rollback returns to it.
+    Before the first commit, a rollback is real.
 
     Args:
         session: a session in any state.
@@ -120,7 +121,7 @@ class HeldTransaction:
 
     @contextmanager
     def internal(self) -> Iterator[Connection]:
-        """Run Landed's own statements, without leaving a trace in SQLAlchemy's transaction state."""
+        """Run Landed's own statements in the block, without changing SQLAlchemy's transaction state."""
         conn, was_internal, before = self.conn, self._is_internal, self.conn.get_transaction()
         self._is_internal, changes = True, self._total_changes()
         # SQLAlchemy rejects statements inside a begin() block whose transaction has ended.
@@ -137,7 +138,7 @@ class HeldTransaction:
                 self._changes_at_commit += self._total_changes() - changes
 
     def mark_start(self) -> None:
-        """Limit rollbacks of an external transaction to the work that follows."""
+        """Mark the point to roll back to in a transaction that the caller began."""
         if self.is_external and not self._has_start:
             with self.internal() as conn:
                 conn._savepoint_impl(_START)
@@ -159,7 +160,7 @@ class HeldTransaction:
         return False
 
     def recover(self) -> None:
-        """Return to the last commit if a failed statement aborted the transaction.
+        """Roll back to the application's last commit if a failed statement aborted the transaction.
 
         Raises:
             ConfigurationError: the application tried to end the transaction with raw SQL.
@@ -196,7 +197,7 @@ class HeldTransaction:
         return tables > 0 and ids > (1 if self.is_external else 0)
 
     def undo(self) -> None:
-        """Roll back everything, including the application's commits, and keep holding."""
+        """Roll back everything, including the application's delayed commits, and keep control of the session."""
         session, conn = self._session, self.conn
         self._listeners.clear()
         self.has_commit = self._has_savepoint = self._has_committed_changes = False
@@ -218,7 +219,10 @@ class HeldTransaction:
         session.expire_all()
 
     def commit(self) -> None:
-        """Really commit, and release the session. After an error, the transaction is still held."""
+        """Commit the database transaction, and return control of the session to the application.
+
+        After an error, Landed keeps control.
+        """
         conn = self.conn
         if self.is_external:
             # The session's open savepoint must not take the stored response with it when it closes.
@@ -351,7 +355,10 @@ class HeldTransaction:
             self._has_failed = False
 
     def _before_options(self, conn: Connection, options: dict[str, Any]) -> None:
-        """Restart for a new isolation level. Some drivers would otherwise roll back silently."""
+        """Restart the transaction when the application changes the isolation level.
+
+        Some drivers would otherwise roll back silently.
+        """
         if conn.in_transaction() or "isolation_level" not in options:
             return
         if options["isolation_level"] == conn.get_execution_options().get("isolation_level"):
@@ -471,7 +478,7 @@ def has_written_to_sqlite(session: Session) -> bool:
 
 
 def _transaction_of(session: Session, conn: Connection) -> Transaction | None:
-    """Return the connection's transaction or savepoint that the session's own transaction stands for."""
+    """Return the connection-level transaction or savepoint behind the session's transaction."""
     transaction = session.get_transaction()
     entry = None if transaction is None else transaction._connections.get(conn)
     return None if entry is None else entry[1]
@@ -536,7 +543,10 @@ class _DeferredListeners:
 
 
 def _merge_queues(earlier: Any, current: Any) -> Any:
-    """Combine the items queued at two commits, whether or not the queue was cleared between them."""
+    """Merge the items that the application queued for its listeners before two separate commits.
+
+    This works whether or not the queue was cleared in between.
+    """
     if type(earlier) is not type(current):
         return current.copy()
     if not isinstance(current, list):

@@ -81,7 +81,10 @@ def _id_of(caller: object) -> object:
 
 
 def scope_of(application: str, caller: str | None) -> str:
-    """Return the scope of a caller's keys. ``None`` is the application itself."""
+    """Return the namespace of a caller's idempotency keys.
+
+    A caller of ``None`` means the application itself.
+    """
     names = (application,) if caller is None else (application, caller)
     return digest_parts(*(name.encode() for name in names)).hex()
 
@@ -140,7 +143,7 @@ class KeyStore:
         return load_digest_key(None)
 
     def protect(self, fingerprint: bytes) -> bytes:
-        """Key a fingerprint, so that a copy of the database does not allow guessing the request."""
+        """Hash a request fingerprint with a secret, so that a database leak does not reveal the request."""
         secret = self.digest_key
         return fingerprint if secret is None else keyed_digest(secret, b"request", fingerprint)
 
@@ -168,7 +171,9 @@ class KeyStore:
         )
 
     def scope_of(self, caller: object) -> str:
-        """Return the scope of a caller's keys. ``None`` is the application itself.
+        """Return the namespace of a caller's idempotency keys.
+
+        A caller of ``None`` means the application itself.
 
         Raises:
             ConfigurationError: ``caller`` has no stable identity.

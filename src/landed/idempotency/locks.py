@@ -84,7 +84,7 @@ def now_us(conn: Connection, clock: Clock) -> int:
 
 
 def acquire_lock(conn: Connection, name: bytes, *, wait: float) -> TransactionInfo:
-    """Lock a name until the transaction ends.
+    """Acquire a named database lock, and hold it until the transaction ends.
 
     Raises:
         IdempotencyError: another transaction did not release the lock in time.
@@ -118,7 +118,10 @@ def acquire_write_lock(conn: Connection) -> None:
 
 
 def is_free(conn: Connection, name: bytes) -> bool:
-    """Return whether a name is unlocked. If so, it stays unlocked until this transaction ends."""
+    """Return whether a named lock is free.
+
+    If so, no other transaction can acquire it until this one ends.
+    """
     if conn.dialect.name == "postgresql":
         return bool(conn.execute(_TRY_SHARED, {"number": _number(name)}).scalar_one())
     try:
@@ -129,7 +132,10 @@ def is_free(conn: Connection, name: bytes) -> bool:
 
 
 def current_role(conn: Connection, *, only_restricted: bool = False) -> str | None:
-    """Return the role that ``SET ROLE`` chose; with ``only_restricted``, only if it may not use the key table."""
+    """Return the PostgreSQL role chosen with ``SET ROLE``, if any.
+
+    With ``only_restricted``, return it only if it has no access to the idempotency key table.
+    """
     if conn.dialect.name != "postgresql":
         return None
     role: str | None = conn.scalar(_GET_RESTRICTED_ROLE if only_restricted else _GET_ROLE)
@@ -143,7 +149,10 @@ def set_role(conn: Connection, role: str) -> None:
 
 @contextmanager
 def as_login_role(conn: Connection, role: str | None) -> Iterator[None]:
-    """Leave ``role`` for the duration of the block. Does nothing if it is ``None``."""
+    """Switch from ``role`` to PostgreSQL's login role within the block.
+
+    Does nothing if ``role`` is ``None``.
+    """
     if role is None:
         yield
         return
@@ -172,7 +181,10 @@ def _wait_on_postgres(conn: Connection, name: bytes, wait: float) -> None:
 
 
 def _number(name: bytes) -> int:
-    """Return the lock's 64-bit number. Two names with the same number only wait for each other."""
+    """Return the 64-bit advisory lock id for a name.
+
+    A collision is harmless, because it only causes waiting.
+    """
     return int.from_bytes(digest_parts(b"landed.idempotency", name)[:8], "big", signed=True)
 
 

@@ -189,10 +189,10 @@ def parse_path_key(segment: str) -> str:
 
 
 class BodyDigest:
-    """An incremental digest of a request body (rule K2).
+    """An incremental digest of a request body.
 
-    A JSON body with other whitespace or member order has the same digest, and so does a multipart body
-    with another boundary. Only JSON is kept in memory.
+    A JSON body with other whitespace or member order has the same digest, and so does a multipart
+    body with another boundary. Only JSON is kept in memory. See rule K2 in docs/rules.
     """
 
     def __init__(self, content_type: str) -> None:
@@ -233,7 +233,10 @@ class BodyDigest:
 def request_fingerprint(
     method: str, path: str, query: str, content_type: str, body: bytes, *, host: str = ""
 ) -> bytes:
-    """Return the 32-byte digest of everything that an idempotency key is bound to (rule K2)."""
+    """Return the 32-byte digest of everything that an idempotency key is bound to.
+
+    See rule K2 in docs/rules.
+    """
     digest = BodyDigest(content_type)
     digest.update(body)
     return digest.fingerprint(method, path, query, host=host)

@@ -109,7 +109,7 @@ class OnceFunction:
 
     @property
     def stable_name(self) -> str:
-        """The name that derived keys and calls without HTTP are bound to."""
+        """The function's permanent name, which scopes derived keys and the keys of direct calls."""
         return self.name or full_name(self.function)
 
     @functools.cached_property
@@ -151,7 +151,9 @@ class OnceFunction:
         fingerprint: bytes,
         arguments: Mapping[str, Any] | None,
     ) -> IdempotentRequest:
-        """Identify an HTTP request. ``arguments`` is ``None`` if it is only looked up.
+        """Return the idempotency key, caller and fingerprint of an HTTP request.
+
+        ``arguments`` is ``None`` when only a stored response is being looked up.
 
         Raises:
             Rejected: there is no caller, or a header is missing or invalid.
@@ -194,7 +196,9 @@ class OnceFunction:
     def direct_request(
         self, key: object, arguments: Mapping[str, Any], caller: object = None
     ) -> IdempotentRequest:
-        """Identify a call without HTTP. Without ``key``, the function's key function provides it.
+        """Return the idempotency key, caller and fingerprint of a call without HTTP.
+
+        If ``key`` is omitted, the ``key=`` function computes it.
 
         Raises:
             ConfigurationError: the key is missing or invalid.
@@ -584,7 +588,10 @@ def rejection_response(error: Exception) -> StoredResponse | None:
 
 
 def _is_task_context(value: object) -> bool:
-    """Return whether a value describes one attempt of a task or tool, and so is no part of its identity."""
+    """Return whether an argument is a task's or tool's per-attempt context object.
+
+    Such arguments are ignored when a retry is compared with the first call.
+    """
     return any(
         kind.__name__ in ("Task", "TaskContext", "Context")
         and kind.__module__.startswith(

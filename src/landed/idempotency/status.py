@@ -90,10 +90,10 @@ def tombstone(
     wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Write a tombstone, so that after your commit no request with this key can run (rule K10).
+    """Write a tombstone, so that after your commit no request with this key can run.
 
     If a request with the key runs concurrently, exactly one of the two succeeds. Repeating the call
-    is safe.
+    is safe. See rule K10 in docs/rules.
 
     Returns:
         ``TOMBSTONED``, or ``COMPLETED`` with the stored response if a request has already
@@ -125,10 +125,10 @@ def key_status(
 def key_status(
     conn: Connection | Session | AsyncConnection | AsyncSession, *, scope: str, key: str
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Return the state of a key (rule K11).
+    """Return the state of a key.
 
-    It is never ``ABSENT`` while a request with the key is running.
-    Use a separate, short transaction, because requests with this key wait until it ends.
+    It is never ``ABSENT`` while a request with the key is running. Use a separate, short
+    transaction, because requests with this key wait until it ends. See rule K11 in docs/rules.
     """
 
     def _status(sync: Connection) -> KeyStatus:
@@ -141,9 +141,10 @@ def key_status(
 
 
 def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 1000) -> int:
-    """Erase old response bodies and headers (rule K13).
+    """Erase old response bodies and headers.
 
     The keys remain, so a retry is still not executed. It receives the stored status without a body.
+    See rule K13 in docs/rules.
 
     Args:
         conn: A connection in a transaction that you commit.
@@ -203,7 +204,10 @@ def find_responses(
 
 
 def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:
-    """Erase the responses of these keys, and return their number. The keys remain (rule K13)."""
+    """Erase the responses of these keys, and return their number.
+
+    The keys remain. See rule K13 in docs/rules.
+    """
     return sum(
         conn.execute(
             update(keys)
@@ -280,7 +284,9 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
 
 
 def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
-    """Build a client's contract from a service's published document (rule K14).
+    """Build a client's contract from a service's published document.
+
+    See rule K14 in docs/rules.
 
     Args:
         document: The parsed response of ``/.well-known/landed-recipient``.

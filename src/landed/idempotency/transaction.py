@@ -39,7 +39,7 @@ _pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
 
 
 class IdempotentRequest(NamedTuple):
-    """The identity of one call."""
+    """The values that identify one idempotent call, such as its key and fingerprint."""
 
     scope: str
     """Separates one caller's keys from another's."""
@@ -70,7 +70,7 @@ class Held(Protocol):
         """Yield the connection for Landed's own statements."""
 
     def mark_start(self) -> None:
-        """Limit rollbacks to the work that follows."""
+        """Mark the current point, so that a rollback undoes only later work."""
 
     def recover(self) -> None:
         """Make the transaction usable after a failed statement."""
@@ -82,10 +82,10 @@ class Held(Protocol):
         """Return whether a commit would persist any change of the application's."""
 
     def undo(self) -> None:
-        """Roll back everything, and keep holding."""
+        """Roll back everything, and keep control of the transaction."""
 
     def commit(self) -> None:
-        """Commit, and stop holding."""
+        """Commit, and return control of the transaction to the application."""
 
     def release(self) -> None:
         """Return the open transaction to the application."""
@@ -219,7 +219,10 @@ class KeyedTransaction(Generic[H]):
                 ) from e
 
     def _claim_again(self) -> None:
-        """Lock the key after a rollback released it. The function stops if a duplicate got there first."""
+        """Lock the idempotency key again after a rollback released it.
+
+        Raises ``RetryTransactionError`` if a duplicate request took the key first.
+        """
         try:
             self._claim()
         except (IdempotencyError, RetryTransactionError) as e:

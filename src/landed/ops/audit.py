@@ -164,7 +164,9 @@ def release_previewed(
     digest: bytes,
     routes: Routes,
 ) -> ActionResult:
-    """Release exactly the previewed set of quarantined events, or none (rule H43).
+    """Release exactly the quarantined events that the operator previewed, or none of them.
+
+    See rule H43 in docs/rules.
 
     Raises:
         ActionRejectedError: The set has changed since the preview, or an event is still not
@@ -286,7 +288,7 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
 
 
 def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, str]) -> None:
-    """Audit access to timelines, given as kinds by id, if payloads are encrypted."""
+    """Record in the audit log that an operator viewed these timelines, if payloads are encrypted."""
     if get_encryption_keys().newest is None:
         return
     for id, kind in timelines.items():

@@ -49,7 +49,10 @@ def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionRes
 
 
 def release(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """End a hold. A pending effect becomes due immediately."""
+    """Allow attempts again for an effect that is on hold.
+
+    A pending effect becomes due immediately.
+    """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.held_by is None:
@@ -64,7 +67,7 @@ def release(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Retry a parked effect with a new retry budget."""
+    """Retry an effect whose automatic retries have stopped, and reset its retry count."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Trigger.REQUEUE, situation_of(effect.history, target.contract))

@@ -49,7 +49,7 @@ _CONTENTS: Final[Sequence[tuple[Column[Any], Sequence[Column[Any]]]]] = (
 
 @dataclass
 class Mentions:
-    """The ids of the rows that mention a subject."""
+    """The ids of the rows that mention the subject of an erasure request, such as a customer."""
 
     receipts: set[UUID] = field(default_factory=set)
     effects: set[UUID] = field(default_factory=set)

@@ -19,7 +19,10 @@ _PAGE: Final = 400
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ManifestGap:
-    """The result of a comparison. ``expected`` is ``None`` if there was no manifest."""
+    """The differences between a sender's list of events (a manifest) and the stored events.
+
+    ``expected`` is ``None`` if there was no manifest.
+    """
 
     expected: int | None
     held: int = 0
@@ -50,7 +53,7 @@ def measure(
     replay_id: UUID | None = None,
     window_us: tuple[int, int] | None = None,
 ) -> ManifestGap:
-    """Compare a manifest with the receipts, and store and return the report.
+    """Compare a sender's list of events with the stored events, and store and return the report.
 
     Args:
         namespace: The source's name.

@@ -491,7 +491,10 @@ IncidentRow = Mapping[str, Any] | RowMapping
 
 
 class SubjectInfo(NamedTuple):
-    """A subject's display name (``about``), template values (``words``), error and details."""
+    """The display data for the event, effect or job that an incident is about.
+
+    ``about`` is its name, and ``words`` holds the values for the text templates.
+    """
 
     kind: str
     about: str
@@ -501,7 +504,7 @@ class SubjectInfo(NamedTuple):
 
 
 class Subjects:
-    """A batch loader for the subjects of a page of incidents."""
+    """A batch loader for the events, effects and jobs that a page of incidents is about."""
 
     def __init__(self, conn: Connection, rows: Sequence[IncidentRow]) -> None:
         self._conn = conn
@@ -520,7 +523,7 @@ class Subjects:
         return releases.abouts(self._conn)
 
     def describe(self, incident: IncidentRow) -> SubjectInfo:
-        """Describe the subject of one incident row."""
+        """Return the display data for the event, effect or job that an incident row is about."""
         kind = KIND_OF.get(incident["kind"], "failing")
         match incident["subject_kind"]:
             case "effect":

@@ -73,7 +73,7 @@ _RUNS: Final = {"draft": "draft", "approved": "approved", "paused": "paused", "r
 
 
 class DerivedIncident(NamedTuple):
-    """An incident that is computed from the current state."""
+    """An incident that is computed from the current state instead of being stored."""
 
     id: str
     since: int
@@ -156,7 +156,10 @@ def _forged(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
 
 
 def _oversized(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
-    """Deliveries over a source's size limit. They are not stored, because their signature was never checked."""
+    """Yield incidents for webhook deliveries that exceeded their source's size limit.
+
+    Those deliveries are not stored, because their signature was never checked.
+    """
     for namespace in conn.execute(
         select(rejections.c.namespace).where(rejections.c.reason == "too_large").distinct()
     ).scalars():
@@ -465,7 +468,10 @@ class IncidentList:
         return [self._detailed(one) for one in found if one]
 
     def _causes(self, ids: Collection[UUID]) -> Mapping[UUID, str]:
-        """Return the incident id of each subject that has one, directly or through its tasks."""
+        """Return the open incident's id for each given event, effect or job that has one.
+
+        An incident about one of its tasks counts too.
+        """
         about = {id: id for id in ids}
         handlings = select(outbox.c.outbox_id, outbox.c.cause_id).where(outbox.c.cause_id.in_(ids))
         about |= {row.outbox_id: row.cause_id for row in self.db.conn.execute(handlings)}
@@ -489,7 +495,7 @@ class IncidentList:
         return found
 
     def find(self, text: str) -> list[Json]:
-        """Return the timeline and open incident of each subject that matches a search."""
+        """Return the timeline and open incident of each event, effect or job that matches a search."""
         found = load_timelines(self.db, subjects_named(self.db.conn, text))
         causes = self._causes(found)
         others = [
@@ -516,7 +522,7 @@ class IncidentList:
         ]
 
     def items(self, id: str, after: str = "") -> Json:
-        """Return a page of an incident's subjects, or the timeline if it has only one."""
+        """Return a page of the items that an incident affects, or the timeline if there is only one."""
         position = Position.parse(after)
         query = select(incidents).where(IS_OPEN, incidents.c.cause == id)
         if position is not None:
@@ -558,7 +564,7 @@ class IncidentList:
     # --- Loading and formatting
 
     def _groups(self, after: Position | None, limit: int) -> Sequence[Row[Any]]:
-        """Return the oldest groups.
+        """Return the oldest groups of incident rows that share a cause.
 
         To avoid counting all rows, try the oldest rows' causes first.
         """
@@ -593,7 +599,7 @@ class IncidentList:
         return self.db.conn.execute(query).all()
 
     def _format_groups(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
-        """Return groups as JSON by incident id. Their subjects are loaded in one batch."""
+        """Return each group of incident rows that share a cause as JSON, by incident id."""
         if not groups:
             return {}
         oldest = {(row.cause, row.since) for row in groups}
@@ -623,7 +629,7 @@ class IncidentList:
         return entries
 
     def _first_subjects(self, causes: Sequence[str]) -> Mapping[str, list[str]]:
-        """Return the names of the oldest subjects of each group."""
+        """Return the names of the oldest events, effects or jobs that each incident affects."""
         rows = [
             row
             for cause in causes
@@ -636,7 +642,7 @@ class IncidentList:
         return found
 
     def _all_subjects(self, cause: str) -> list[str]:
-        """Return the names of all subjects of a group, oldest first."""
+        """Return the names of all events, effects or jobs that an incident affects, oldest first."""
         names: list[str] = []
         for rows in self.db.conn.execute(_members(cause)).mappings().partitions(_SCAN_MAX):
             subjects = Subjects(self.db.conn, rows)
@@ -644,7 +650,7 @@ class IncidentList:
         return names
 
     def _detailed(self, entry: Json) -> Json:
-        """Add the timeline of a single subject, or the names of all subjects of a group."""
+        """Add to an incident the names of the affected items, or the timeline if there is only one."""
         if entry["count"] > 1 and (names := self._all_subjects(entry["id"])):
             return {**entry, "details": [["Affected", ", ".join(names)]]}
         return {**entry, "timeline": self.items(entry["id"])["timeline"]}
@@ -669,7 +675,7 @@ class IncidentList:
 
 
 def _progress(last: Decision | None, *, running: int, decided: int) -> Json:
-    """Return the progress of the last decision.
+    """Return the progress of the retries that an operator's last decision started.
 
     An incident stays open until its retries succeed.
     """
@@ -697,7 +703,7 @@ def _later(
 
 
 def _size(row: Row[Any], sample: RowMapping) -> int:
-    """Return the number of an incident's subjects. A single subject may have several rows."""
+    """Return the number of distinct events, effects or jobs that an incident affects."""
     return 1 if sample["cause"] == sample["subject_id"] else int(row.size)
 
 

@@ -59,7 +59,7 @@ def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
 
 
 def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
-    """Return the queue rows that the outbox and the quarantine require.
+    """Return the queue rows that must exist for unfinished tasks and quarantined events.
 
     A parked row with an order key is never due, and blocks the rows after it.
     """
@@ -108,7 +108,7 @@ def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
 
 
 def effect_work(conn: Connection) -> list[queue.QueueEntry]:
-    """Return the queue rows that the open effects require."""
+    """Return the queue rows that must exist for unfinished effects."""
     rows = conn.execute(
         select(
             effects.c.effect_id,
@@ -148,7 +148,10 @@ _TERMINAL = [state.value for state in TERMINAL]
 
 
 class BrokenInvariant(NamedTuple):
-    """A violation. ``rule`` is its number in docs/rules, and ``subject`` is an id."""
+    """A database consistency check that failed.
+
+    ``rule`` is the rule's number in docs/rules, and ``subject`` is the id of the affected record.
+    """
 
     rule: str
     subject: str
@@ -156,7 +159,7 @@ class BrokenInvariant(NamedTuple):
 
 
 def check(db: AppConnection) -> list[BrokenInvariant]:
-    """Return the violations of all invariants. Changes nothing."""
+    """Run all database consistency checks, and return those that failed. Nothing is written."""
     found: list[BrokenInvariant] = []
     for rule, detail, query in _queries(db.conn):
         found += [

@@ -65,7 +65,11 @@ from landed.worker.transactions import LIVE, origin_of, pause_replay
 
 @dataclass(frozen=True, slots=True)
 class StoredDelivery:
-    """One line of a file: ``{"headers": {...}, "body": "..."}`` or ``"body_base64"``, and optionally ``"query"``."""
+    """A saved webhook request, read from one line of a backfill file.
+
+    The line has the form ``{"headers": {...}, "body": "..."}``. It may have ``"body_base64"``
+    instead of ``"body"``, and an optional ``"query"``.
+    """
 
     line: bytes
 
@@ -473,7 +477,7 @@ def _release(
 
 
 def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int) -> None:
-    """Process and count items in one transaction, and pause the replay if a rule requires it."""
+    """Process a batch of a replay in one transaction, and pause the replay if necessary."""
 
     def _work(db: AppConnection) -> None:
         taken: list[ReceiptResult] = []
@@ -501,7 +505,10 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """Process items one by one, so that the replay pauses exactly at its limit (rule H31)."""
+    """Process items one by one, so that the replay pauses exactly at its limit.
+
+    See rule H31 in docs/rules.
+    """
     for number, take in enumerate(items):
         try:
             _take(run_context, replay_id, [take], cursor + number)
@@ -518,7 +525,10 @@ def _take_singly(
 
 
 def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
-    """Return the reason to pause a replay after this batch, or ``None`` (rule H34)."""
+    """Return the reason to pause a replay after this batch, or ``None``.
+
+    See rule H34 in docs/rules.
+    """
     conflicts = sum(isinstance(item, ConflictingReceipt) for item in taken)
     if conflicts:
         return f"{conflicts} of its events are already stored with a different payload"
@@ -550,7 +560,10 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
 
 
 def _is_live_late(db: AppConnection) -> bool:
-    """Return whether live events are waiting too long for their handlers (rule H32)."""
+    """Return whether live events are waiting too long for their handlers.
+
+    See rule H32 in docs/rules.
+    """
     waiting = db.conn.execute(
         select(queue.c.subject_id)
         .join(outbox, outbox.c.outbox_id == queue.c.subject_id)
@@ -618,7 +631,7 @@ class ReplayAgent(ConditionalLoop):
 
 
 def stored_events(engine: Engine, run: RowMapping) -> ReceiptList | HandledEvents:
-    """Return the items of a rerun or a reprocessing."""
+    """Return the stored events that a replay will process."""
     if run["kind"] == runs.RERUN:
         selection = runs.selection_of(run)
         return HandledEvents(engine, run["namespace"], selection, not_after=run["replay_id"])

@@ -164,7 +164,7 @@ def _action_id(actor: str, key: str) -> UUID:
 
 
 def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
-    """Apply the approval rule, which is the same for the command line and the dashboard."""
+    """Check that a decision has a second approver if it needs one."""
     given = (request.approver is not None) + request.no_approver
     if not is_needed:
         if given:
@@ -184,7 +184,7 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
 def _of_subject(
     conn: Connection, rows: Sequence[RowMapping], subject: str | None
 ) -> Sequence[RowMapping]:
-    """Return the rows about a subject or about its handlers, or all rows if there is no subject."""
+    """Return the incident rows about one item or its handlers, or all rows if no item is given."""
     if subject is None:
         return rows
     ids = list(subjects_named(conn, subject))
@@ -208,7 +208,10 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
 
 
 def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
-    """Return the rows that a resolution applies to. Unseen rows are never discarded or marked."""
+    """Return the incident rows that a resolution applies to.
+
+    Rows that the operator has not seen are never discarded or given an outcome.
+    """
     still = [row for row in rows if row["state"] == "open"]
     if request.action == "retry-first":
         return still[:1]
@@ -250,7 +253,7 @@ def _afterwards(
 
 
 class _Resolver:
-    """Applies one resolution to the subjects of an incident, according to their kind."""
+    """A helper that applies an operator's resolution to each item that an incident affects."""
 
     def __init__(
         self, db: AppConnection, registry: Registry | None, action: Action, approver: str | None
@@ -353,7 +356,10 @@ class _Resolver:
                 self._close([id])
 
     def _release(self, ids: Sequence[UUID]) -> None:
-        """Release the events that are acceptable now. The others stay in the incident."""
+        """Release the quarantined events that the handlers now accept.
+
+        The others stay in the incident.
+        """
         errors = []
         for id in ids:
             source_config, routes = self._source_config(id)
@@ -391,7 +397,7 @@ class _Resolver:
             runs.start(self._db, replay_id)
 
     def _part(self, what: str) -> Action:
-        """Return the action for one subject, with an id derived from the resolution's."""
+        """Return the audit action for one affected item, with an id derived from the resolution's."""
         id = uuid5(self._action.action_id, what)
         return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)
 

@@ -71,7 +71,7 @@ def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UU
 
 
 def subjects_of(conn: Connection, cause: str) -> list[UUID]:
-    """Return the subject of an incident that has exactly one, or else an empty list."""
+    """Return a list with the id of the only item that an incident affects, or else an empty list."""
     query = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.cause == cause).distinct()
     found = [id for text in conn.execute(query.limit(2)).scalars() if (id := _uuid(text))]
     return found if len(found) == 1 else []
@@ -170,7 +170,7 @@ def load_timelines(db: AppConnection, ids: Collection[UUID]) -> Mapping[UUID, Ti
 
 
 class _TimelineLoader:
-    """Builds timelines. Each table is read once for all subjects, on first use."""
+    """A builder of timelines. It reads each table once, on first use, for all requested ids."""
 
     def __init__(self, db: AppConnection, ids: Collection[UUID]) -> None:
         self._conn = db.conn
@@ -334,7 +334,7 @@ class _TimelineLoader:
     # --- Shared parts
 
     def _next(self, ids: Sequence[UUID]) -> str:
-        """Describe the next step and its time."""
+        """Describe what Landed will do next with an item, and when."""
         for id in ids:
             if any(row["state"] == "open" for row in self._of(incidents.c.subject_id, id)):
                 return "manual review: landed incidents list"
