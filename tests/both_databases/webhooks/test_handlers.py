@@ -757,7 +757,7 @@ def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(ledger
             deadline = made.app_context.clock.monotonic_ms() + 1000
             other = made.agent(owner="w2", settings=settings)
             while made.app_context.clock.monotonic_ms() < deadline:
-                assert asyncio.run(other.take(100)) == []
+                assert not asyncio.run(other.take(100))
 
     with shop(ledger_db, handler) as made:
         made.receive("i1")
