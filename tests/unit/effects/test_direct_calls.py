@@ -34,5 +34,5 @@ async def test_effects_and_jobs_are_plain_functions_for_a_unit_test() -> None:
         assert expire(db, order=1) == (db, 1)
         with pytest.raises(ConfigurationError, match="later"):
             await mail(db, 1)  # which would be sent at once
-        with pytest.raises(TypeError, match="Pass the session first"):
+        with pytest.raises(TypeError, match="takes the session as its first argument"):
             mail.later(1)  # type: ignore[call-overload]

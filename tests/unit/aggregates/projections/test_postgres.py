@@ -290,7 +290,7 @@ async def test_a_superseded_fold_is_swept_away_once_it_was_not_met_for_a_day(
 
 
 def _sweep_folds(connection: psycopg.Connection[Any]) -> None:
-    connection.execute(store.statements.SWEEP_FOLDS, {"limit": 100})
+    connection.execute(store.SWEEP_FOLDS, {"limit": 100})
 
 
 @pytest.mark.real_loop

@@ -18,7 +18,7 @@ from tests.support import forked
 
 _CHILD = """
 import sqlite3, sys, threading, time
-from landed.db import cancellable as cancellable
+from landed.db import drivers as cancellable
 from landed.db.drivers import CancellableConnection
 
 path, seconds, way = sys.argv[1], float(sys.argv[2]), sys.argv[3]
