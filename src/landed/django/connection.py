@@ -131,7 +131,7 @@ def create_pool(alias: str) -> Engine:
 
 
 def wrapper_of(conn: Connection) -> Wrapper | None:
-    """Return Django's view of a connection from ``create_pool``, or ``None`` for any other."""
+    """Return Django's database wrapper for a connection from ``create_pool``, or else ``None``."""
     found = conn.connection.dbapi_connection
     return found.wrapper if isinstance(found, _Owned) else None
 

@@ -114,7 +114,10 @@ class DjangoFunction(OnceFunction):
         *,
         is_retrying: bool = False,
     ) -> Result:
-        """Call an async function like ``run``. Django's transactions are synchronous, so a thread holds it."""
+        """Call an async function like ``run``.
+
+        Django's transactions are synchronous, so the transaction stays open on a separate thread.
+        """
         run = sync_to_async(self.run)
         return await run(request, arguments, render, render_error, is_retrying=is_retrying)
 
@@ -219,7 +222,7 @@ def _begin(keyed: KeyedTransaction[HeldAtomic], request: IdempotentRequest, wait
 
 @contextmanager
 def _hold(db: Wrapper, *, is_atomic_request: bool) -> Iterator[HeldAtomic]:
-    """Yield the call's ``atomic()`` block. The block of ``ATOMIC_REQUESTS`` is reused if possible."""
+    """Open the ``atomic()`` block of an idempotent call, or reuse that of ``ATOMIC_REQUESTS``."""
     is_autocommit = db.get_autocommit()
     shares_block = is_atomic_request and len(db.atomic_blocks) == 1 and db.commit_on_exit
     block = transaction.atomic(db.alias)
@@ -282,7 +285,7 @@ class HeldAtomic:
         yield self.conn
 
     def mark_start(self) -> None:
-        """Do nothing, because the block marks the start."""
+        """Do nothing, because a rollback already stops at the start of the ``atomic()`` block."""
 
     def recover(self) -> None:
         """Do nothing, because ``must_roll_back`` has already checked the transaction."""
@@ -318,7 +321,7 @@ class HeldAtomic:
     release = commit
 
     def abort(self) -> None:
-        """Roll back the call's work, unless it was released."""
+        """Roll back the call's work, unless the transaction was returned to the application."""
         if self.is_released:
             return
         self._db.needs_rollback = True
@@ -351,7 +354,7 @@ class HeldAtomic:
 
     @contextmanager
     def watch(self) -> Iterator[None]:
-        """Observe the function's use of the connection."""
+        """Track the statements and ``atomic()`` blocks that the function runs on the connection."""
         db, state = self._db, self._db.__dict__
         cursor, set_rollback = db.cursor, db.set_rollback
 
@@ -469,7 +472,7 @@ class HeldAtomic:
     # --- The driver -----------------------------------------------------------------------------
 
     def _restart(self) -> None:
-        """Roll back the real transaction, which releases the key, and begin another."""
+        """Roll back the database transaction, which unlocks the idempotency key, and begin a new one."""
         self._check_not_lost()
         self.is_restarted, self._is_dirty, self._savepoint = True, False, None
         for sql in (
@@ -503,7 +506,10 @@ class HeldAtomic:
 
 
 class _SavepointIds(list[str | None]):
-    """Django's stack of savepoints, in which an outermost ``atomic(savepoint=False)`` gets one too."""
+    """A replacement for Django's list of savepoint ids.
+
+    It gives the function's outermost ``atomic(savepoint=False)`` block a savepoint too.
+    """
 
     def __init__(self, held: HeldAtomic) -> None:
         super().__init__()

@@ -113,7 +113,7 @@ class DjangoRuntime(Runtime):
     # --- Startup ----------------------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Prepare on a separate connection if possible, so that the application cannot roll it back."""
+        """Run Landed's startup on a separate connection if possible, so that it cannot be rolled back."""
         if self.is_prepared:
             return
         import_urls()
@@ -126,7 +126,10 @@ class DjangoRuntime(Runtime):
             super().prepare()
 
     def _prepare_within(self, wrapper: Wrapper, conn: Connection) -> None:
-        """Prepare in the application's transaction. This is repeated until such a transaction commits."""
+        """Run Landed's startup in the application's transaction.
+
+        This is repeated until such a transaction commits.
+        """
         if migrations.version(conn) < migrations.CORE.newest:
             raise ConfigurationError("Landed's tables are out of date. Run `manage.py migrate`.")
         self.registry.freeze()
@@ -330,7 +333,7 @@ def _watch(connection: Wrapper, **_: object) -> None:
 
 
 def _check_statement(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
-    """Stop a handler's statement before it can commit separately from the handler."""
+    """Block an ORM write that would commit outside the running handler's transaction."""
     running, wrapper = _RUNNING.get(), context["connection"]
     if running is not None and running.tx is not None and wrapper is running.wrapper:
         # The worker's own checks: they reject COMMIT, and any statement after a timeout.

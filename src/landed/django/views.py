@@ -256,7 +256,10 @@ def _not_a_handler(function: Callable[..., Any]) -> ConfigurationError:
 
 
 def _record_operation(operation: Any) -> None:
-    """Make a django-ninja operation known to its requests. A router copies it for each of its mounts."""
+    """Let each request find the django-ninja operation that serves it.
+
+    A router copies the operation for each place where it is mounted.
+    """
     from ninja.decorators import decorate_view  # noqa: PLC0415  # only ninja calls this
 
     def decorate(run: Any) -> Any:
@@ -406,7 +409,7 @@ def _unwrap(request: Any) -> Any:
 
 
 class _Exchange:
-    """One request to a Django view."""
+    """The idempotency state of one request to a Django view."""
 
     _catcher = "django.core.handlers.base"
     """The module that converts the view's exception to a response."""
@@ -508,7 +511,10 @@ class _Exchange:
         return None if response is None else self._record(response)
 
     def _roll_back_other_databases(self) -> None:
-        """Roll back the other blocks of ``ATOMIC_REQUESTS``, which the exception no longer reaches."""
+        """Roll back the ``ATOMIC_REQUESTS`` transactions of the other databases.
+
+        Landed has handled the exception, so they would otherwise commit.
+        """
         own = self._once.alias if isinstance(self._once, DjangoFunction) else None
         for db in connections.all(initialized_only=True):
             if db.alias != own and db.in_atomic_block and self.is_atomic(db.alias):
@@ -623,7 +629,7 @@ class _Exchange:
 
 
 class _RestExchange(_Exchange):
-    """One request to a DRF view."""
+    """The idempotency state of one request to a Django REST framework view."""
 
     _catcher = "rest_framework.views"
 
@@ -649,7 +655,7 @@ class _RestExchange(_Exchange):
         return self._to_response(response)
 
     def _send(self, response: Any) -> Any:
-        """Keep ``dispatch`` from finalizing the response again."""
+        """Return a response that DRF's ``dispatch`` will not finalize a second time."""
         view, finalize = self._view, self._view.finalize_response
         if not hasattr(response, "data"):
             response.data = None
@@ -674,7 +680,7 @@ class _RestExchange(_Exchange):
 
 
 class _NinjaExchange(_Exchange):
-    """One request to a django-ninja operation."""
+    """The idempotency state of one request to a django-ninja operation."""
 
     _catcher = "ninja.operation"
 

@@ -237,7 +237,10 @@ class FlaskRuntime(Runtime):
         self._is_opened_early = False
 
     def check_not_started(self, name: str) -> None:
-        """Raise an error if Landed has started. A query in an application factory does not count as a start."""
+        """Raise an error if Landed has already started, so that nothing more can be registered.
+
+        A query in an application factory does not count as a start.
+        """
         if self._is_opened_early and not self.is_prepared:
             self.reopen()
         super().check_not_started(name)

@@ -76,7 +76,7 @@ def install(app: flask.Flask) -> None:
 
 
 def find_exchange(once: OnceFunction) -> Exchange | None:
-    """Return the current request's exchange if this call of the function is the request's view.
+    """Return the current request's idempotency state if the function is being called as its view.
 
     Raises:
         ConfigurationError: The application lacks ``init_app``, or a retry would skip a decorator.
@@ -126,7 +126,10 @@ def is_routed(function: Callable[..., Any], places: Iterable[Any]) -> bool:
 
 
 class _SkipView(HTTPException):  # type: ignore[misc]
-    """Carries a response past the decorators around a view, which expect the view's own return value."""
+    """An exception that carries a ready response past the view's decorators.
+
+    They expect the view's own return value, so the response cannot be returned.
+    """
 
 
 class Exchange:
@@ -249,7 +252,10 @@ class Exchange:
         return identity
 
     def decide(self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]) -> Any:
-        """Return the response of a view that takes aggregates. It is rendered before the write."""
+        """Run a view that takes aggregates, and return its response.
+
+        The response is rendered before the events are written.
+        """
         self.is_claimed = True
         app, responses = flask.current_app, []
 
@@ -294,7 +300,7 @@ class Exchange:
 
     @property
     def is_open(self) -> bool:
-        """Whether the request still holds its transaction."""
+        """Whether the request's transaction has yet to be committed or rolled back."""
         return self._transaction is not None
 
     def finish(self, *, can_wait: bool) -> Any:
@@ -334,7 +340,7 @@ class Exchange:
                 transaction.close()
 
     def end_request(self) -> None:
-        """Finish a request that no middleware waits for."""
+        """Finish the request's transaction, if no middleware will do so."""
         if self._waiting is None:
             self.close()
 

@@ -58,7 +58,10 @@ def _texts(event: DeliveredEvent) -> list[str]:
 def read_provider_events(
     provider: Provider, headers: Headers, body: bytes
 ) -> tuple[DeliveredEvent, ...]:
-    """Parse an authentic delivery. Bytes that are not an event are returned with a ``parse_error`` (rule H45)."""
+    """Parse an authentic delivery.
+
+    Bytes that are not an event are returned with a ``parse_error``. See rule H45 in docs/rules.
+    """
     content_type = next(map(storable, headers.get("content-type", ())), None)
 
     def delivered(event: ProviderEvent) -> DeliveredEvent:
@@ -97,7 +100,7 @@ WAIT_MS: Final = 500
 
 
 def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
-    """Store the current fingerprint schemes, and return all schemes ever used, by name."""
+    """Store the payload fingerprint schemes now in use, and return all that were ever used, by name."""
     declared = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
         for source_config in sources_of(registry).values()
@@ -185,7 +188,10 @@ class DeliveryVerifier:
     """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
     def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | UnadmittedDelivery:
-        """Verify a delivery that arrived at one source's endpoint, and classify its events (rule H2)."""
+        """Verify a delivery that arrived at one source's endpoint, and classify its events.
+
+        See rule H2 in docs/rules.
+        """
         proof = self._authenticate(delivery, namespace)
         if isinstance(proof, UnadmittedDelivery):
             return proof

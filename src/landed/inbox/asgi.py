@@ -352,7 +352,7 @@ HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
 
 
 def with_query(headers: Headers, query: str | bytes) -> Headers:
-    """Return the headers with the raw query string as a pseudo-header."""
+    """Return the headers, with the raw query string added as an extra entry."""
     found = {name: lines for name, lines in headers.items() if name != QUERY}
     if query:
         found[QUERY] = [query.decode("latin-1") if isinstance(query, bytes) else query]

@@ -93,7 +93,7 @@ class Inbox(Source):
             self._url = url_or_reader
         elif not _is_reader(url_or_reader):
             raise ConfigurationError(
-                f"Inbox {name}: pass a URL, or an instance with a read(group) method."
+                f"Inbox {name} has an invalid source: pass a URL, or an instance with a read(group) method."
             )
         else:
             self._reader = url_or_reader
@@ -306,7 +306,7 @@ def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
 
 
 def _salvage(message: Message, unreadable: DeliveredEvent) -> DeliveredEvent:
-    """Return as much of an unreadable message as is needed to find its key."""
+    """Parse as much of an unreadable message as is needed to find its ordering key."""
     with suppress(Invalid, IndexError):
         return _with_headers(_read_cloudevents(message)[0], unreadable.headers)
     return _with_headers(replace(unreadable, extensions=_attributes(message)), unreadable.headers)
@@ -322,7 +322,10 @@ def _is_envelope(body: bytes) -> bool:
 
 
 def _checked(event: DeliveredEvent) -> DeliveredEvent:
-    """Reject an attribute that the database cannot store, because it would fail its whole batch."""
+    """Reject a message attribute that the database cannot store.
+
+    It would otherwise fail the whole batch.
+    """
     for name in ("source", "id", "type", "schema_version", "subject", "sequence", "content_type"):
         value = getattr(event, name) or ""
         if not is_storable(value):

@@ -135,7 +135,10 @@ TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
 
 
 def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
-    """Return whether to accept, ignore or quarantine an authentic event (rules H17, H28)."""
+    """Return whether to accept, ignore or quarantine an authentic event.
+
+    See rules H17, H28 in docs/rules.
+    """
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
     declared = source_config.types.get(event.type)
@@ -166,7 +169,10 @@ def is_ignored(type: str, patterns: frozenset[str]) -> bool:
 
 
 def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
-    """Return whether an event is older than ``floor_us``, and so too old to be checked for duplicates (rule H40)."""
+    """Return whether an event is older than ``floor_us``, and so too old to check for duplicates.
+
+    See rule H40 in docs/rules.
+    """
     return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
 
 

@@ -22,7 +22,7 @@ QUERY: Final = ":query"
 
 
 class IdentityRule(StrEnum):
-    """The origin of an event's identity, in order of preference."""
+    """The ways to determine an event's unique id, in order of preference."""
 
     CLOUDEVENTS = "cloudevents"
     WEBHOOK_ID = "webhook-id"
@@ -63,7 +63,7 @@ class DeliveredEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verified:
-    """The authenticated properties of a delivery."""
+    """The properties of a webhook request that its signature check has confirmed."""
 
     namespace: str
     key_id: str

@@ -302,11 +302,11 @@ class Provider:
         return secrets.token_hex(32)
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
-        """Split a batch into its members."""
+        """Split the body of a batch delivery into its items."""
         return (body,) if self.id_headers else members(body)
 
     def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
-        """Parse one member of a delivery."""
+        """Parse one item of a delivery into events."""
         document = self.document(data)
         event = self._identify(headers, data, document)
         version = _plain(document, self.version_member) or _first(headers, self.version_header)

@@ -46,7 +46,10 @@ BULK_MAX: Final = 1000
 
 
 class Released(NamedTuple):
-    """A released event and the ids of its new tasks. There are none if its type is now ignored."""
+    """An event released from quarantine, and the ids of its new tasks.
+
+    There are no tasks if its type is now ignored.
+    """
 
     receipt_id: UUID
     handlings: tuple[UUID, ...]
@@ -120,11 +123,11 @@ def release(
     routes: Routes,
     replay_id: UUID | None = None,
 ) -> Released:
-    """Enqueue a quarantined event, if the current handlers accept it (rule H18).
+    """Enqueue a quarantined event, if the current handlers accept it.
 
     The decision, the receipt, the payload, the tasks and the closed incident commit atomically with
     the caller's audit record. Existing effects are not changed, and are deduplicated by key as
-    usual.
+    usual. See rule H18 in docs/rules.
 
     Raises:
         ActionRejectedError: The event is unknown, already resolved, erased or still not acceptable.
@@ -210,7 +213,10 @@ def stored_event(row: RowMapping, body: bytes) -> DeliveredEvent:
 def reclassify(
     row: RowMapping, event: DeliveredEvent, source_config: SourceConfig, routes: Routes
 ) -> NewReceipt:
-    """Classify a stored event with the current declarations. ``row`` is its receipt."""
+    """Classify a stored event again, using the handlers that are registered now.
+
+    ``row`` is the event's row in the receipts table.
+    """
     verified = Verified(
         namespace=row["namespace"],
         key_id=row["auth_key_id"],
@@ -267,10 +273,10 @@ _OWN: Final = (
 def accept(
     db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
 ) -> UUID:
-    """Enqueue the newest conflicting payload as a separate event. Return its receipt's id.
+    """Enqueue the newest payload that arrived under an existing event id as a separate event.
 
-    It has the same event id as the first payload. Effects with the same keys are not executed
-    again.
+    Return its receipt id. It has the same event id as the first payload. Effects with the same keys
+    are not executed again.
 
     Raises:
         ActionRejectedError: The payload was erased, or the current handlers do not accept it.

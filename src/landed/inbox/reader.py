@@ -93,7 +93,7 @@ class Reader(Protocol):
 
 
 class ReaderLoop:
-    """The worker loop that copies one inbox's messages from its broker into receipts.
+    """The worker loop that reads one inbox's messages from its broker and stores them.
 
     Args:
         name: The inbox's name.
@@ -156,7 +156,10 @@ class ReaderLoop:
                 await self._context.transact(partial(brokers.release, self.name, self._owner))
 
     async def _supervise(self, reader: Reader) -> None:
-        """Record the status, renew the lease, and read while this worker is allowed to."""
+        """Read from the broker while this worker has the inbox's lease.
+
+        Also renew the lease, and record the connection status.
+        """
         reading: asyncio.Task[None] | None = None
 
         def heartbeat(db: AppConnection) -> bool:
@@ -231,7 +234,10 @@ class ReaderLoop:
         return db.conn.execute(select(func.count()).select_from(rows)).scalar_one()
 
     async def _store(self, messages: Sequence[Message]) -> None:
-        """Commit the receipts of a batch. While the database fails, hold the batch and retry (rule BR4)."""
+        """Store a batch of messages and commit, retrying for as long as the database fails.
+
+        See rule BR4 in docs/rules.
+        """
         # On a thread, because it runs the application's validators.
         receipts = await asyncio.to_thread(
             lambda: [receipt for message in messages for receipt in self._to_receipts(message)]

@@ -136,9 +136,9 @@ def new_receipt(
 
 
 def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
-    """Add the handlers that other deployed versions of the application have registered (rule H50).
+    """Add the handlers that other deployed versions of the application have registered.
 
-    An event that only those versions handle is accepted too.
+    An event that only those versions handle is accepted too. See rule H50 in docs/rules.
     """
 
     def topics(a: NewReceipt) -> set[str]:
@@ -169,14 +169,20 @@ def _lacks_handler(disposition: Disposition) -> bool:
 
 
 class StoredReceipt(NamedTuple):
-    """A new receipt. It is durable once the caller commits. Its handlers have not run yet."""
+    """The record of a newly stored event.
+
+    It is durable once the caller commits. Its handlers have not run yet.
+    """
 
     receipt_id: UUID
     disposition: str
 
 
 class DuplicateReceipt(NamedTuple):
-    """A duplicate of a stored event, with the same payload. No row was written (rule H10)."""
+    """A duplicate of a stored event, with the same payload.
+
+    No row was written. See rule H10 in docs/rules.
+    """
 
     receipt_id: UUID
     disposition: str
@@ -379,10 +385,11 @@ def order_domain(namespace: str) -> str:
 
 
 def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
-    """Assign positions to the events that have an order key, in order (rule H27).
+    """Assign positions to the events that have an order key, in order.
 
-    A quarantined event takes a position too, so later events wait for it. An event of a type without a handler does not.
-    Otherwise any new type from the provider would block its key.
+    A quarantined event takes a position too, so later events wait for it. An event of a type
+    without a handler does not. Otherwise any new type from the provider would block its key. See
+    rule H27 in docs/rules.
     """
     keys = {
         receipt_id: (
@@ -404,7 +411,10 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
 
 
 def placeholder(receipt_id: UUID, position: Position) -> queue.QueueEntry:
-    """Return a queue row that is never due. It blocks later events until a quarantined one is resolved."""
+    """Return a queue row that blocks later events with the same order key.
+
+    It is never due, and stays until the quarantined event is resolved.
+    """
     group = tasks.handler_group(position.domain, position.key)
     return queue.QueueEntry(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
 
@@ -474,9 +484,9 @@ def close_quarantine(
     why: str,
     replay_id: UUID | None = None,
 ) -> bool:
-    """Record the one resolution of a quarantined event, and unblock its order key (rule H19).
+    """Record the resolution of a quarantined event, and unblock later events with its order key.
 
-    Returns ``False`` if it was already resolved.
+    Returns ``False`` if it was already resolved. See rule H19 in docs/rules.
     """
     decided = db.conn.execute(
         update(quarantine)
@@ -493,7 +503,7 @@ def close_quarantine(
 
 
 def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -> list[UUID]:
-    """Enqueue an event that has left the quarantine, at the position that it held."""
+    """Enqueue an event released from quarantine, at its original position within its order key."""
     db.conn.execute(
         update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
     )
@@ -504,7 +514,7 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
 
 
 def held_position(conn: Connection, receipt_id: UUID, namespace: str) -> Position | None:
-    """Return the position of a quarantined event, or ``None`` if it has no order key."""
+    """Return a quarantined event's position within its order key, or ``None`` if it has no key."""
     held = conn.execute(
         select(quarantine.c.order_key, quarantine.c.order_seq).where(
             quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
@@ -548,7 +558,10 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
 
 
 def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> bool:
-    """Enqueue a resent event that could not be handled before and can be now (rule H51)."""
+    """Enqueue a resent event that could not be handled before and can be now.
+
+    See rule H51 in docs/rules.
+    """
     id = known.receipt_id
     if not isinstance(arrival.disposition, AcceptedEvent):
         return False
@@ -586,7 +599,11 @@ def handling(
 
 
 def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
-    """Classify a redelivery by comparing fingerprints under the stored scheme (rule H12)."""
+    """Decide whether a redelivered event is a duplicate or has a conflicting payload.
+
+    The fingerprints are compared under the scheme that the first event was stored with. See rule
+    H12 in docs/rules.
+    """
     again = (
         arrival.fingerprint
         if arrival.fingerprint.form == known.form
@@ -663,12 +680,15 @@ def _reason(disposition: Disposition) -> str | None:
 
 
 def load(conn: Connection, name: str) -> str | None:
-    """Return a cursor's position, or ``None`` if it was never saved."""
+    """Return how far an event feed has been read, or ``None`` if no position was saved."""
     return conn.execute(select(cursors.c.position).where(cursors.c.name == name)).scalar()
 
 
 def lock(db: AppConnection, name: str) -> str:
-    """Lock a cursor until the transaction ends, and return its position. A new cursor's is empty."""
+    """Lock an event feed's read position until the transaction ends, and return it.
+
+    The position of a new feed is empty.
+    """
     statement = (
         insert_into(db.conn, cursors)
         .values(name=name, position="", changed_at=db.now)
@@ -679,7 +699,7 @@ def lock(db: AppConnection, name: str) -> str:
 
 
 def save(db: AppConnection, name: str, position: str) -> None:
-    """Store a cursor's position.
+    """Store how far an event feed has been read.
 
     Call this in the transaction that stores the events up to that position.
     """

@@ -202,7 +202,7 @@ class _Waiting:
 
 
 class GroupLimits(NamedTuple):
-    """The maximum deliveries and bytes in one group, and in the queue that waits for a group."""
+    """The limits on the deliveries and bytes that share one commit, and on those waiting for one."""
 
     members: int = 64
     size: int = 4 * 1024 * 1024
@@ -211,7 +211,7 @@ class GroupLimits(NamedTuple):
 
 
 class ReceiptGroups:
-    """Stores verified deliveries with group commit."""
+    """A writer that stores several verified deliveries in one transaction (group commit)."""
 
     def __init__(
         self,
@@ -237,7 +237,7 @@ class ReceiptGroups:
         """Recently blocked deliveries, and when their block expires, in monotonic milliseconds."""
 
     async def take(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
-        """Store a delivery in the next group, and return its outcome after the commit.
+        """Store a delivery in the next shared transaction, and return its outcome after the commit.
 
         Raises:
             TooManyWaiting: The queue is full.
@@ -259,7 +259,7 @@ class ReceiptGroups:
         return await member.done
 
     async def on_thread(self, work: Callable[[], None]) -> None:
-        """Run a function on the commit thread, between two groups."""
+        """Run a function on the thread that stores deliveries, between two of its transactions."""
         await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     async def close(self) -> None:
@@ -299,7 +299,10 @@ class ReceiptGroups:
     def _commit(
         self, group: Sequence[AdmittedDelivery], wait_ms: int = GROUP_WAIT_MS
     ) -> list[DeliveryOutcome]:
-        """Commit a group. If it is rolled back, retry each delivery separately (rule H15)."""
+        """Store several deliveries in one transaction.
+
+        If it is rolled back, retry each delivery separately. See rule H15 in docs/rules.
+        """
         try:
             outcomes = self._transact(group, wait_ms)
         except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
@@ -732,7 +735,10 @@ class Receiver:
             self._maintenance = asyncio.create_task(self._maintain(), name="landed intake")
 
     def start(self) -> None:
-        """Start the heartbeat of the ingest clock. The first delivery also starts it."""
+        """Start the heartbeat that records when this process can receive events.
+
+        The first delivery also starts it.
+        """
         self._start_maintenance()
 
     async def _maintain(self) -> None:

@@ -36,7 +36,7 @@ _IN_USE, _RETIRED = "in use", "retired"
 
 
 class Renamed(NamedTuple):
-    """The functions that a release has removed and added.
+    """The functions that a new version of the application has removed and added.
 
     If there are both, one may have been renamed.
     """
@@ -46,7 +46,7 @@ class Renamed(NamedTuple):
 
 
 def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
-    """Store the names and subscriptions of this release's functions.
+    """Store the names and subscriptions of the functions in this version of the application.
 
     Raises:
         ConfigurationError: A function seems to have been renamed.
@@ -87,7 +87,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
 
 
 def compare(conn: Connection, declared: Collection[str]) -> Renamed:
-    """Compare a release's functions, such as ``effect refund``, with those stored in the database."""
+    """Compare the registered functions, such as ``effect refund``, with those stored in the database."""
     rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_PREFIX)))
     known = {row.name.removeprefix(_PREFIX): row.value for row in rows}
     return Renamed(
@@ -97,19 +97,19 @@ def compare(conn: Connection, declared: Collection[str]) -> Renamed:
 
 
 def remember(conn: Connection, declared: Collection[str]) -> None:
-    """Mark functions as in use."""
+    """Record in the database that these handlers, jobs and effects are in use."""
     for name in sorted(declared):
         migrations.write(conn, _PREFIX + name, _IN_USE)
 
 
 def store_subjects(conn: Connection, abouts: Mapping[str, str]) -> None:
-    """Store the subject prefix of each effect and job, such as ``order``, by function name."""
+    """Store the display prefix of each effect's and job's key, such as ``order`` in ``order/77``."""
     for name, about in sorted(abouts.items()):
         migrations.write(conn, _ABOUT + name, about)
 
 
 def abouts(conn: Connection) -> Mapping[str, str]:
-    """Return the stored subject prefixes by function name.
+    """Return the stored display prefixes of keys, such as ``order``, by function name.
 
     Commands can use them without the application.
     """

@@ -80,7 +80,7 @@ between.
 
 
 def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
-    """Erase the bodies, headers, conflicting payloads and finished messages of receipts (level 1)."""
+    """Erase the bodies, headers, conflicting payloads and finished messages of stored events."""
     if not ids:
         return
     db.conn.execute(
@@ -105,7 +105,7 @@ def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
 
 
 def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the readable identities of receipts (level 2).
+    """Erase the readable ids of stored events.
 
     Their keyed digests still detect duplicates.
     """
@@ -126,7 +126,7 @@ def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the arguments, results and errors of effects (level 1). Their digests are retained."""
+    """Erase the arguments, results and errors of effects. Their digests are retained."""
     if not ids:
         return
     conn.execute(
@@ -142,7 +142,7 @@ def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the keys, correlations and recipient references of effects (level 2)."""
+    """Erase the readable keys, correlation values and provider references of effects."""
     if not ids:
         return
     refs = conn.execute(
@@ -239,7 +239,10 @@ class RetentionPolicy:
 
 
 class Erased(NamedTuple):
-    """How many rows one batch erased, by kind and level: 1 payloads, 2 identities."""
+    """The number of rows that one batch erased, by kind.
+
+    Level 1 erases payloads, and level 2 erases readable ids.
+    """
 
     receipts_1: int
     receipts_2: int
@@ -369,7 +372,7 @@ def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) ->
 
 
 def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
-    """Store a report of the erased rows and the policy that applied (rule H41)."""
+    """Store a report of the erased rows and the policy that applied. See rule H41 in docs/rules."""
     db.conn.execute(
         insert(erasure_reports).values(
             report_id=db.new_id(),
@@ -543,7 +546,7 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
 
 
 def spans_of(source_config: SourceConfig) -> SourceDelays:
-    """Return how late a source's deliveries can arrive."""
+    """Return the time spans that determine how late a source's deliveries can arrive."""
     return SourceDelays(
         retry_s=source_config.retry_s,
         transit_s=source_config.transit_s,
@@ -581,7 +584,9 @@ def policy_of(registry: Registry) -> RetentionPolicy:
 
 
 def check_retention(registry: Registry) -> None:
-    """Check that no retention limit erases a record while a duplicate can still arrive (rule H36).
+    """Check that no retention limit erases a record while a duplicate can still arrive.
+
+    See rule H36 in docs/rules.
 
     Raises:
         ConfigurationError: A limit is too short. The message lists all such limits.

@@ -107,7 +107,9 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
 
 
 def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) -> None:
-    """Approve a draft, if its plan has this digest (rule H29).
+    """Approve a draft, if its plan has this digest.
+
+    See rule H29 in docs/rules.
 
     Raises:
         ApprovalMissingError: The digest differs, or the requester may not approve a sensitive
@@ -267,7 +269,9 @@ def count_items(
     taken: Sequence[ReceiptResult],
     rejected: int = 0,
 ) -> None:
-    """Update a replay's counters and cursor in the transaction that stores the items (rule H30).
+    """Update a replay's counters and cursor in the transaction that stores the items.
+
+    See rule H30 in docs/rules.
 
     Args:
         db: The transaction that stored the receipts.

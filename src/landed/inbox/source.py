@@ -211,14 +211,18 @@ class Source:
             ConfigurationError: An option or the function's signature is invalid.
         """
         if not types or callable(types[0]):
-            raise ConfigurationError(f'Pass at least one event type: @{self.name}.on("…")')
+            raise ConfigurationError(
+                f'The handler has no event type. Pass at least one event type: @{self.name}.on("…")'
+            )
         for type in check_strings(self.name, "types", types):
             if type in self._ignore:
                 raise ConfigurationError(
                     f"{self.name}: {type} has a handler and is listed in ignore=. Remove one of them."
                 )
             if "*" in type:
-                raise ConfigurationError(f"{self.name}: on({type!r}) is a pattern. List each type.")
+                raise ConfigurationError(
+                    f"{self.name}: on({type!r}) is a pattern, which handlers do not support. List each type."
+                )
         if when is not None:
             check_sync_function(self.name, "when", when)
         former = check_strings(self.name, "aliases", aliases)
@@ -401,7 +405,7 @@ class Source:
         return None if key is None else str(key)
 
     def _unstored(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
-        """Build a ``ReceivedEvent`` for an event that has no receipt yet."""
+        """Build a ``ReceivedEvent`` for an event that has not been stored yet."""
         headers, query = split_query(event.headers)
         return ReceivedEvent(
             namespace=self.name,

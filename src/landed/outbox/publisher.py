@@ -113,7 +113,11 @@ class Publisher(QueueRunner[_Batch]):
         self._outage: Unavailable | None = None
 
     def capacity(self) -> task_queue.ClaimRequest | None:
-        """Return one batch, unless the previous one is still being sent or the sink asked for a pause."""
+        """Return how many messages may be claimed now.
+
+        That is one batch, unless the previous batch is still being sent or the destination asked
+        for a pause.
+        """
         if self.held or self.paused_for_s() is not None:
             return None
         return task_queue.ClaimRequest(
@@ -121,7 +125,7 @@ class Publisher(QueueRunner[_Batch]):
         )
 
     def paused_for_s(self) -> float | None:
-        """Return the rest of the pause that the sink asked for."""
+        """Return the remaining seconds of a pause that the destination asked for."""
         wait_s = (self._paused_until_ms - self.database.monotonic_ms()) / 1000
         return wait_s if wait_s > 0 else None
 
@@ -131,7 +135,7 @@ class Publisher(QueueRunner[_Batch]):
         return [batch] if batch else []
 
     def claims_of(self, item: _Batch) -> Sequence[task_queue.Claim]:
-        """Return the claims of a batch."""
+        """Return the queue leases of a batch of messages."""
         return [claim for claim, _ in item]
 
     async def work(self, claimed: _Batch) -> None:
@@ -200,7 +204,7 @@ class Publisher(QueueRunner[_Batch]):
         )
 
     def _check_dedup_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:
-        """Emit an event for a retry that is too late for the destination to deduplicate."""
+        """Log a retry that comes too late for the destination to recognize it as a duplicate."""
         window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
             return
@@ -284,9 +288,9 @@ class Publisher(QueueRunner[_Batch]):
         return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
 
     def _park(self, db: AppConnection, row: tasks.OutboxRow, error: str) -> None:
-        """Park a message and open an incident.
+        """Stop retrying a message, and open an incident.
 
-        It blocks later messages with its key, unless skipped.
+        The message blocks later messages with its key, unless the outbox has ``on_failure="skip"``.
         """
         if not tasks.park(db, row.outbox_id, error=error, is_skipping=self._is_skipping):
             return

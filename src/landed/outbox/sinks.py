@@ -140,7 +140,7 @@ class Sink(Protocol):
 
 
 class AsyncSink(Protocol):
-    """A sink as the publisher calls it."""
+    """The async interface through which the publisher sends messages to a destination."""
 
     async def send(self, message: OutgoingMessage, /) -> SendResult:
         """Send one message and return the result."""

@@ -205,7 +205,7 @@ class Topic:
     def _check_sink(self, sink: object) -> None:
         if inspect.isclass(sink) or not callable(getattr(sink, "send", None)):
             raise ConfigurationError(
-                f"Outbox {self.name}: pass a URL, or an instance with a send(message) method."
+                f"Outbox {self.name} has an invalid destination: pass a URL, or an instance with a send(message) method."
             )
         if self._secrets is not None:
             raise ConfigurationError(
@@ -214,7 +214,7 @@ class Topic:
 
 
 class _CurrentSink:
-    """Forwards to ``Topic.sink``, which is set after the registry is built."""
+    """A proxy for the outbox's destination, ``Topic.sink``, which is set after the registry is built."""
 
     def __init__(self, topic: Topic) -> None:
         self._topic = topic

@@ -121,7 +121,7 @@ class Address:
         """Raise ``ConfigurationError`` if the URL has any other parameter."""
         for name in self.query.keys() - set(allowed):
             raise self.error(
-                f"the URL parameter {name!r} is not supported here. Use {', '.join(allowed)}, or options=."
+                f"The URL parameter {name!r} is not supported here. Use {', '.join(allowed)}, or options=."
             )
 
     def check_options(self, client: Callable[..., object], reserved: Collection[str]) -> None:
@@ -142,7 +142,10 @@ class Address:
                 raise self.error(f"TLS is configured, so the URL must start with {secure}://.")
             return None
         if given is not None and cafile is not None:
-            raise self.error(f"use either ?cafile= or the option {option!r}.")
+            raise self.error(
+                f"The TLS certificate is configured twice: "
+                f"use either ?cafile= or the option {option!r}."
+            )
         try:
             return given or ssl.create_default_context(cafile=cafile)
         except OSError as e:

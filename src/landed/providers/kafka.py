@@ -52,7 +52,7 @@ class KafkaReader:
         }
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
-        """Yield batches, and commit the offsets of each when resumed."""
+        """Yield batches of messages, and commit each batch's offsets when the generator is resumed."""
         consumer = AIOKafkaConsumer(self._topic, group_id=self._group or group, **self._options)
         loop = asyncio.get_running_loop()
         try:
@@ -78,7 +78,10 @@ class KafkaReader:
             await close_quietly(_abort(consumer._client, consumer._coordinator, consumer._fetcher))
 
     async def _measure_lag(self, consumer: AIOKafkaConsumer) -> int:
-        """Return the whole group's lag. This also detects an outage, which ``getmany`` never reports."""
+        """Return the number of messages that the consumer group has not read yet.
+
+        This also detects an outage, which ``getmany`` never reports.
+        """
         async with asyncio.timeout(REQUEST_S):
             numbers = consumer.partitions_for_topic(self._topic)
             if not numbers:
@@ -150,7 +153,7 @@ def _client_options(address: Address) -> dict[str, Any]:
         protocol = f"SASL_{protocol}"
     if options.setdefault("security_protocol", protocol) != protocol:
         raise address.error(
-            f"the URL and the options imply security_protocol={protocol}. Remove that option. "
+            f"The URL and the options imply security_protocol={protocol}. Remove that option. "
             "Use kafka+tls:// for TLS, and a user in the URL or sasl_* options for SASL."
         )
     return options

@@ -55,7 +55,7 @@ class NatsReader:
         self._connect = _connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
-        """Yield batches, and acknowledge each when resumed."""
+        """Yield batches of messages, and acknowledge each batch when the generator is resumed."""
         durable = self._group or re.sub(r"[^\w-]", "-", group)
         client = await self._connect()
         try:
@@ -163,7 +163,9 @@ class NatsSink(BrokerSink[Client]):
         super().__init__(timeout_s)
         address.check_query("cafile")
         if {"*", ">"} & set(address.name.split(".")):
-            raise address.error(f"cannot publish to the pattern {address.name}. Name one subject.")
+            raise address.error(
+                f"Landed cannot publish to the pattern {address.name}. Name one subject."
+            )
         self._subject, self._open = address.name, _connector(address)
 
     async def _connect(self) -> Client:

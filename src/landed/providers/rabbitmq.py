@@ -55,7 +55,7 @@ class RabbitMqReader:
         self._queue, self._connect = address.name, _connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
-        """Yield batches, and acknowledge each when resumed."""
+        """Yield batches of messages, and acknowledge each batch when the generator is resumed."""
         del group  # the queue is the group
         arrived: asyncio.Queue[DeliveredMessage] = asyncio.Queue()  # bounded by the prefetch count
         loop = asyncio.get_running_loop()
@@ -164,7 +164,9 @@ def _connector(address: Address) -> Callable[[], Awaitable[AbstractConnection]]:
     """Return a function that connects. It is not ``connect_robust``, because delivery tags end with a channel."""
     address.check_options(aio_pika.connect, _RESERVED)
     if len(address.hosts) > 1:
-        raise address.error("an AMQP URL has one host. Use the address of a load balancer.")
+        raise address.error(
+            "The URL has several hosts, but an AMQP URL has one host. Use the address of a load balancer."
+        )
     parts = urlsplit(address.url)
     query = urlencode({n: v for n, v in address.query.items() if n in _CLIENT_PARAMETERS})
     url = parts._replace(path=parts.path.rpartition("/")[0] or "/", query=query).geturl()

@@ -100,7 +100,10 @@ class QueueRunner(ABC, Generic[T]):
 
     @abstractmethod
     async def load(self, claims: Sequence[Claim]) -> Sequence[T]:
-        """Return the items to run. Claims that get no item must be finished, requeued or released."""
+        """Load the data for claimed tasks, and return the items to run.
+
+        A claimed task that gets no item must be finished, requeued or released.
+        """
 
     @abstractmethod
     async def work(self, item: T) -> None:
@@ -108,7 +111,7 @@ class QueueRunner(ABC, Generic[T]):
 
     @abstractmethod
     def claims_of(self, item: T) -> Sequence[Claim]:
-        """Return the claims that an item covers."""
+        """Return the queue leases of the tasks in a work item."""
 
     def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Return the claims to load now. The others are released.
@@ -354,7 +357,7 @@ class Dispatcher:
         await asyncio.gather(*self._batches, return_exceptions=True)
 
     async def _dispatch(self) -> float:
-        """Claim for all runners and start their batches. Return the seconds until the next claim."""
+        """Claim tasks from all queues and start them. Return the seconds until the next poll."""
         clock: Callable[[], float] = asyncio.get_running_loop().time
         started_s = clock()
         requests: dict[str, ClaimRequest] = {}

@@ -116,7 +116,7 @@ class FailureLogEntry:
 
 
 def describe_failure(error: BaseException, function: str) -> Failure:
-    """Return the message, location and group of an exception in one of the application's functions."""
+    """Return the message, code location and incident grouping key of a handler's exception."""
     kind = type(error).__name__
     text = storable(f"{kind}: {error}")
     frames = [one for one in traceback.walk_tb(error.__traceback__) if _is_application(one[0])]
@@ -135,7 +135,10 @@ def _is_application(frame: FrameType) -> bool:
 
 
 class FailureRecorder:
-    """Schedules the retry of a failed task, or parks it. The methods return the outcome, for metrics."""
+    """A recorder of task failures, which schedules a retry or leaves the task to an operator.
+
+    Its methods return the outcome, for metrics.
+    """
 
     def __init__(
         self,
@@ -161,7 +164,7 @@ class FailureRecorder:
         return task.claim.expired_leases > 0 and task.row.attempts >= attempts_max
 
     async def record_crashes(self, task: LoadedTask) -> str:
-        """Park a task that repeatedly crashes its worker, so that it waits for an operator."""
+        """Stop retrying a task that repeatedly crashes its worker, so that it waits for an operator."""
         return await self._park(task, _POISON, self._report_message(task, queue.WORKER_DIED))
 
     async def record_timeout(self, task: LoadedTask, timeout_s: float) -> str:
@@ -173,7 +176,10 @@ class FailureRecorder:
         return "overdue"
 
     async def record_error(self, task: LoadedTask, error: BaseException) -> str:
-        """Record a handler's exception. Park the task at once if a retry would fail in the same way."""
+        """Record a handler's exception.
+
+        If a retry would fail in the same way, stop retrying the task.
+        """
         failure = describe_failure(error, task.handler.name)
         self._report(task, failure.error, error)
         match error:

@@ -70,7 +70,7 @@ class Codec:
             if is_same(value, restored) and not lost_enum:
                 return encoded
             problem = problem or f"would not arrive unchanged. {self._advice(value, restored)}"
-        raise TypeError(f"this {type(value).__name__} {problem}")
+        raise TypeError(f"This {type(value).__name__} {problem}")
 
     def decode(self, encoded: Encoded) -> Any:
         """Return the stored argument as the annotated type.
@@ -103,7 +103,7 @@ class Codec:
         if omit_defaults and any(
             f.default_factory not in constant for u in unset for f in u.values()
         ):
-            raise ValueError("a default factory's value cannot be left out")
+            raise ValueError("A field that has a default factory cannot be omitted from storage.")
         dumped = self._adapter.dump_python(
             value,
             mode="json",

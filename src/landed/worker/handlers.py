@@ -105,7 +105,7 @@ _WRITE: Final = text(
 
 
 class HandlerTransaction:
-    """The bookkeeping that commits together with one handler's changes.
+    """Landed's own writes that mark a task as done, committed together with the handler's changes.
 
     On PostgreSQL, a handler may change ``role`` and ``search_path``, with or without ``LOCAL``. Its values
     apply until the commit, so deferred triggers see them. They apply neither to Landed's bookkeeping nor to
@@ -418,7 +418,9 @@ def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
 
 
 class HandlerRunner(QueueRunner[LoadedTask]):
-    """Loads the tasks of the ``handle`` queue, and runs each when its function has a free slot.
+    """The worker loop that runs event handlers and jobs, within their concurrency limits.
+
+    It serves the ``handle`` queue.
 
     Args:
         database: The worker's database.
@@ -489,7 +491,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         self._slots.set_closed(is_closed=is_stopping)
 
     def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
-        """Return the claim of a task."""
+        """Return the queue lease of a task."""
         return [item.claim]
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[LoadedTask]:
@@ -571,7 +573,10 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         self._on_event("handling.deferred", {"row": str(row.outbox_id)})
 
     async def work(self, item: LoadedTask) -> None:
-        """Wait for a slot, then run the task. After a long wait, leave it to another worker instead."""
+        """Wait until the concurrency limit allows the task, then run it.
+
+        After a long wait, leave it to another worker instead.
+        """
         async with self._slots.occupy(item.handler) as has_slot:
             if not has_slot:
                 await self.database.transact(

@@ -36,7 +36,7 @@ _QUIET_US: Final = 3_600_000_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewIncident:
-    """An incident to open. A subject has at most one open incident of each kind."""
+    """An incident to open. An event, effect or job has at most one open incident of each kind."""
 
     kind: str
     subject_kind: str
@@ -98,7 +98,7 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
 
 
 def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
-    """Return whether the subject has an open incident of this kind."""
+    """Return whether an event, effect or job has an open incident of this kind."""
     found = conn.execute(
         select(incidents.c.incident_id).where(
             IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == subject_id
@@ -108,7 +108,7 @@ def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
 
 
 def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
-    """Record that an operator has retried these subjects.
+    """Record that an operator has retried these events, effects or jobs.
 
     Their incidents close when the work succeeds.
     """
@@ -121,7 +121,7 @@ def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: 
 
 
 def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None:
-    """List the open incidents of these subjects under one cause."""
+    """Assign one cause to the open incidents of these items, so that operators see them as one."""
     for page in _pages(subject_ids):
         conn.execute(
             update(incidents).where(IS_OPEN, incidents.c.subject_id.in_(page)).values(cause=cause)
@@ -129,7 +129,7 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
 
 
 def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
-    """Move a subject's open incidents to the subject that retries its work."""
+    """Move the open incidents of a task or effect to the new one that retries its work."""
     conn.execute(
         update(incidents)
         .where(IS_OPEN, incidents.c.subject_id == str(subject_id))
@@ -140,7 +140,7 @@ def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) ->
 def close_subject(
     db: AppConnection, *, subject_id: UUID | str, by: str = "", note: str = ""
 ) -> int:
-    """Close the open incidents of one subject. See ``close_subjects``."""
+    """Close the open incidents of one event, effect or job. See ``close_subjects``."""
     return close_subjects(db, [subject_id], by=by, note=note)
 
 
@@ -153,7 +153,7 @@ def close_subjects(
     but: str = "",
     only: str | None = None,
 ) -> int:
-    """Close the open incidents of several subjects, and return their number.
+    """Close the open incidents of several events, effects or jobs, and return their number.
 
     Args:
         db: The transaction that resolves them.
@@ -268,7 +268,10 @@ UNREADABLE: Final = "unreadable"
 
 
 def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
-    """Open an incident for a task that this release cannot run. The tasks of one function are grouped."""
+    """Open an incident for a task that the running code cannot run.
+
+    Tasks of the same function share one incident.
+    """
     name = os.environ.get("LANDED_RELEASE")
     open_incident(
         db,

@@ -192,7 +192,7 @@ class Job(Task[JobStatus], Generic[P]):
             is_tick = [parameter.annotation in (datetime, Any) for parameter in parameters]
             if key is not None or is_tick not in ([], [True]):
                 raise ConfigurationError(
-                    f"The key of cron job {spec.name} is its tick, and it gets no other argument. Write "
+                    f"The key of cron job {spec.name} is its tick (the scheduled time), and it gets no other argument. Write "
                     f"`{spec.name}(db)` or `{spec.name}(db, tick: datetime)`, without key=."
                 )
             parameters = _TICK
@@ -294,7 +294,7 @@ class JobDecorator(Protocol):
 
 
 def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
-    """Enqueue one tick (in UTC) of a cron job, unless it exists or was cancelled."""
+    """Enqueue a cron job for one scheduled time (in UTC), unless that run exists or was cancelled."""
     key, document = Arguments(job, _TICK).encode([tick], {})
     # Another worker may have enqueued the tick, or an operator by hand and with a delay.
     if tasks.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:

@@ -178,7 +178,7 @@ class Loop(Protocol):
 
 
 class Trigger:
-    """The latest value of a loop's condition, and the signal that it has become true."""
+    """The last known result of a worker loop's "has work" check, and a signal for when it is true."""
 
     def __init__(self, signal: Signal, *, interval_s: float) -> None:
         self.signal = signal
@@ -186,7 +186,7 @@ class Trigger:
         self.is_set = False
 
     def update(self, *, is_set: bool) -> None:
-        """Store the result of a check."""
+        """Store the result of the latest check for work."""
         self.is_set = is_set
         if is_set:
             self.signal.wake()

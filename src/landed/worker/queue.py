@@ -69,7 +69,7 @@ class QueueEntry(Struct, frozen=True, gc=False):
 
 
 class Claim(Struct, frozen=True, gc=False):
-    """A leased row of the queue."""
+    """A queue entry that a worker has leased, so that no other worker runs its task."""
 
     work_id: UUID
     queue: str
@@ -109,7 +109,7 @@ ClaimRequests = Mapping[str, ClaimRequest]
 
 
 class Claimed(NamedTuple):
-    """The result of a claim."""
+    """The result of one attempt to lease tasks from a queue."""
 
     claims: list[Claim]
     """Oldest first."""
@@ -121,12 +121,15 @@ class Claimed(NamedTuple):
 
 
 def put(db: AppConnection, entries: Sequence[QueueEntry]) -> None:
-    """Add entries to the queue. An existing entry of the same subject is left unchanged."""
+    """Add entries to the queue.
+
+    If a task or effect already has an entry, that entry is left unchanged.
+    """
     run_steps(db, put_step(db, entries))
 
 
 def put_step(db: AppConnection, entries: Sequence[QueueEntry]) -> Step:
-    """Return ``put`` as a step that can share a statement with other writes."""
+    """Build the write of ``put``, so that it can be combined with other writes in one statement."""
     rows = [
         {
             "work_id": db.new_id(),
@@ -366,7 +369,7 @@ _LEASE: Final = Prepared(
 
 
 def release(conn: Connection, claims: Sequence[Claim]) -> None:
-    """Undo claims whose tasks did not start. The entries keep their place in the queue."""
+    """Give up the leases of tasks that did not start. The entries keep their place in the queue."""
     if claims:
         _RELEASE.execute(conn, **_held(claims))
 
@@ -457,9 +460,10 @@ def move(
     group_seq: int | None = None,
     is_crash: bool | None = False,
 ) -> None:
-    """Set the queue and delay of a subject's entry, and end its lease. A missing entry is created.
+    """Set the queue and delay of a task's or effect's entry, and end its lease.
 
-    ``is_crash=True`` counts the lease as expired, ``False`` resets that count, and ``None`` keeps it.
+    A missing entry is created. ``is_crash=True`` counts the lease as expired, ``False`` resets that
+    count, and ``None`` keeps it.
     """
     at = db.now
     expired_leases = {None: queue_rows.c.expired_leases, True: _EXPIRED_LEASES, False: 0}[is_crash]
@@ -491,24 +495,24 @@ def move(
 
 
 def make_due(db: AppConnection, kind: str, subject_ids: Collection[UUID]) -> None:
-    """Make the entries of these subjects due now, unless they are claimed."""
+    """Make the queue entries of these tasks or effects due now, unless a worker has leased them."""
     if subject_ids:
         _MAKE_DUE.execute(db, kind=kind, subjects=list(subject_ids))
 
 
 def drop(conn: Connection, *, kind: str, subject_id: UUID) -> None:
-    """Delete a subject's entry, even if it is claimed."""
+    """Delete the queue entry of a task or effect, even if a worker has leased it."""
     drop_all(conn, kind=kind, subject_ids=[subject_id])
 
 
 def drop_all(conn: Connection, *, kind: str, subject_ids: Collection[UUID]) -> None:
-    """Delete the entries of several subjects, even if they are claimed."""
+    """Delete the queue entries of several tasks or effects, even if workers have leased them."""
     if subject_ids:
         _DROP.execute(conn, kind=kind, subjects=list(subject_ids))
 
 
 def drop_step(*, kind: str, subject_ids: Collection[UUID]) -> Step:
-    """Return ``drop_all`` as a step that can share a statement with other writes."""
+    """Build the write of ``drop_all``, so that it can be combined with other writes in one statement."""
     return Step(_DROP, [{"kind": kind, "subjects": list(subject_ids)}] if subject_ids else [])
 
 
@@ -567,7 +571,10 @@ def replace_all(db: AppConnection, entries: Sequence[QueueEntry]) -> Rebuilt:
 
 
 def stop_claims(conn: Connection) -> None:
-    """Block all claims until this transaction ends. On SQLite, the write lock already blocks them."""
+    """Keep all workers from leasing tasks until this transaction ends.
+
+    On SQLite, the write lock already does that.
+    """
     if is_postgres(conn.dialect):
         conn.exec_driver_sql(f"LOCK TABLE {queue_rows.fullname} IN EXCLUSIVE MODE")
 

@@ -26,7 +26,7 @@ _FIELDS: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class CronSchedule:
-    """The ticks of a job. Daylight saving time is handled as in Debian's cron."""
+    """The schedule of a cron job. Daylight saving time is handled as in Debian's cron."""
 
     expression: str
     timezone: tzinfo
@@ -63,7 +63,7 @@ class CronSchedule:
         return cls(expression, _parse_timezone(job, timezone), catch_up)
 
     def ticks_after(self, moment: datetime) -> Iterator[datetime]:
-        """Yield the ticks after an aware datetime, in UTC and strictly increasing."""
+        """Yield the scheduled times after an aware datetime, in UTC and strictly increasing."""
         from cronsim import CronSim  # noqa: PLC0415  # optional dependency
 
         for local in CronSim(self.expression, moment.astimezone(self.timezone)):
@@ -252,7 +252,7 @@ class Registry:
         )
 
     def handler_named(self, name: str) -> Handler | None:
-        """Return the handler with this name or alias (rule H23)."""
+        """Return the handler with this name or alias. See rule H23 in docs/rules."""
         found = self.handlers.get(name)
         if found is not None:
             return found

@@ -209,7 +209,7 @@ class Runtime:
             raise ConfigurationError("\n".join([*missing, hint]))
 
     def open(self, *, auto_migrate: bool) -> None:
-        """Validate the registry and the database. This does not record the release as deployed.
+        """Validate the registrations and the database, without recording this version as deployed.
 
         Raises:
             ConfigurationError: A registration cannot work. Or the database belongs to another
@@ -319,7 +319,7 @@ class Runtime:
             return function(*args)
 
     def after_async_call(self) -> None:
-        """Release what an async effect has left open. This must not block."""
+        """Release the resources that an async effect has left open. This must not block."""
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
         """Return the session among the positional arguments of ``name``, and the other arguments."""

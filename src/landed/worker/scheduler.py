@@ -60,7 +60,7 @@ class Scheduler:
         """The host's clock. The test harness replaces it."""
 
     async def run_once(self) -> int:
-        """Enqueue the ticks that are due, and return their number."""
+        """Enqueue the runs of cron jobs that are due, and return their number."""
         count = 0
         for name, cron in self._registry.schedules.items():
             now, position = self.now(), self._positions.get(name)

@@ -28,9 +28,10 @@ class _Function:
 
 
 class Slots:
-    """Decides how many tasks of each function are claimed, and which claimed task starts next.
+    """The concurrency limiter for handlers and jobs.
 
-    A function with ``concurrency=`` has its own slots. The others share ``concurrency`` slots, and a free one
+    It decides how many tasks of each function are claimed, and which one starts next. A function
+    with ``concurrency=`` has its own slots. The others share ``concurrency`` slots, and a free one
     goes to the function with the fewest running tasks.
 
     Args:
@@ -68,9 +69,10 @@ class Slots:
         self._grant()
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
-        """Return the tasks that may be claimed in addition to ``held``, which counts them by task name.
+        """Return how many more tasks of each function may be claimed.
 
-        Tasks of functions that only another release has are never claimed (rule H52).
+        ``held`` counts the tasks that are already claimed, by name. Tasks of functions that only
+        another release has are never claimed (rule H52).
         """
         counts = {
             function: sum(held.get(name, 0) for name in function.task_names) if held else 0

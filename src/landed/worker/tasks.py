@@ -238,12 +238,15 @@ def queue_of(kind: str, destination: str) -> str:
 
 
 def group_of(message: OutboxMessage | OutboxRow) -> str | None:
-    """Return a task's group in the queue, or ``None`` if it has no order key."""
+    """Return the id shared by tasks that must run in order, or ``None`` if a task has no order key."""
     return group_key(message.destination, message.order_domain, message.order_key)
 
 
 def group_key(destination: str, domain: str | None, key: str | None) -> str | None:
-    """Return the queue's group for an order key. All handlers share one; other destinations have their own."""
+    """Return the id under which the queue runs the tasks of one order key in sequence.
+
+    All handlers share one id, and other destinations have their own.
+    """
     if key is None:
         return None
     if destination.startswith("handler:"):
@@ -252,7 +255,7 @@ def group_key(destination: str, domain: str | None, key: str | None) -> str | No
 
 
 def handler_group(domain: str | None, key: str) -> str:
-    """Return the group in which the events of one order key wait for each other."""
+    """Return the id under which the queue runs the event handlers of one order key in sequence."""
     return f"{domain}/{key}"
 
 
@@ -440,7 +443,7 @@ _CANCEL: Final = Prepared(
 
 
 class Subscription(NamedTuple):
-    """One handler's interest in one topic."""
+    """A record that a handler subscribes to an event type, or to an effect's completion."""
 
     topic: str
     handler: str
@@ -452,12 +455,12 @@ class Subscription(NamedTuple):
 
 
 def event_topic(source: str, type: str, version: str | None = None) -> str:
-    """Return the topic of an event type in one schema version, or in all versions."""
+    """Return the subscription topic for an event type, in one schema version or in all."""
     return f"event/{source}/{type}" + ("" if version is None else f"@{version}")
 
 
 def effect_topic(effect_type: str) -> str:
-    """Return the topic of an effect's completion."""
+    """Return the topic to which an effect's ``done`` functions subscribe."""
     return f"effect/{effect_type}"
 
 
@@ -518,7 +521,7 @@ class Subscribers:
                 self._lineages.setdefault(row.topic, {})[row.handler] = row.lineage
 
     def including(self, local: Sequence[str], *topics: str) -> tuple[str, ...]:
-        """Return this process's handlers, followed by those that only other releases have."""
+        """Return this process's handlers, then those that only other deployed versions have registered."""
         lineages = {
             handler: lineage
             for topic in topics

@@ -36,7 +36,7 @@ LIVE: Final = "live"
 
 
 def origin_of(kind: str, replay_id: UUID) -> str:
-    """Return the origin of the rows that a replay causes."""
+    """Return the ``origin`` value that marks rows as created by a replay."""
     return f"{kind}:{replay_id}"
 
 
@@ -269,7 +269,7 @@ class AsyncHandler:
 
     def __call__(self, *_: object) -> None:
         """Fail, because ``run_in_session`` calls ``function`` instead."""
-        raise AssertionError("run_in_session runs an async handler")
+        raise AssertionError("An async handler cannot be called directly. Use run_in_session.")
 
 
 def in_transaction(
