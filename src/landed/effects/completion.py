@@ -626,11 +626,12 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
 
 
 def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
-    """Return whether a newer version has started at a recipient that has tombstones but no fence.
+    """Return whether a newer version has started at a recipient that can only block keys.
 
-    Such a recipient does not compare versions, so sending the older effect would overwrite the
-    newer one. The effect is tombstoned instead. Call this in the transaction that starts the
-    attempt: it locks the order key until that transaction ends.
+    That is a recipient with tombstones but no version check (fence). Such a recipient does not
+    compare versions, so sending the older effect would overwrite the newer one. The effect is
+    tombstoned instead. Call this in the transaction that starts the attempt: it locks the order key
+    until that transaction ends.
     """
     if (
         effect.order_policy != OrderPolicy.STRICT.value

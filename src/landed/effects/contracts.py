@@ -521,7 +521,10 @@ def _plain(value: object) -> Json:
 
 
 class FenceText(NamedTuple):
-    """The value of a fence header: a version, and the domain and key that it belongs to."""
+    """The parsed header with which a recipient rejects old versions (a fence).
+
+    It holds a version, and the domain and key that the version belongs to.
+    """
 
     domain: str
     key: str
@@ -529,12 +532,12 @@ class FenceText(NamedTuple):
 
 
 def fence_text(fence: FenceText) -> str:
-    """Format a fence as a header value."""
+    """Format a domain, key and version as the header value ``DOMAIN/KEY/VERSION``."""
     return f"{quote(fence.domain, safe='')}/{quote(fence.key, safe='')}/{fence.version}"
 
 
 def parse_fence(text: str) -> FenceText:
-    """Parse the value of a fence header.
+    """Parse a header value of the form ``DOMAIN/KEY/VERSION``.
 
     Raises:
         ValueError: The value is malformed.

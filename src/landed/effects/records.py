@@ -550,7 +550,7 @@ def _cause_step(effect_id: UUID, cause: Cause) -> Step:
 
 
 def _group(order: Ordered | None) -> str | None:
-    """Return the queue group. Only strictly ordered effects wait for each other."""
+    """Return the id shared by effects that must be sent in order, or ``None`` if this one need not wait."""
     if order is None or order.policy is not OrderPolicy.STRICT:
         return None
     return f"{order.domain}/{order.key}"

@@ -72,7 +72,7 @@ def classify_version(
 
 
 class FenceVerdict(StrEnum):
-    """The result of a recipient's fence check."""
+    """The result of comparing a request's version with the highest that the recipient has accepted."""
 
     TAKE = "take"
     """The version is the highest so far, or repeats the highest with the same key."""
@@ -82,7 +82,10 @@ class FenceVerdict(StrEnum):
 def compare_fence(
     version: int, key: str, *, taken_version: int | None, taken_key: str | None
 ) -> FenceVerdict:
-    """Accept a newer version or a retry of the current one, as a recipient's fence does."""
+    """Compare a request's version with the highest so far, as a recipient would.
+
+    A newer version, or a retry of the current one, is accepted.
+    """
     if taken_version is None or version > taken_version:
         return FenceVerdict.TAKE
     if version == taken_version and key == taken_key:

@@ -32,7 +32,7 @@ _SHARED: Final[ContextVar[_Shared | None]] = ContextVar("landed_shared_session",
 
 @contextmanager
 def sharing(session: Session) -> Iterator[None]:
-    """If ``session`` is the current ``db.session``, let it remain so in this thread within the block."""
+    """Keep ``session`` as this thread's ``db.session`` within the block, if it is the current one."""
     db = flask.current_app.extensions.get("sqlalchemy")
     registry: Any = getattr(getattr(db, "session", None), "registry", None)
     if registry is None or not registry.has() or registry() is not session:
@@ -60,7 +60,7 @@ def sharing(session: Session) -> Iterator[None]:
 
 
 def find_shared(registry: Any) -> Session | None:
-    """Return the session that ``sharing`` provides for a registry here, if any."""
+    """Return the session that an enclosing ``sharing`` block provides as ``db.session``, if any."""
     shared = _SHARED.get()
     if shared is None or shared.registry is not registry or shared.thread != threading.get_ident():
         return None

@@ -181,7 +181,7 @@ def reference_digest(reference: str) -> str:
 
 
 def notes(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the descriptions and resolution notes of these subjects' closed incidents."""
+    """Erase the descriptions and resolution notes of the closed incidents about these items."""
     if not ids:
         return
     conn.execute(
@@ -315,7 +315,9 @@ def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH)
 
 
 def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID], list[UUID]]:
-    """Erase a subject's payloads and identities now. Redeliveries still count as duplicates.
+    """Erase the payloads and readable ids stored for one business key, such as ``order/77``.
+
+    Redeliveries still count as duplicates.
 
     Returns:
         The ids of the erased receipts and of the erased effects.

@@ -630,7 +630,7 @@ def _for_key(incident: IncidentRow) -> Mapping[str, Any]:
 
 
 def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
-    """Return the provider's event id as a detail, if the event is displayed under a subject."""
+    """Return the provider's event id for display, if the event is listed under a name like ``order/77``."""
     return [("Event", row.event_id)] if row.subject and row.event_id else []
 
 

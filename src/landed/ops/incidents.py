@@ -458,7 +458,7 @@ class IncidentList:
         return next(map(self._other, found), None)
 
     def named(self, text: str) -> list[Json]:
-        """Return the incidents with this id, or of this subject, such as ``order/77``."""
+        """Return the incidents with this id, or about the item with this name, such as ``order/77``."""
         id = next((one.id for one in self._others if one.info.about == text), text)
         entry = self.one(id)
         if entry is not None:

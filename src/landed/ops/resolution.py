@@ -416,7 +416,7 @@ class IncidentHook:
         self._function = function
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Call the function for each incident of the alert's subject that is still open."""
+        """Call the ``on_incident`` function for each open incident about the item in the alert."""
         subject = json.loads(message.data)["subject"].partition("/")[2]
         for entry in await self._runtime.query(lambda db: IncidentList(db).named(subject)):
             if inspect.iscoroutinefunction(self._function):

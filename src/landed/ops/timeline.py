@@ -208,7 +208,9 @@ class _TimelineLoader:
     def _of(
         self, column: Column[Any], id: UUID, prefix: str = "", *, kinds: Mapping[str, str] = _ANY
     ) -> Sequence[RowMapping]:
-        """Return a table's rows for one subject. The first call loads those of all subjects.
+        """Return a table's rows for one event, effect or job.
+
+        The first call loads the rows for all requested ids.
 
         Args:
             column: The column with the subject's id.

@@ -114,16 +114,20 @@ class QueueRunner(ABC, Generic[T]):
         """Return the queue leases of the tasks in a work item."""
 
     def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
-        """Return the claims to load now. The others are released.
+        """Return the claimed tasks to load now.
 
-        By default a task whose lease has expired runs alone, since it may kill the process.
+        The others go back to the queue. By default a task whose lease has expired runs alone, since
+        it may kill the process.
         """
         kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
         self._is_isolated = bool(claims) and not kept and not self.held
         return claims[:1] if self._is_isolated else kept
 
     def set_stopping(self, *, is_stopping: bool) -> None:
-        """Learn that the worker is stopping, or has stopped. Tasks that have not started may be released."""
+        """Record whether the worker is stopping.
+
+        Tasks that have not started may go back to the queue.
+        """
         del is_stopping
 
     def paused_for_s(self) -> float | None:
@@ -182,7 +186,7 @@ class QueueRunner(ABC, Generic[T]):
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
 
     async def _isolate(self, claims: Sequence[Claim]) -> Sequence[Claim]:
-        """Return the chosen claims, and release the others."""
+        """Return the claimed tasks to run now, and put the others back in the queue."""
         kept = self.choose(claims)
         if len(kept) < len(claims):
             released = [claim for claim in claims if claim not in kept]

@@ -405,7 +405,10 @@ _Write = Callable[[AppConnection], object]
 
 
 def _is_suspect(claim: queue.Claim) -> bool:
-    """Return whether a task may be what kills its workers. One expired lease is usual after a deployment."""
+    """Return whether a task may be crashing the workers that run it.
+
+    One expired lease is not enough, because that is usual after a deployment.
+    """
     return claim.expired_leases > 1
 
 

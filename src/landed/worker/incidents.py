@@ -57,7 +57,7 @@ def cause_digest(*parts: str) -> str:
 
 
 def open_incident(db: AppConnection, incident: NewIncident) -> bool:
-    """Open an incident and enqueue its alert, unless the subject has an open one of this kind.
+    """Open an incident and enqueue its alert, unless one of this kind is open for the same item.
 
     Incidents with one cause share an alert, which is repeated at the 1st, 10th, 100th incident and
     so on.

@@ -64,7 +64,10 @@ class Slots:
         return min(total, 1) if self._is_serial else total
 
     def set_closed(self, *, is_closed: bool) -> None:
-        """While closed, ``occupy`` yields ``False`` at once, also to those that are waiting."""
+        """Stop or resume starting tasks.
+
+        While closed, ``occupy`` yields ``False`` at once, also to waiting callers.
+        """
         self._is_closed = is_closed
         self._grant()
 
@@ -96,7 +99,10 @@ class Slots:
 
     @asynccontextmanager
     async def occupy(self, handler: Handler) -> AsyncIterator[bool]:
-        """Wait for a slot, and hold it within the block. Yield whether there is one."""
+        """Wait until the concurrency limit allows a task to run, and count it as running within the block.
+
+        Yield ``False`` if the task may not start.
+        """
         function = self._functions[id(handler.limits)]
         granted: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         function.waiters.append(granted)

@@ -148,7 +148,7 @@ def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
 
 
 def rows_in(claims: Sequence[task_queue.Claim]) -> list[OutboxRow] | None:
-    """Return the tasks that were read together with their claims, or ``None`` if some must be read."""
+    """Return the tasks whose rows were read when they were claimed, or ``None`` if any is missing."""
     # Counting an expired lease changes the row.
     if any(claim.task is None or claim.expired_leases for claim in claims):
         return None
