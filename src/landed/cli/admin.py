@@ -194,7 +194,7 @@ def audit(
 
 
 def keys_needed(engine: Engine) -> Counter[str]:
-    """Return the number of stored payloads per encryption key."""
+    """Count the stored payloads by the id of the encryption key that is needed to decrypt them."""
     from landed.db.connection import read
     from landed.db.encryption import count_by_key
 
@@ -412,7 +412,10 @@ def _delays(
     audit: float | None,
     legal: float | None,
 ) -> InstallationDelays:
-    """Return the application's delays, overridden by the command-line options."""
+    """Return the application's retention settings, with those given on the command line replaced.
+
+    The options are in days and are converted to seconds. ``None`` keeps the application's value.
+    """
     return replace(
         declared,
         **_given(

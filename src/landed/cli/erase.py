@@ -126,7 +126,12 @@ def _in_database(
     remarks: list[str],
     erasing: dict[str, bool] | None,
 ) -> dict[str, Any]:
-    """Count the database rows that mention a subject, and erase them unless ``erasing`` is ``None``."""
+    """Return how many stored events, effects, jobs and responses mention ``what``.
+
+    ``what`` is a name such as ``order/77``. If ``erasing`` is ``None``, only append a preview to
+    ``lines``. Otherwise erase the payloads, with the options in ``erasing``. Warnings are appended
+    to ``remarks``.
+    """
     from landed._internal.mentions import reference_pattern
     from landed.db.connection import overwrite_erased
     from landed.db.migrations import version
@@ -185,9 +190,10 @@ def _in_database(
 async def _in_log(
     url: str, app_name: str, what: str, lines: list[str], *, is_confirmed: bool
 ) -> int:
-    """Find the subject's aggregate in the log, and erase it if the user confirmed.
+    """Find the aggregate named ``what``, such as ``order/77``, in the event log at ``url``.
 
-    Return the number of aggregates found, which is 0 or 1.
+    Append its description to ``lines``, and erase it if ``is_confirmed``. Return 1 if it was found,
+    or else 0.
     """
     from landed import connect
     from landed.log.aggregates.records import erase_aggregate, find_aggregate

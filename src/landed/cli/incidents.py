@@ -264,9 +264,9 @@ def _incident_list(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) 
 
 
 def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
-    """Return the open incidents of a subject.
+    """Return the open incidents that match an incident id or a name such as ``order/77``.
 
-    Without a database, only the device queues are searched.
+    If ``db`` is ``None``, only the offline queue files passed with ``--queue`` are searched.
     """
     from landed._internal.clock import SystemClock
     from landed.ops.incidents import format_incident
@@ -301,7 +301,7 @@ def _resolved(incident: Json, *, is_repeat: bool = False) -> CommandResult:
 
 
 def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
-    """Schedule an immediate lookup of an effect's outcome at the provider."""
+    """Ask a worker to query the provider now for whether an effect (an external call) was executed."""
     from dataclasses import replace
 
     from landed._internal.task_errors import ActionRejectedError
@@ -365,14 +365,18 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
 
 
 def _format_all(found: list[Json]) -> list[str]:
-    """Format incidents. If several have the same subject, their commands name them by id."""
+    """Return the output lines for a list of incidents.
+
+    The suggested commands identify an incident by name, such as ``order/77``, or by id if the name
+    is not unique.
+    """
     names = [one["name"] for one in found]
     unique = [one if names.count(one["name"]) == 1 else {**one, "name": one["id"]} for one in found]
     return [line for one in unique for line in _format(one)]
 
 
 def _format(incident: Json) -> list[str]:
-    """Format an incident: its subject, age and cause, and the commands that resolve it."""
+    """Return the output lines for one incident: its description and how to resolve it."""
     from landed.ops.incidents import resolve_command
 
     since = incident["since"][:16].replace("T", " ")

@@ -73,9 +73,11 @@ class CommandResult(NamedTuple):
 
 
 def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
-    """Build the output of an operator action.
+    """Build the output of a command that changed something, from the result of that change.
 
-    If the action had already been applied, ``repeated`` is printed instead of ``line``.
+    The text output is ``line``, or ``repeated`` if it is given and the change had already been
+    applied. The JSON output has the ``subject`` keywords, ``is_repeat`` and the state after the
+    change.
     """
     document = {**subject, "is_repeat": result.is_repeat, **result.after}
     return CommandResult(document, [repeated if result.is_repeat and repeated else line])
@@ -106,7 +108,11 @@ def command(
 def with_options(
     function: Callable[..., CommandResult], *, why: str | None = None
 ) -> Callable[..., None]:
-    """Wrap a function as a typer command with the shared options. See ``command``."""
+    """Wrap a function as a typer command that prints the ``CommandResult`` it returns.
+
+    The command gets ``--json``. A ``db`` parameter adds ``--app`` and ``--database``. An ``action``
+    parameter adds ``--actor``, ``--action-id`` and ``--reason``, whose default is ``why``.
+    """
     parameters = dict(inspect.signature(function).parameters)
     database = parameters.pop("db", None)
     has_database = database is not None
@@ -155,7 +161,10 @@ def _option(name: str, kind: Any, default: Any) -> inspect.Parameter:
 
 
 class OpenedDatabase(NamedTuple):
-    """An opened database. ``app`` is ``None`` if it was named by its URL."""
+    """The database that a command works on, with helpers to run transactions.
+
+    ``app`` is the application loaded with ``--app``, or ``None`` if only a database URL was given.
+    """
 
     engine: Engine
     app_context: AppContext
@@ -174,7 +183,10 @@ class OpenedDatabase(NamedTuple):
         return read(self.engine, work)
 
     def act(self, act: Callable[..., T], *arguments: Any, **named: Any) -> T:
-        """Call an operator action in its own transaction and return its result."""
+        """Call ``act(connection, *arguments, **named)`` in a new transaction and return its result.
+
+        Commands use this to run administrative operations, such as resuming a replay.
+        """
         return self.transact(lambda conn: act(self.app_context.on(conn), *arguments, **named))
 
     @property
@@ -190,9 +202,10 @@ class OpenedDatabase(NamedTuple):
 
 
 def target_of(database: str | None, app: str | None) -> tuple[str | None, str | None]:
-    """Return the database URL or the application that the user specified.
+    """Return ``(database URL, application path)`` from ``--database`` and ``--app``.
 
-    At most one is set. Command-line options take precedence over environment variables.
+    At most one is set. If neither option was passed, ``LANDED_APP`` is used, or else
+    ``LANDED_DATABASE_URL``.
 
     Raises:
         ConfigurationError: Both options were passed.
@@ -210,10 +223,12 @@ def target_of(database: str | None, app: str | None) -> tuple[str | None, str | 
 
 @contextmanager
 def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, Landed | None]]:
-    """Yield the SQLAlchemy engine of the given application, or a new engine for the given URL.
+    """Yield ``(engine, application)`` for ``--database`` or ``--app``, then close the engine.
+
+    The application is ``None`` if only a database URL was given.
 
     Raises:
-        ConfigurationError: Neither or both are named.
+        ConfigurationError: Neither or both were given.
     """
     from landed.cli.options import load_app
     from landed.db.connection import close_engine, open_engine
@@ -236,10 +251,12 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
 
 @contextmanager
 def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatabase]:
-    """Open the database of an application that has started before. Applies no migrations.
+    """Yield an ``OpenedDatabase`` for ``--database`` or ``--app``, and close it afterwards.
+
+    No migrations are applied, so the application must have started on this database before.
 
     Raises:
-        ConfigurationError: It is not named, does not exist, or does not have Landed's tables.
+        ConfigurationError: No database was given, it does not exist, or it lacks Landed's tables.
         StorageError: It cannot be reached.
     """
     from landed._internal.keys import load_digest_key
@@ -258,7 +275,10 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
 
 
 def check_database_exists(engine: Engine) -> None:
-    """Reject a mistyped path, for which SQLite would create an empty file."""
+    """Raise ``ConfigurationError`` if the engine's SQLite file does not exist.
+
+    Otherwise SQLite would create an empty database at a mistyped path.
+    """
     path = engine.url.database
     is_plain_path = engine.dialect.name == "sqlite" and "uri" not in engine.url.query
     if is_plain_path and path and not Path(path).exists():
@@ -301,7 +321,7 @@ def action_of(by: str | None, why: str, action_id: str | None) -> Action:
 
 
 def actor_of(by: str | None) -> str:
-    """Return the given actor, or else the operating system's user name."""
+    """Return the name to record in the audit log: ``by`` (``--actor``), or else the OS user name."""
     try:
         return by or getpass.getuser()
     except (KeyError, OSError):
@@ -321,7 +341,7 @@ def id_of(text: str, what: str = "ID") -> UUID:
 
 
 def key_of(text: str) -> AggregateKey:
-    """Parse an aggregate key.
+    """Parse the ``--key`` option, which identifies an aggregate as ``org/type/id`` (three UUIDs).
 
     Raises:
         ConfigurationError: The value is not a valid key.

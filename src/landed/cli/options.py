@@ -184,7 +184,11 @@ class LogFormat(StrEnum):
 def log_to(
     form: LogFormat, clock: Clock, *, is_verbose: bool = False, out: TextIO | None = None
 ) -> EventCallback:
-    """Return an event callback that logs one line per event, to ``out`` or else to standard error."""
+    """Return a callback that writes each instrumentation event as one text or JSON log line.
+
+    Lines go to ``out``, or else to standard error. Unless ``is_verbose`` is set, very frequent
+    events are skipped, and events that clients can trigger are limited to one line per second each.
+    """
     if form is LogFormat.NONE:
         return ignore_event
     line_of = _json_line if form is LogFormat.JSON else _text_line

@@ -41,7 +41,10 @@ if TYPE_CHECKING:
 
 
 def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
-    """Return a replay's reports of which expected events are missing, oldest first."""
+    """Return the stored reports on missing webhook events for a replay, oldest first.
+
+    Each has a ``phase``, which says whether it was taken ``"before"`` or ``"after"`` the replay.
+    """
     from sqlalchemy import select
 
     from landed.db.tables import gap_reports
@@ -57,9 +60,11 @@ def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
 
 
 def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
-    """Store a report of which expected events are missing in a phase of a replay, unless it exists.
+    """Check which of the provider's events were never received, and store the report for a replay.
 
-    Without a manifest of the expected events, the report says "not measured".
+    ``phase`` is ``"before"`` or ``"after"`` the replay, and each is stored only once. The
+    provider's events are listed in the ``--manifest`` file. Without that file, the report says "not
+    measured".
     """
     from landed.ops import gaps as ops_gaps
 
@@ -134,7 +139,7 @@ _COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "r
 
 
 class RunKind(StrEnum):
-    """The kinds of replays."""
+    """What a replay processes: deliveries in a file, quarantined events or handled events."""
 
     BACKFILL = "backfill"
     REPROCESS = "reprocess"
@@ -459,7 +464,7 @@ def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
 
 
 def _load_secrets(db: OpenedDatabase) -> None:
-    """Load the secrets that verify the deliveries in a file."""
+    """Load the webhook signing secrets from the environment, to verify deliveries read from a file."""
     assert db.app is not None, "the source was found in its registry"
     db.app.runtime.load_secrets(os.environ, is_sending=False)
 

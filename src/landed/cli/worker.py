@@ -198,7 +198,7 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
 
 
 def read_metrics(app: Landed) -> str:
-    """Return the application's gauges in Prometheus' text format."""
+    """Return metrics such as the number of open incidents, in Prometheus' text format."""
     from landed.ops.incidents import IncidentList, metrics
 
     return app.runtime.query_sync(lambda db: metrics(db, IncidentList(db).total()))
@@ -364,7 +364,7 @@ async def _serve(app: WebhookApp, address: ListenAddress) -> None:
 
 
 def _check_listen_address(address: ListenAddress, *, is_trusted: bool) -> None:
-    """Reject a non-loopback address, unless the user has accepted the risk."""
+    """Reject an address that other machines can reach, unless ``--insecure`` was passed."""
     from landed._internal.errors import ConfigurationError
 
     if not is_trusted and not address.is_local:

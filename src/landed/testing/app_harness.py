@@ -61,7 +61,10 @@ _running_effect: Final[ContextVar[str | None]] = ContextVar("landed_effect", def
 
 
 class Published(NamedTuple):
-    """A message that an outbox has sent. ``data`` is parsed JSON, and ``key`` is a string or ``None``."""
+    """A message that the application published through an outbox during a test.
+
+    ``data`` is the parsed JSON body. ``key`` is the key by which messages are ordered, or ``None``.
+    """
 
     type: str
     data: Any
@@ -100,7 +103,10 @@ async def harness(
 
 
 class Harness:
-    """Drives an application in a test and records what it sends. Create it with :func:`harness`."""
+    """A test driver that sends webhooks to an application and runs its worker.
+
+    It records the application's outgoing calls. Create it with :func:`harness`.
+    """
 
     def __init__(
         self,
@@ -125,15 +131,21 @@ class Harness:
         self._errors: list[BaseException] = []
         self._working = asyncio.Lock()
         self.requests: list[httpx.Request] = []
-        """The requests that effects have sent through ``api``, oldest first."""
+        """The HTTP requests that effect functions have sent with their ``api`` client, oldest
+        first.
+        """
 
     @property
     def now(self) -> datetime:
-        """The time on Landed's clock, in UTC."""
+        """The current simulated time, in UTC. Advance it with ``settle(after=...)``."""
         return datetime.fromtimestamp(self._clock.us / 1_000_000, UTC)
 
     def sent(self, effect: Effect[Any]) -> list[Mapping[str, Any]]:
-        """Return the arguments of each attempt of an effect, oldest first."""
+        """Return the arguments with which the worker ran an effect, oldest first.
+
+        There is one mapping per attempt, such as ``{"order_id": 7}``, so a retried effect appears
+        again.
+        """
         return [arguments for name, arguments in self._sent if name == effect.name]
 
     def published(self, topic: Topic) -> list[Published]:
@@ -141,7 +153,11 @@ class Harness:
         return list(self._sinks[topic.name].messages)
 
     def respond(self, effect: Effect[Any], response: FakeResponse) -> None:
-        """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
+        """Set the fake response to all later HTTP requests that an effect sends.
+
+        Pass an ``httpx.Response``, an httpx exception to raise, or a function that takes the
+        request and returns a response.
+        """
         if _is_stubbed(effect):
             raise ConfigurationError(
                 f"Effect {effect.name} has no HTTP API, so the harness does not call it. To test its "
@@ -150,7 +166,10 @@ class Harness:
         self._responses[effect.name] = response
 
     async def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
-        """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
+        """Store a webhook event as if the provider had delivered it.
+
+        Call :meth:`settle` to run its handlers.
+        """
         provider = source.provider
         provider.load(provider.with_test_secret())
         event_id = id or f"evt_{secrets.token_hex(8)}"
@@ -344,7 +363,7 @@ class _SimulatedContext(AppContext):
 
 
 class _SavepointDatabase(WorkerDatabase):
-    """Runs each of the worker's transactions as a savepoint on the test's connection."""
+    """A database adapter that runs each worker transaction as a savepoint on the test's connection."""
 
     runs_inline = True
 
@@ -441,10 +460,11 @@ async def deliver(landed: Landed, source: str, type: str, data: Any, *, id: str 
 
 
 async def settle(landed: Landed) -> None:
-    """Run the worker as if all leases, retry delays and send deadlines were over.
+    """Run the application's pending handlers, jobs and effects now, skipping all waits.
 
-    Work that was enqueued with ``after=`` runs last, earliest first. No other worker may use the database,
-    because its attempts would count as abandoned.
+    Retry delays and leases count as over. Work that was enqueued with ``after=`` runs last,
+    earliest first. No other worker may use the database, because the work that it has in progress
+    would be treated as abandoned.
     """
     await landed.start()
 
@@ -465,7 +485,10 @@ async def settle(landed: Landed) -> None:
 
 
 async def _work(landed: Landed) -> int:
-    """Run a worker until it is idle and has read all aggregate events from the log."""
+    """Run a worker until no work is due and it has read every new event in the event log.
+
+    Return the number of work items that it processed.
+    """
     worker = landed.worker()
     done = await worker.run_until_idle()
     deadline = asyncio.get_running_loop().time() + _FEED_WAIT_S

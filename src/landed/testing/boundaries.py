@@ -119,7 +119,10 @@ _handler: contextvars.ContextVar[str | None] = contextvars.ContextVar(
 
 
 class Boundary(NamedTuple):
-    """A point at which an application can crash. ``number`` counts from 1 in execution order."""
+    """A point where ``crash_test`` simulates a crash: before or after a commit, or an ``await``.
+
+    ``number`` is its position in execution order, starting at 1.
+    """
 
     number: int
     description: str
@@ -227,7 +230,10 @@ async def _call(function: Callable[[Any], Any], argument: Any) -> Any:
 
 
 class _AppRun:
-    """One run of the application, until it finishes or crashes. After a crash, all commits fail."""
+    """One start of the application in a crash test, which lasts until it finishes or crashes.
+
+    It records the crash points that were reached. After the simulated crash, its commits fail.
+    """
 
     def __init__(self, app: Any, *, crashes_at: int | None) -> None:
         self.app = app
@@ -349,7 +355,10 @@ async def _close(landed: Landed) -> None:
 
 
 def _unfinished(db: AppConnection) -> str | None:
-    """Describe a handler, job or ``done`` function that never committed, if there is one."""
+    """Return the name and last error of a handler, job or ``done`` callback that never committed.
+
+    Return ``None`` if all have finished. Work that is scheduled for later is ignored.
+    """
     row = db.conn.execute(
         select(outbox.c.destination, outbox.c.last_error).where(
             outbox.c.kind.in_(["handle", "job", "settled"]),
@@ -536,12 +545,19 @@ def _check_network(host: str, port: int, is_open: bool) -> None:
 
 
 def _run_on(dialect: object) -> _AppRun | None:
-    """Return the test run that a commit belongs to, based on the current task or else on the engine."""
+    """Return the application run that a commit belongs to, or ``None`` to ignore the commit.
+
+    The run is found from the current asyncio task, or else from the engine's dialect object.
+    """
     return None if is_time_passing.get() else _current_run.get() or _runs.get(id(dialect))
 
 
 def _users_line() -> str:
-    """Return the current line of the application's code, or an empty string."""
+    """Return the innermost caller in the application's own code, such as ``shop.py:12 in pay``.
+
+    Frames of Landed and of libraries are skipped. Return an empty string if there is no such
+    caller.
+    """
     frame: FrameType | None = sys._getframe(1)
     while frame is not None:
         if not frame.f_code.co_filename.startswith(_NOT_THE_USERS):

@@ -61,7 +61,10 @@ async def check_broker(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> 
 
 
 async def check_broker_outage(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> None:
-    """Test that a reader raises, and a sink returns ``Unavailable``, when their broker cannot be reached.
+    """Test that a message broker adapter reports an outage instead of hiding it.
+
+    Pass a reader (consumer) and a sink (publisher) whose broker is unreachable. The reader must
+    raise an exception, and the sink must return ``Unavailable``.
 
     Raises:
         AssertionError: One of them hides the outage.

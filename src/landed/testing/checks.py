@@ -64,7 +64,7 @@ Check = Callable[[str, int, bool], None]
 
 
 def is_database_port(url: URL, port: int) -> bool:
-    """Return whether a port is that of the application's database."""
+    """Return whether ``url`` is a PostgreSQL URL with this port, which is 5432 if it names none."""
     return url.get_backend_name() == "postgresql" and port == (url.port or 5432)
 
 

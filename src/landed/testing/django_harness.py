@@ -68,16 +68,20 @@ class SyncHarness:
 
     @property
     def now(self) -> datetime:
-        """The time on Landed's clock, in UTC."""
+        """The current simulated time, in UTC. Advance it with ``settle(after=...)``."""
         return self._inner.now
 
     @property
     def requests(self) -> list[httpx.Request]:
-        """The requests that effects have sent through ``api``, oldest first."""
+        """The HTTP requests that effects have sent with their ``api`` client, oldest first."""
         return self._inner.requests
 
     def sent(self, effect: Effect[Any]) -> list[Mapping[str, Any]]:
-        """Return the arguments of each attempt of an effect, oldest first."""
+        """Return the arguments with which the worker ran an effect, oldest first.
+
+        There is one mapping per attempt, such as ``{"order_id": 7}``, so a retried effect appears
+        again.
+        """
         return self._inner.sent(effect)
 
     def published(self, topic: Topic) -> list[Published]:
@@ -85,13 +89,24 @@ class SyncHarness:
         return self._inner.published(topic)
 
     def respond(self, effect: Effect[Any], response: FakeResponse) -> None:
-        """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
+        """Set the fake response to all later HTTP requests that an effect sends.
+
+        Pass an ``httpx.Response``, an httpx exception to raise, or a function that takes the
+        request and returns a response.
+        """
         self._inner.respond(effect, response)
 
     def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
-        """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
+        """Store a webhook event as if the provider had delivered it.
+
+        Call :meth:`settle` to run its handlers.
+        """
         self._runner.run(self._inner.receive(source, type, data, id=id))
 
     def settle(self, *, after: timedelta = timedelta(0)) -> None:
-        """Run all work that is due within ``after``. An exception in a handler or job is raised here."""
+        """Run all due handlers, jobs and effects, then advance the clock by ``after``.
+
+        Work that becomes due in that time runs too. An exception in a handler or job is raised
+        here.
+        """
         self._runner.run(self._inner.settle(after=after))

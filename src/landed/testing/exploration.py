@@ -60,7 +60,10 @@ _STEPS: Final = (0, 1, 2, 5, 10, 50)
 
 
 def draw_for(parameter: inspect.Parameter) -> Draw:
-    """Return a generator of values for a parameter, based on its default or its annotation.
+    """Return a function that picks a test value for a parameter, given a ``Random``.
+
+    It returns the parameter's default if there is one, and otherwise a random value of the
+    annotated type.
 
     Raises:
         ConfigurationError: Values cannot be generated from the annotation.
@@ -98,7 +101,11 @@ def _of_type(annotation: Any) -> Draw | None:
 
 
 def _number(metadata: tuple[Any, ...]) -> Draw:
-    """Return a generator of integers within the bounds of pydantic, FastAPI or msgspec metadata."""
+    """Return a function that picks a random integer within the bounds in an ``Annotated`` type.
+
+    The bounds are the ``ge``, ``gt``, ``le`` and ``lt`` constraints of pydantic, FastAPI or
+    msgspec.
+    """
     bounds = [*metadata, *[one for each in metadata for one in getattr(each, "metadata", ())]]
 
     def values(name: str) -> list[int]:
@@ -171,7 +178,7 @@ class _Plan(NamedTuple):
 
 
 class Call(NamedTuple):
-    """One simulated request to a function that takes aggregates."""
+    """One simulated request: its number, the function to call and the generated arguments."""
 
     number: int
     function: AggregateFunction
@@ -183,7 +190,10 @@ class Call(NamedTuple):
 
 
 class Recorded(msgspec.Struct, frozen=True):
-    """A stored response, together with the aggregate state from which it was computed."""
+    """A response, with the aggregate versions that its request read and what it changed.
+
+    The simulation stores this in place of the bare response, to compare it with the event log.
+    """
 
     response: bytes
     seen: dict[str, int]
@@ -233,7 +243,7 @@ class _RecordingStore:
 
 
 class _FaultyLog(Log):
-    """A connection pool that sometimes delivers a write again, much later."""
+    """An event log client that sometimes sends a write twice, to simulate late duplicates."""
 
     def __init__(self, pool: Pool, plan: _Plan, rng: Random, run: Run) -> None:
         self._pool = pool
@@ -269,7 +279,10 @@ def simulate(
     check: Callable[[Any], object] | None = None,
     draw: Mapping[str, Draw] | None = None,
 ) -> Run:
-    """Run one simulation, check the log, and return the results."""
+    """Send random requests to a simulated cluster with faults, then verify its event log.
+
+    The same ``seed`` gives the same run. ``wrong`` in the result lists the violations found.
+    """
     run, rng = Run(), Random(f"{seed}/deciding")  # noqa: S311  # repeatable on purpose
     calls = _calls(functions, draw or {}, rng)
     plan = _Plan(
@@ -403,7 +416,10 @@ async def _inject_faults(
 async def _verify(
     log: EmbeddedLog, calls: list[Call], check: Callable[[Any], object] | None, run: Run
 ) -> None:
-    """Check the responses against the contents of the log."""
+    """Compare the event log with each request's responses, and add violations to ``run.wrong``.
+
+    The user's ``check`` is called on every state that each aggregate went through.
+    """
     reader = AggregateStore(APP_NAME, log)
     names = reader._names
     kinds = {kind for call in calls for kind in call.function.aggregates.values()}

@@ -90,7 +90,12 @@ class RecipientFault(StrEnum):
 
 
 class RecordedRequest(NamedTuple):
-    """A received request to ``POST /effects``: its key header, fence header and body."""
+    """A request that the fake server received at ``POST /effects``.
+
+    ``key`` is its ``Idempotency-Key`` header. ``fence`` is its ``Landed-Fence`` header, which
+    carries a version so that outdated requests can be rejected. A missing header is an empty
+    string.
+    """
 
     key: str
     fence: str
@@ -104,14 +109,16 @@ class _QueuedFault:
 
 
 class FaultyRecipient:
-    """An HTTP server that acts as a provider in tests. It listens within a ``with`` block.
+    """A fake third-party HTTP API that counts executed requests and can simulate failures.
+
+    It listens on a local port within a ``with`` block.
 
     Args:
         path: The SQLite file for its records. Defaults to a temporary file.
         has_keys: Whether it deduplicates by ``Idempotency-Key``. If not, every request is executed.
-        has_fence: Whether it rejects older versions of an order key.
-        has_tombstone: Whether it supports tombstones.
-        has_lookup: Whether it supports looking up a key.
+        has_fence: Whether it rejects a request with an outdated version of a resource.
+        has_tombstone: Whether a client can block a key, so that a late request is not executed.
+        has_lookup: Whether a client can ask if the request with a given key was executed.
     """
 
     def __init__(
@@ -155,11 +162,17 @@ class FaultyRecipient:
 
     @property
     def effects(self) -> int:
-        """The total number of executions."""
+        """The total number of requests that the server has executed.
+
+        Deduplicated requests do not count.
+        """
         return sum(self.executions.values())
 
     def newest(self, order_key: str) -> tuple[int, bytes] | None:
-        """Return the version and body of the last execution for an order key, or ``None``."""
+        """Return the version and body of the last request executed for a resource, or ``None``.
+
+        ``order_key`` is the resource's name in the request's ``Landed-Fence`` header.
+        """
         with self._engine.connect() as conn:
             row = conn.execute(
                 select(_effects.c.version, _effects.c.body)
@@ -170,7 +183,10 @@ class FaultyRecipient:
         return None if row is None else (row.version, bytes(row.body))
 
     def contract(self) -> Contract:
-        """Return the ``Contract`` that lists this server's capabilities, for use with ``Api(contract=...)``."""
+        """Return a ``Contract`` that lists this server's features, such as idempotency keys.
+
+        Pass it to ``Api(contract=...)``, so that Landed knows when a retry is safe.
+        """
         return contract_from(describe(self.capabilities), source="landed.testing.FaultyRecipient")
 
     # --- Fault injection
