@@ -122,7 +122,10 @@ class Api:
             ) from None
 
     def resolve_headers(self) -> Mapping[str, str]:
-        """Return the headers for every request. A fake transport needs no secret."""
+        """Return the headers for every request, calling the ``headers`` function if there is one.
+
+        If that function lacks a secret while a fake replaces the network, return no headers.
+        """
         if not callable(self.headers):
             return self.headers
         try:
@@ -141,14 +144,20 @@ class Api:
         return not any(fnmatchcase(one, pattern) for one in paths for pattern in self.read_only)
 
     def serves(self, url: httpx.URL) -> bool:
-        """Return whether the provider's contract applies to a URL."""
+        """Return whether a URL has the same host and port as this API.
+
+        Without a base URL, any URL does.
+        """
         return not self.url or url.netloc == httpx.URL(self.url).netloc
 
     def check_function(self, name: str, function: Callable[..., Any]) -> None:
         """Raise ``ConfigurationError`` at startup if an effect function cannot work with this provider."""
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
-        """Return the value of ``api.stripe``. Only ``Stripe.api()`` has one."""
+        """Create the Stripe SDK client that an effect function uses as ``api.stripe``.
+
+        Only ``Stripe.api()`` supports this. The base class raises ``ConfigurationError``.
+        """
         del client
         raise ConfigurationError("api.stripe requires @landed.effect(Stripe.api())")
 

@@ -117,7 +117,7 @@ def _sanitize_field(name: str, value: Any) -> Any:
 
 
 def outcome_of(outcome: AttemptOutcome) -> str:
-    """Return the value that the ``outcome`` column stores for an outcome."""
+    """Return the name under which an attempt's outcome is stored, such as ``"not_sent"``."""
     match outcome:
         case Success():
             return "success"
@@ -142,7 +142,10 @@ def outcome_of(outcome: AttemptOutcome) -> str:
 
 
 def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]:
-    """Return the response and error columns of an attempt, with ``None`` for missing values."""
+    """Return the status code, response digest and error message of an attempt, by column name.
+
+    Values that the outcome does not have are ``None``.
+    """
     result = getattr(outcome, "result", None)
     return {
         "response_code": getattr(outcome, "code", "") or None,
@@ -305,9 +308,9 @@ def _opening(each: StatementParts) -> Update:
 
 
 def _opening_and_recording(each: StatementParts) -> Executable:
-    """Build the statement that sets effects to ``sending``.
+    """Build the SQL statement that starts attempts by setting their effects to ``sending``.
 
-    On PostgreSQL it also inserts the attempt rows. On SQLite, ``_RECORD`` does that afterwards.
+    On PostgreSQL it also inserts the attempt rows. On SQLite, a second statement does that.
     """
     if not each.is_postgres:
         return _opening(each)
@@ -359,7 +362,10 @@ def end_late(
     attempt_no: int,
     delays: completion.Delays,
 ) -> EffectState:
-    """Store and apply the outcome of an attempt that is already closed. Return the effect's state.
+    """Store an outcome that arrived after its attempt had ended, for example by timing out.
+
+    A late success can still confirm the effect, or open an incident if the effect was recorded as
+    failed. Return the effect's state afterwards.
 
     Raises:
         RetryTransactionError: The effect kept changing concurrently.
@@ -395,9 +401,10 @@ def _apply(
     attempt_no: int,
     delays: completion.Delays,
 ) -> EffectState | None:
-    """Apply an outcome that arrived after its attempt was closed.
+    """Update an effect with an outcome that arrived after its attempt had been marked as ended.
 
-    Return the effect's state, or ``None`` if the effect was changed concurrently.
+    Only a success changes anything. Return the effect's state, or ``None`` if another transaction
+    changed the effect first.
     """
     result = outcome.result if isinstance(outcome, Success) else None
     is_same = (
@@ -444,7 +451,7 @@ GRACE_US: Final = 5_000_000
 
 
 class FinishedAttempt(Struct, frozen=True, gc=False):
-    """An attempt and its outcome, as classified by the contract."""
+    """An attempt whose call to the provider has ended, with the outcome that is to be stored."""
 
     effect: EffectView
     """The effect as ``begin`` returned it, or as read later."""
@@ -478,18 +485,20 @@ def end(
     delays: completion.Delays,
     attempt_no: int | None = None,
 ) -> AttemptEnd:
-    """Close an attempt and update its effect. If it is already closed, store the outcome as late.
+    """Store an attempt's outcome, move its effect to the next state, and return that state.
 
-    ``attempt_no`` defaults to the effect's latest attempt.
+    If the attempt was already marked as ended, the outcome is stored as a late one. ``attempt_no``
+    defaults to the effect's latest attempt.
     """
     number = effect.attempt_no if attempt_no is None else attempt_no
     return end_all(db, [FinishedAttempt(effect, contract, outcome, delays, number)])[0]
 
 
 def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[AttemptEnd]:
-    """Close several attempts and update their effects. Return the results in the same order.
+    """Store the outcomes of several attempts, and return each effect's new state in the same order.
 
-    The queue, ``done`` tasks and incidents are updated in the same transaction.
+    The same transaction updates the queue and incidents, and enqueues the ``@effect.done``
+    callbacks.
     """
     closed = _close(db, finished)
     in_time = [
@@ -506,7 +515,12 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
 
 
 def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
-    """Retry a failed state update once, if an earlier attempt has reported success in the meantime."""
+    """Reread an effect whose state update hit a conflict, and try the update once more.
+
+    This happens only if an earlier attempt has reported success in the meantime. Return the new
+    state,
+    or ``None`` if nothing was updated.
+    """
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
         return None
@@ -528,10 +542,11 @@ def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
 def abandon(
     db: AppConnection, effect: EffectView, contract: Contract, *, delays: completion.Delays
 ) -> bool:
-    """Close an attempt that missed its deadline, which makes the effect unknown.
+    """Mark an attempt that passed its deadline as abandoned, which makes its outcome unknown.
 
-    The caller must have checked the deadline against the database clock. Return ``False`` if the
-    attempt was closed concurrently.
+    The caller must have checked the deadline against the database clock. Return ``False`` if
+    another
+    transaction ended the attempt first.
     """
     if effect.state is not EffectState.SENDING:
         return False
@@ -542,13 +557,13 @@ def abandon(
 
 
 def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
-    """Return the condition that an effect's open attempt is past its deadline and the grace period."""
+    """Return a SQL condition for effects still sending five seconds after their deadline."""
     (sending,) = sql_literals("sending")
     return and_(effects.c.state == sending, effects.c.send_deadline + GRACE_US < now_us)
 
 
 def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
-    """Return the effects whose open attempt is past its deadline and grace period, oldest first."""
+    """Return the ids of effects still sending five seconds after their deadline, oldest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
         .where(is_overdue(db.now))
@@ -559,7 +574,10 @@ def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
 
 
 def _close(db: AppConnection, finished: Sequence[FinishedAttempt]) -> set[tuple[UUID, int]]:
-    """Store the outcomes of open attempts, and return the attempts that were still open."""
+    """Write the outcome and end time to the rows of attempts that have not ended yet.
+
+    Return the ``(effect id, attempt number)`` of each updated row.
+    """
     rows = [
         {
             "effect_id": one.effect.effect_id,
@@ -646,7 +664,10 @@ def _target(one: FinishedAttempt) -> _Target:
 
 
 def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, EffectState]:
-    """Apply the transitions and return the new states, omitting effects that changed concurrently."""
+    """Move each effect to the state that follows from its attempt's outcome.
+
+    Return the new states by effect id. Effects that another transaction changed first are left out.
+    """
     targets = {one.effect.effect_id: _target(one) for one in finished}
     rows = [
         {
@@ -724,9 +745,10 @@ _MOVE: Final = Each(
 
 
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
-    """Return how certain the effect's final state is.
+    """Return whether the effect's final state is proven, assumed or set by an operator.
 
-    A failure is only as certain as the evidence that allowed this attempt.
+    A success is always proven. A failure is only as certain as the earlier finding that previous
+    attempts were not executed.
     """
     if isinstance(outcome, Success) or effect.certainty is None:
         return Certainty.PROVEN

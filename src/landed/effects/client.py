@@ -45,7 +45,10 @@ if TYPE_CHECKING:
 
 
 class BlockedWriteError(LandedError):
-    """A write that the effect's idempotency key does not cover. It was not sent."""
+    """An effect function tried to send a request that is unsafe, such as a second write.
+
+    It was not sent.
+    """
 
 
 @dataclass(slots=True)
@@ -107,7 +110,7 @@ class Recorder:
         self._lock = threading.Lock()
 
     def close(self) -> tuple[Send, ...]:
-        """End the attempt, and return the result of each time that its write request was sent."""
+        """Stop accepting requests, and return one result for each time the write was sent."""
         with self._lock:
             self._is_closed = True
             return tuple(Send(one.outcome, one.is_replay) for one in self.writes)
@@ -120,9 +123,10 @@ class Recorder:
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
-        """Return the attempt's concurrency slot if it must be transferred to the request's host.
+        """Return the attempt's concurrency reservation if the request may go to a different host.
 
-        Otherwise return ``None``.
+        The caller then moves the reservation to that host. Return ``None`` if it should stay where
+        it is.
         """
         if any(not isinstance(one.outcome, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
@@ -212,7 +216,11 @@ class Recorder:
 
 
 class Unrestricted(Recorder):
-    """A recorder that blocks no writes, for ``lookup`` and ``tombstone`` functions."""
+    """A ``Recorder`` that allows any number of write requests and records none of them.
+
+    It serves ``@effect.lookup`` and ``@effect.tombstone`` functions, which check or block an effect
+    instead of executing it.
+    """
 
     def _begin(self, request: httpx.Request) -> Exchange:
         self._check_open(request)
@@ -346,7 +354,9 @@ def conclude_attempt(
     returned: Any,
     error: BaseException | None,
 ) -> AttemptOutcome:
-    """Close the recorder and return the attempt's outcome, with the result to store.
+    """Work out the outcome of an attempt from its recorded requests and the function's result.
+
+    Return an outcome such as ``Success`` or ``NotSent``. The recorder allows no request afterwards.
 
     Args:
         recorder: The attempt's record.

@@ -66,7 +66,10 @@ UNKNOWN_OUTCOME: Final = "unknown_outcome"
 
 
 class Delays(Struct, frozen=True, kw_only=True):
-    """The delays before the next retry and lookup, in microseconds, and the ``done`` handlers."""
+    """What to schedule after an effect changes state: a retry, a status lookup or callbacks.
+
+    The delays are in microseconds.
+    """
 
     retry_us: int = 1_000_000
     lookup_us: int = 1_000_000
@@ -77,7 +80,7 @@ class Delays(Struct, frozen=True, kw_only=True):
 def terminal_values(
     db: AppConnection, result: bytes | None, certainty: Certainty
 ) -> dict[str, object]:
-    """Return the column values that are set with a terminal state."""
+    """Return the column values to write when an effect finishes, such as its end time."""
     values: dict[str, object] = {
         "settled_at": db.now,
         "settled_ingest_us": ingest_us(),
@@ -110,12 +113,22 @@ def after_move(
     delays: Delays,
     outcome: AttemptOutcome | None = None,
 ) -> None:
-    """Update the queue, tasks and incidents after a transition. ``effect`` is the earlier row."""
+    """Do the follow-up work for one effect that has changed to the state ``to``.
+
+    Schedule its next retry or status check. If it has finished, enqueue its ``@effect.done``
+    callbacks
+    instead. Open or close incidents as needed. ``effect`` is the row from before the change.
+    """
     after_moves(db, [Moved(effect, contract, to, delays, outcome)])
 
 
 def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
-    """Update the queue, ``done`` tasks and incidents after several transitions."""
+    """Do the follow-up work for several effects that have changed state.
+
+    Finished effects leave the queue, and their ``@effect.done`` callbacks are enqueued. The others
+    get
+    their next retry or status check scheduled. Incidents are opened or closed as needed.
+    """
     ended = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
     dequeue = task_queue.drop_step(
         kind=EFFECT, subject_ids=[move.effect.effect_id for move in ended]
@@ -138,7 +151,11 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
 
 
 def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
-    """Add the ``done`` functions that only other deployed versions of the application registered."""
+    """Add the ``@effect.done`` callbacks of other deployed versions to each state change.
+
+    During a rolling deploy, another version of the application may have callbacks that this one
+    lacks.
+    """
     subscribers = Subscribers(conn, {effect_topic(move.effect.effect_type) for move in moves})
     found = []
     for move in moves:
@@ -149,7 +166,11 @@ def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
 
 
 def _report_rejection(db: AppConnection, move: Moved) -> None:
-    """Open an incident for a rejection that no ``done`` function or waiting caller will see."""
+    """Open an incident if the provider rejected an effect and the application would not notice.
+
+    The application notices if the effect has an ``@effect.done`` callback or was run with
+    ``now()``.
+    """
     effect, kind = move.effect, EffectState.REJECTED.value
     called = select(effect_causes.c.effect_id).where(
         effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
@@ -209,10 +230,10 @@ def _schedule_next(db: AppConnection, move: Moved) -> None:
 
 
 def _shared_cause(effect: EffectView, outcome: AttemptOutcome | None) -> str:
-    """Return a grouping key for effects that raised the same error on the same line.
+    """Return a key that groups the incidents caused by the same error on the same line of code.
 
-    An operator can then resolve them together. A lost response is never grouped, because each one
-    may or may not have been executed.
+    An operator can then resolve them together. Return ``""`` for any other outcome, such as a lost
+    response, because each of those effects may or may not have been executed.
     """
     grouped = (EffectReason.FUNCTION_ERROR, EffectReason.NO_SINGLE_WRITE)
     if not isinstance(outcome, Ambiguous) or outcome.halt not in grouped:
@@ -255,7 +276,10 @@ def open_incident(
 
 
 def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
-    """Cancel an effect whose cancellation was requested during an attempt that was not executed."""
+    """Cancel an effect instead of retrying it, if that was requested during its last attempt.
+
+    Return whether the effect was cancelled.
+    """
     transition = decide(
         Trigger.CANCEL, EffectSituation(state=effect.state, has_unknown_attempt=False)
     )
@@ -285,10 +309,9 @@ def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) 
 def cancel(
     db: AppConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
 ) -> bool:
-    """Cancel an effect for the application. Return ``True`` if it is certain never to be executed.
+    """Cancel an effect for the application, and return whether it is certain never to execute.
 
-    The ``done`` functions are not called, because the application gets the result in this
-    transaction.
+    Its ``@effect.done`` callbacks are not called, because the caller learns the result directly.
     """
     effect = view_by_key(db, recipient, effect_type, key)
     if effect is None:
@@ -320,7 +343,7 @@ def cancel(
 def announce(
     db: AppConnection, effect: EffectView, to: EffectState, handlers: tuple[str, ...]
 ) -> None:
-    """Enqueue a task for each of the effect's ``done`` functions, in the current transaction."""
+    """Enqueue the ``@effect.done`` callbacks, which tell the application that an effect ended."""
     topic = effect_topic(effect.effect_type)
     handlers = Subscribers(db.conn, [topic]).including(handlers, topic)
     tasks.add(db, _messages(effect, to, handlers))
@@ -349,7 +372,11 @@ def _messages(
 
 
 def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
-    """Open an incident for evidence that contradicts a terminal state. The state is unchanged."""
+    """Flag a finished effect as contradicted by new evidence, and open an incident.
+
+    An example is a success that is reported for a cancelled effect. The effect's state is
+    unchanged.
+    """
     db.conn.execute(
         update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
     )
@@ -411,9 +438,11 @@ def _park(db: AppConnection, effect: EffectView) -> None:
 def _supersede_older(
     db: AppConnection, newer: EffectView, contract: Contract, delays: Delays
 ) -> None:
-    """Cancel the older effects with the same order key, now that a newer one has succeeded.
+    """Cancel the older versions of an update, now that a newer version has succeeded.
 
-    Those with an unresolved outcome are checked instead.
+    These are the unfinished effects with the same ``order_by`` value. Those that may already have
+    been
+    executed get an immediate status check instead.
     """
     rows = db.conn.execute(
         select(effects.c.effect_id).where(
@@ -521,14 +550,14 @@ _IS_UNSETTLED: Final = is_not_terminal(effects.c.state)
 
 
 def is_expired(now_us: ColumnElement[int]) -> ColumnElement[bool]:
-    """Return the condition that an effect is waiting for an attempt and its deadline has passed."""
+    """Return a SQL condition for effects that are still waiting to be sent after their deadline."""
     # As a subquery the clock is read once, so that it can bound the index scan.
     is_past = effects.c.not_after <= select(now_us).scalar_subquery()
     return effects.c.not_after.is_not(None) & _MAY_EXPIRE & is_past
 
 
 def expired(db: AppConnection, *, limit: int) -> list[UUID]:
-    """Return the waiting or parked effects whose deadline has passed, earliest deadline first."""
+    """Return the ids of effects still waiting to be sent after their deadline, earliest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
         .where(is_expired(db.now))
@@ -566,7 +595,10 @@ def expire(
 
 
 def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
-    """Return the ids of unknown and accepted effects in ascending order, starting after ``after``."""
+    """Return one page of ids of the effects whose result is not known yet.
+
+    The ids are in ascending order, starting after ``after``.
+    """
     conditions: list[ColumnElement[bool]] = [IS_UNRESOLVED]
     if after is not None:
         conditions.append(effects.c.effect_id > after)
@@ -577,7 +609,11 @@ def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) 
 
 
 def is_key_expired(effect: EffectView, contract: Contract, *, now_us: int) -> bool:
-    """Return whether an unknown effect is too old to retry, because its key may have expired."""
+    """Return whether it is too late to safely retry an effect whose outcome is unknown.
+
+    The provider may have forgotten the idempotency key by now, so a retry could execute the effect
+    twice.
+    """
     limit = resend_limit_us(effect.history, contract)
     return (
         effect.state is EffectState.UNKNOWN
@@ -590,9 +626,9 @@ def is_key_expired(effect: EffectView, contract: Contract, *, now_us: int) -> bo
 
 
 def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
-    """Record that an effect's key may have expired, and open an incident.
+    """Open an incident because the provider may have forgotten an effect's idempotency key.
 
-    Return ``False`` if nothing was changed.
+    Return ``False`` if nothing was changed, for example because this was already reported.
     """
     if effect.reason in (EffectReason.KEY_EXPIRED.value, EffectReason.KEY_CONFLICT.value):
         return False
@@ -610,7 +646,10 @@ def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract
 
 
 def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
-    """Return when a newer version with the same order key was first confirmed, or ``None``."""
+    """Return when a newer effect with the same ``order_by`` value first succeeded, or ``None``.
+
+    The time is in microseconds since the Unix epoch.
+    """
     if effect.order_domain is None:
         return None
     since: int | None = conn.execute(
@@ -626,12 +665,14 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
 
 
 def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
-    """Return whether a newer version has started at a recipient that can only block keys.
+    """Return whether sending this effect could overwrite a newer version that was already sent.
 
-    That is a recipient with tombstones but no version check (fence). Such a recipient does not
-    compare versions, so sending the older effect would overwrite the newer one. The effect is
-    tombstoned instead. Call this in the transaction that starts the attempt: it locks the order key
-    until that transaction ends.
+    This applies only to providers that cannot reject old versions but can block an idempotency key.
+    The
+    caller then has the effect's key blocked instead of sending it. Call this in the transaction
+    that
+    starts the attempt, because it locks the effect's ``order_by`` value until that transaction
+    ends.
     """
     if (
         effect.order_policy != OrderPolicy.STRICT.value
@@ -663,7 +704,7 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
 
 
 def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
-    """Return whether a newer version with the same order key is waiting for this effect to end."""
+    """Return whether a newer effect with the same ``order_by`` value is waiting to be sent."""
     if effect.order_domain is None:
         return False
     waiting = effects.c.state.in_([EffectState.PENDING.value, EffectState.RETRY.value])
@@ -671,10 +712,10 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
 
 
 def wake_older(db: AppConnection, effect: EffectView) -> int:
-    """Schedule an immediate check of older effects with the same order key and an unknown outcome.
+    """Schedule an immediate check of older effects that block this one, and return their number.
 
-    Return their number. They were waiting for an operator. Now that they block a newer effect, a
-    tombstone may resolve them.
+    They have the same ``order_by`` value and an unknown outcome, and were waiting for an operator.
+    Asking the provider to block their idempotency keys may resolve them.
     """
     if effect.order_domain is None:
         return 0
@@ -698,7 +739,7 @@ def wake_older(db: AppConnection, effect: EffectView) -> int:
 
 
 class UnresolvedAge(NamedTuple):
-    """The age of a recipient's oldest unresolved effect, and its number of unresolved effects."""
+    """The number of a provider's effects with no known result yet, and the age of the oldest."""
 
     recipient: str
     age_us: int
@@ -706,7 +747,7 @@ class UnresolvedAge(NamedTuple):
 
 
 def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
-    """Return the number of unresolved effects, and the age of the oldest, for each recipient.
+    """Count each provider's effects with no known result yet, and return the age of the oldest.
 
     Ages start at the first attempt that may have been executed.
     """
@@ -724,7 +765,7 @@ def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
 
 
 def alert_age_us(db: AppConnection) -> int:
-    """Return the age of the oldest undelivered alert, or 0 if there is none."""
+    """Return the age of the oldest undelivered alert in microseconds, or 0 if there is none."""
     age = db.conn.execute(
         select(db.now - func.min(outbox.c.created_at)).where(
             outbox.c.kind == "alert", outbox.c.state.in_(sql_literals("queued", "parked"))

@@ -48,11 +48,19 @@ class WorkerContext:
         return await self.database.transact(work, is_durable=is_durable)
 
     def crash_point(self, point: str) -> None:
-        """Emit an event for a crash point (see docs/reference/crash-points.md)."""
+        """Report reaching a named point, such as ``"crash-14"``, where tests can inject a crash.
+
+        The points are listed in docs/reference/crash-points.md.
+        """
         self.on_event("crash_point", {"point": point})
 
     def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
-        """Return an effect's contract, or ``None`` if this version of Landed cannot parse it."""
+        """Return the provider's guarantees (its contract) from when the effect was enqueued.
+
+        The effect's current timeout and retry limits are applied to them. Return ``None`` if the
+        contract is
+        missing, or this version of Landed cannot parse it.
+        """
         known = effects_of(self.registry).contracts.get(effect.contract_digest)
         if known is None:
             try:
@@ -65,7 +73,7 @@ class WorkerContext:
         return known if known is None or effect_type is None else effect_type.adjust(known)
 
     def effect_type(self, effect: EffectView) -> Effect[Any] | None:
-        """Return the registered effect for a row, or ``None`` if the running code does not define it."""
+        """Return the ``@landed.effect`` definition of a stored effect, or ``None`` if missing."""
         return effects_of(self.registry).effect_types.get((effect.recipient, effect.effect_type))
 
     def delays(self, effect: EffectView) -> completion.Delays:

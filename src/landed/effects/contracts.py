@@ -250,15 +250,18 @@ class Contract:
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def declaration(self) -> bytes:
-        """Return the contract as canonical JSON."""
+        """Serialize the contract as canonical JSON, the form in which it is stored and hashed."""
         return _declaration(self)
 
     def digest(self) -> bytes:
-        """Return the SHA-256 digest of the declaration, which identifies the contract."""
+        """Return the SHA-256 digest of the contract's JSON, which serves as its id."""
         return hashlib.sha256(self.declaration()).digest()
 
     def describe(self) -> dict[str, str]:
-        """Return the provider's guarantees as text, by name. Omitted ones are ``not recorded``."""
+        """Return the provider's guarantees for display, such as ``{"lookup": "none", ...}``.
+
+        A guarantee that the contract omits is shown as ``not recorded``.
+        """
         key, lookup = self.key, self.lookup
         values = {
             "source": self.source,
@@ -274,7 +277,7 @@ class Contract:
         return {name: str(value or "not recorded") for name, value in values.items()}
 
     def evidence_of(self, effect_type: str) -> tuple[str, ...]:
-        """Return the event types that prove that an effect of this type was executed."""
+        """Return the types of the webhook events that prove that this effect was executed."""
         return tuple(event.type for event in self.evidence_events if event.proves == effect_type)
 
     @property
@@ -284,7 +287,10 @@ class Contract:
 
     @property
     def is_response_final_for_all(self) -> bool:
-        """Whether a definite response also covers all earlier attempts with the same key."""
+        """Whether the provider replays its first result for a repeated idempotency key.
+
+        If so, the response to a retry also tells what happened to all earlier attempts.
+        """
         return self.key is not None and self.key.same_key is SameKey.REPLAYS
 
     def classify_status(
@@ -332,10 +338,10 @@ def _declaration(contract: Contract) -> bytes:
 
 
 def contract_of(declaration: bytes) -> Contract:
-    """Parse a stored declaration into a contract with the same digest.
+    """Rebuild a ``Contract`` from the JSON that is stored in the database.
 
     Raises:
-        ValueError: The declaration has a field or value that this version does not support.
+        ValueError: The JSON has a field or value that this version does not support.
     """
     document = parse_json(declaration)
     if not isinstance(document, dict):
@@ -392,7 +398,10 @@ RESEND_MARGIN_S: Final = 60.0
 
 
 def resend_margin_s(contract: Contract) -> float:
-    """Return how long before the key expires at the provider the last retry must start."""
+    """Return how many seconds before an idempotency key expires the last retry must start.
+
+    It covers clock skew and the duration of one attempt.
+    """
     return RESEND_MARGIN_S + contract.timeout_s
 
 
@@ -460,7 +469,7 @@ def _faults(contract: Contract) -> list[str]:
 
 
 def _unusable_fields(contract: Contract) -> Iterator[str]:
-    """Yield a message for each field that is out of range, or that nothing would apply."""
+    """Yield an error message for each contract field that is out of range or inconsistent."""
     key, lookup, statuses = contract.key, contract.lookup, contract.statuses
     for name, value, is_zero_allowed in (
         ("timeout_s", contract.timeout_s, False),
@@ -521,9 +530,10 @@ def _plain(value: object) -> Json:
 
 
 class FenceText(NamedTuple):
-    """The parsed header with which a recipient rejects old versions (a fence).
+    """The parts of a ``Landed-Fence`` header, which lets a provider reject outdated writes.
 
-    It holds a version, and the domain and key that the version belongs to.
+    ``domain`` and ``key`` identify the object that is written, and ``version`` orders the writes to
+    it.
     """
 
     domain: str
@@ -584,7 +594,10 @@ def idempotency_key(installation: str, recipient: str, effect_type: str, effect_
 
 
 def key_after(rejected: UUID) -> UUID:
-    """Derive a new key for retrying a rejected effect, as the provider may replay the rejection."""
+    """Derive a new idempotency key from that of a rejected effect, so that it can be retried.
+
+    With the old key, the provider might only replay its rejection.
+    """
     return _made_of(digest_parts(b"landed-effect-again-1", rejected.bytes))
 
 

@@ -15,7 +15,10 @@ from landed.worker.transactions import Cause
 
 
 def load_results(db: AppConnection, _registry: Registry, rows: Sequence[OutboxRow]) -> CallBuilder:
-    """Read the effects of claimed ``done`` tasks. This is the worker's loader for them."""
+    """Read the finished effects for a batch of queued ``@effect.done`` callbacks.
+
+    Return a function that builds the call of one callback, with its effect as the argument.
+    """
     ids = [row.cause_id for row in rows if row.cause_id is not None]
     effects = {effect.effect_id: effect for effect in views(db.conn, ids)}
 

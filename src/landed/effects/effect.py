@@ -531,7 +531,11 @@ class Effect(Task[Result], Generic[P]):
         return function.call(session, self.result(ended))
 
     def _contract(self) -> Contract:
-        """Return the provider's contract, extended with this effect's own options."""
+        """Return the provider's guarantees (its contract), with this effect's settings added.
+
+        These include ``on_unknown="retry"`` and the effect's ``lookup`` and ``tombstone``
+        functions.
+        """
         contract = self._provider.contract
         if self._on_unknown == "retry":
             contract = replace(
@@ -592,9 +596,11 @@ class Effect(Task[Result], Generic[P]):
         return self._lookup is not None
 
     def adjust(self, contract: Contract) -> Contract:
-        """Return a stored contract, updated with the effect's current limits, lookup and tombstone.
+        """Return a copy of a stored provider contract with this effect's current settings applied.
 
-        They describe the application and not the provider, so they also apply to waiting effects.
+        These are its timeout, its retry limit, and its ``lookup`` and ``tombstone`` functions. A
+        change to
+        them therefore also applies to effects that were enqueued before the deploy.
         """
         limits, fields = self.limits, dict[str, Any]()
         if limits.timeout_s is not None:
@@ -608,7 +614,7 @@ class Effect(Task[Result], Generic[P]):
         return replace(contract, **fields) if fields else contract
 
     def result(self, ended: EffectView) -> Result:
-        """Return the public form of a stored effect."""
+        """Convert an effect's database row to the ``Result`` that application code receives."""
         is_over = ended.state in TERMINAL and ended.reason != EffectReason.GIVEN_UP.value
         return Result(
             key=ended.effect_key or "",
@@ -619,10 +625,10 @@ class Effect(Task[Result], Generic[P]):
         )
 
     def arguments(self, stored: bytes) -> dict[str, Any]:
-        """Return stored arguments as their annotated types.
+        """Decode an effect's stored JSON arguments into the types of its function's parameters.
 
         Raises:
-            TypeError: They do not match the function of this release.
+            TypeError: The arguments do not match the function's current signature.
         """
         return self._arguments.decode(json.loads(stored))
 
@@ -683,7 +689,11 @@ class Effect(Task[Result], Generic[P]):
         )
 
     async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupOutcome:
-        """Call the ``lookup`` function, and return what it reports about the effect."""
+        """Call the ``@effect.lookup`` function to ask the provider if the effect was executed.
+
+        Return ``Present``, ``Absent`` or ``InProgress``, or ``Inconclusive`` for an invalid return
+        value.
+        """
         match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
                 return models.Present(_encode_found(value))
@@ -695,7 +705,12 @@ class Effect(Task[Result], Generic[P]):
                 return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
 
     async def run_tombstone(self, effect: EffectView, contract: Contract) -> TombstoneOutcome:
-        """Call the ``tombstone`` function, and return what it reports about the effect."""
+        """Call the ``@effect.tombstone`` function to tell the provider never to run the effect.
+
+        Return ``TombstoneWritten`` if it agreed, ``AlreadyCompleted`` if it had already executed
+        the effect,
+        or ``Inconclusive`` for an invalid return value.
+        """
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
                 return models.AlreadyCompleted(_encode_found(value))

@@ -74,7 +74,7 @@ class Evidence:
 
 
 class CheckResult(NamedTuple):
-    """The state of an effect after the result of a lookup or tombstone request was stored."""
+    """An effect's state after a status check with the provider, and whether that state is final."""
 
     state: EffectState
     is_terminal: bool
@@ -90,10 +90,10 @@ def record_lookup(
     delays: completion.Delays,
     certainty: Certainty = Certainty.PROVEN,
 ) -> CheckResult:
-    """Store the result of a lookup and update the effect's state, queue row and ``done`` tasks.
+    """Store the result of asking the provider about an effect, and return the effect's new state.
 
-    An absence is final only if ``outcome.finality`` is set. The caller determines that with
-    ``transitions.final_absence``.
+    If the check decided nothing, schedule another one. A "not found" result counts only if
+    ``outcome.finality`` says why no delayed request can still be executed.
     """
     trigger = _trigger_of(outcome)
     transition = decide(trigger, situation_of(effect.history, contract))
@@ -136,7 +136,10 @@ def record_tombstone(
     is_cancelling: bool,
     delays: completion.Delays,
 ) -> CheckResult:
-    """Store the result of a tombstone request and update the effect's state."""
+    """Store the provider's response to a request never to execute an effect (a tombstone).
+
+    Update the effect accordingly, and return its new state.
+    """
     evidence = Evidence(method=Method.TOMBSTONE)
     if isinstance(outcome, AlreadyCompleted):
         present = Present(outcome.result, outcome.recipient_ref)
@@ -182,7 +185,10 @@ def _late(
     trigger: Trigger,
     outcome: LookupOutcome,
 ) -> None:
-    """Open an incident if a result contradicts the effect's terminal state."""
+    """Handle a status check whose result arrived after the effect had finished.
+
+    Open an incident if the result contradicts the stored one.
+    """
     is_same = True
     if isinstance(outcome, Present) and effect.result_digest is not None:
         same = db.context.content_digest(outcome.result) == effect.result_digest
@@ -194,9 +200,9 @@ def _late(
 def _schedule_next_check(
     db: AppConnection, effect: EffectView, contract: Contract, delays: completion.Delays
 ) -> None:
-    """Schedule the next check of an unresolved effect.
+    """Schedule another status check for an effect whose result is still not known.
 
-    The delay grows, but the checks never stop.
+    The delay grows, but the checks never stop. The tenth check also opens an incident.
     """
     if effect.state in TERMINAL:
         return
@@ -217,9 +223,9 @@ def _store_check(
     *,
     finality: Finality | None = None,
 ) -> None:
-    """Store the result of a lookup or tombstone request.
+    """Add a check with the provider, and its result, to the effect's history.
 
-    After ``REPEATS_KEPT`` checks, increment a counter on an earlier row instead of adding one.
+    After ten inconclusive checks, a repeated result increments a counter instead of adding a row.
     """
     label = _label(outcome)
     why = finality or (outcome.finality if isinstance(outcome, Absent) else Finality.NONE)
@@ -287,7 +293,7 @@ LATE_US: Final = 5_000_000
 
 
 class Proof(NamedTuple):
-    """An event that proves that an effect was executed."""
+    """A received webhook event that proves that an effect was executed."""
 
     body: bytes
     text: str
@@ -295,15 +301,17 @@ class Proof(NamedTuple):
 
 
 def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Proof | None:
-    """Return a received event that proves that an effect was executed, or ``None``.
+    """Return a received webhook event that proves that an effect was executed, or ``None``.
 
-    The event must come from the source that has the recipient's name, and must have been received
-    after the effect's first attempt. Its JSON must contain the idempotency key or all of the
-    effect's correlation values. Correlation values that another effect of the same type shares are
-    ignored.
+    The event must come from the webhook source with the provider's name, have one of the given
+    ``types``,
+    and have arrived after the effect's first attempt. Its JSON must contain the effect's
+    idempotency key,
+    or all the arguments in the effect's key, such as an order id. Those arguments do not count if
+    another
+    effect of the same type has the same ones.
 
-    ``types`` are the event types that prove this type of effect (``Contract.evidence_of``). They
-    are needed because a charge and a refund for one order may have the same correlation values.
+    ``types`` is needed because a charge and a refund for one order may have the same arguments.
     """
     if not types or effect.first_started_at is None:
         return None
@@ -328,9 +336,9 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
 
 
 class NewEvidence:
-    """A poller for new events that may resolve an effect, so that the effect is checked at once.
+    """A poller that finds new webhook events which may show whether an effect was executed.
 
-    Events that arrived before this process started are found by the next scheduled check.
+    Events that arrived before this process started are found by the effect's next scheduled check.
     """
 
     def __init__(self, recipient: str, types: tuple[str, ...], *, now_us: int) -> None:
@@ -344,7 +352,10 @@ class NewEvidence:
         self._since_us = max(self._since_us, time_us)
 
     def find_effects(self, conn: Connection) -> list[UUID]:
-        """Return the unresolved effects that the events since the last call may refer to."""
+        """Return the ids of effects that webhook events received since the last call may mention.
+
+        Only effects whose result is not known yet are considered.
+        """
         held = _held(self._recipient, self.types, self._since_us - LATE_US)
         rows = conn.execute(held.order_by(receipts.c.received_at)).all()
         new = [row for row in rows if row.receipt_id not in self._seen]
@@ -358,9 +369,11 @@ class NewEvidence:
 
 
 def _may_be_named(row: Any, words: set[bytes]) -> bool:
-    """Return whether the events may refer to an effect.
+    """Return whether ``words``, taken from webhook bodies, include an effect's identifying values.
 
-    This is a fast filter that parses no body.
+    These are its idempotency key, or the arguments in its key. This is a fast filter that can give
+    false
+    positives.
     """
     if str(row.idempotency_key).encode() in words:
         return True

@@ -57,7 +57,10 @@ class ClaimedEffect(Struct, frozen=True, gc=False):
 
 
 class AttemptToSend(Struct, frozen=True, gc=False):
-    """A claimed effect and its attempt. ``begun`` is ``None`` if no attempt could be started."""
+    """An effect that this worker has taken from the queue, with everything needed to send it.
+
+    ``begun`` is its started attempt, or ``None`` if no attempt could be started.
+    """
 
     claim: queue.Claim
     effect: EffectView | None
@@ -72,7 +75,7 @@ class AttemptToSend(Struct, frozen=True, gc=False):
 
 
 class RecipientAgent(QueueRunner[W]):
-    """A queue runner that calls one recipient, within the concurrency of its contract."""
+    """The base class of worker loops that call one provider within its concurrency limit."""
 
     queue_of: Callable[[str], str]
     """Returns the queue name for a recipient."""
@@ -99,7 +102,7 @@ class RecipientAgent(QueueRunner[W]):
         self._attempts = Attempts(worker_context, rate_limiter)
 
     def claims_of(self, item: W) -> Sequence[queue.Claim]:
-        """Return the queue lease of an effect."""
+        """Return this worker's lease on the effect's queue row, as a list of one item."""
         return [item.claim]
 
     def _read(self, db: AppConnection, claims: Sequence[queue.Claim]) -> list[ClaimedEffect]:
@@ -109,7 +112,7 @@ class RecipientAgent(QueueRunner[W]):
 
 
 class Executor(RecipientAgent[AttemptToSend]):
-    """The worker loop that sends the effects in the queue ``effect:<recipient>``."""
+    """The worker loop that takes one provider's due effects from the queue and executes them."""
 
     queue_of = staticmethod(effect_queue)
 
@@ -137,13 +140,14 @@ class Executor(RecipientAgent[AttemptToSend]):
         return self._rate_limiter.paused_for_s()
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[AttemptToSend]:
-        """Start the attempts of claimed effects.
+        """Record the start of an attempt for each dequeued effect, and return them for sending.
 
-        The rate limiter's permits are acquired first, so a started attempt never waits for one.
+        Rate limit capacity is reserved first, so a started attempt never waits for it.
 
         Raises:
             StorageError: The transaction failed, or its outcome is unknown (crash-15). Nothing is
-                sent. Any attempt that was committed is closed later by ``AttemptRecovery``.
+                sent. Any attempt that was committed is later marked as unknown by
+                ``AttemptRecovery``.
         """
         taken = self._rate_limiter.take_some(len(claims))
         begun = 0
@@ -168,7 +172,10 @@ class Executor(RecipientAgent[AttemptToSend]):
         return made
 
     async def work(self, attempt: AttemptToSend) -> None:
-        """Send a started attempt and store its outcome, or reschedule an effect that has none."""
+        """Execute one effect and store its outcome.
+
+        If no attempt could be started, reschedule it instead.
+        """
         worker_context, effect = self._worker_context, attempt.effect
         if effect is None:
             await worker_context.transact(lambda db: queue.finish(db.conn, [attempt.claim]))
@@ -267,7 +274,10 @@ class Executor(RecipientAgent[AttemptToSend]):
         return queue.requeue(db, claim, delay_us=delay_us)
 
     def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
-        """Reschedule a claimed effect whose attempt could not start, based on its current row."""
+        """Requeue an effect whose attempt could not start, with a delay that suits the reason.
+
+        If the effect has finished or has run out of retries, remove it from the queue instead.
+        """
         worker_context, claim = self._worker_context, attempt.claim
         effect = view(db.conn, seen.effect_id)
         if effect is None or effect.state in TERMINAL or effect.state is EffectState.PARKED:
@@ -340,7 +350,7 @@ def report_undeclared(db: AppConnection, effect: EffectView) -> None:
 
 
 def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | None:
-    """Return why the running code cannot execute a stored effect, or ``None`` if it can."""
+    """Return an error message if an effect's stored arguments do not fit its function, or ``None``."""
     if effect_type is None:
         return None
     payload = if_readable(effect.payload)
@@ -348,7 +358,10 @@ def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | No
 
 
 def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:
-    """Drop all but the newest version of each order key whose policy is "latest wins"."""
+    """Return the effects without those that a newer version in the same batch makes obsolete.
+
+    This applies only to effects with ``latest_wins=True`` and the same ``order_by`` value.
+    """
     newest: dict[tuple[str | None, str | None], int] = {}
     for one in made:
         if _is_latest_wins(one.effect):

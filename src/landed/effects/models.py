@@ -36,7 +36,7 @@ TERMINAL: Final = frozenset(
 
 
 class Certainty(StrEnum):
-    """How certain a terminal state is, determined by its weakest evidence."""
+    """Whether an effect's final state is proven, assumed from a guarantee, or set by an operator."""
 
     PROVEN = "proven"
     CONTRACTUAL = "contractual"
@@ -47,7 +47,7 @@ class Certainty(StrEnum):
 
 
 class EffectReason(StrEnum):
-    """The reason why an effect is unknown, cancelled or parked."""
+    """The reason why an effect has an unknown outcome, was cancelled, or is no longer retried."""
 
     NO_RESPONSE = "no_response"
     ABANDONED = "abandoned"
@@ -93,7 +93,13 @@ HALTING: Final = frozenset(
 
 
 class Finality(StrEnum):
-    """The reason why an effect that was not found can never be executed later."""
+    """The reason why a provider's "not found" is final, so that no delayed request can execute.
+
+    ``EXPIRY``: the request's deadline has passed. ``TOMBSTONE``: the provider has blocked its key.
+    ``FENCE``: the provider has a newer version. ``QUIESCENCE``: the longest possible delay has
+    passed.
+    ``NONE``: the result is not final.
+    """
 
     NONE = "none"
     EXPIRY = "expiry"
@@ -211,7 +217,10 @@ AttemptOutcome = (
 
 
 class Present(NamedTuple):
-    """The effect was executed. ``result`` is the data that was found, not the original response."""
+    """The result of a status lookup that found the effect executed.
+
+    ``result`` is the data that the lookup found, not the original response.
+    """
 
     result: bytes
     recipient_ref: str | None = None
@@ -222,13 +231,16 @@ class InProgress(NamedTuple):
 
 
 class Absent(NamedTuple):
-    """The recipient has no record of the effect. This is proof only if ``finality`` is set."""
+    """The result of a status lookup that found no record of the effect at the provider.
+
+    A delayed request may still be executed, unless ``finality`` gives a reason why it cannot.
+    """
 
     finality: Finality = Finality.NONE
 
 
 class Inconclusive(NamedTuple):
-    """The call failed or returned nothing usable."""
+    """The result of a status check that failed, or did not show whether the effect was executed."""
 
     detail: str = ""
 
@@ -243,7 +255,7 @@ class TombstoneWritten(NamedTuple):
 
 
 class AlreadyCompleted(NamedTuple):
-    """The effect had already been executed, so no tombstone was written."""
+    """The result of asking a provider to block an effect that it had already executed."""
 
     result: bytes
     recipient_ref: str | None = None

@@ -77,9 +77,11 @@ class Attempt:
 
 
 def classify_attempt(attempt: Attempt) -> AttemptOutcome:
-    """Return the outcome of an attempt.
+    """Decide whether one call of an effect function succeeded, failed or has an unknown outcome.
 
-    An unknown outcome that must not be retried is an ``Ambiguous`` with a ``halt`` reason.
+    Return an outcome such as ``Success``, ``NotSent`` or ``Ambiguous`` (unknown). An ``Ambiguous``
+    has
+    its ``halt`` field set if an automatic retry is forbidden.
     """
     if attempt.blocked:  # row 5
         return Ambiguous(attempt.blocked, halt=EffectReason.BLOCKED_WRITE)
@@ -110,7 +112,10 @@ def _classify_recorded(attempt: Attempt) -> Send:
 
 
 def _classify_unrecorded(attempt: Attempt) -> Send:
-    """Classify an attempt that sent no write request through Landed's HTTP client."""
+    """Determine the outcome of an attempt that bypassed Landed's HTTP client, as an SDK may.
+
+    Landed saw no write request, so it relies on what the function returned or raised.
+    """
     seen = attempt.unrecorded
     if not attempt.error and (seen is None or isinstance(seen.outcome, EXECUTED)):  # row 1
         result = b"null" if seen is None else getattr(seen.outcome, "result", b"null")
@@ -195,7 +200,12 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
 
 
 def _explain_halt(attempt: Attempt) -> EffectReason:
-    """Return the reason to show in the incident for an unknown outcome with no recorded request."""
+    """Return why an attempt with an unknown outcome is not retried, such as ``FUNCTION_ERROR``.
+
+    This is for functions that failed without writing through Landed's HTTP client, so that Landed
+    cannot
+    tell what was sent. Operators see the reason in the incident.
+    """
     seen = attempt.unrecorded
     if attempt.follows_unknown:
         return EffectReason.UNRECORDED_ERROR

@@ -84,11 +84,11 @@ class RateLimiter:
 
     @property
     def is_open(self) -> bool:
-        """Whether the circuit breaker of the recipient's own host is open."""
+        """Whether repeated failures of calls to the provider have tripped the circuit breaker."""
         return self._is_open(self._own)
 
     def room(self, wanted: int) -> int:
-        """Return how many of ``wanted`` calls may begin now."""
+        """Return how many calls, up to ``wanted``, the limits and circuit breaker allow now."""
         wanted = min(wanted, self._room_at(self._own))
         if self._rate_per_s is None:
             return wanted
@@ -96,10 +96,9 @@ class RateLimiter:
         return max(0, min(wanted, int(self._tokens)))
 
     async def take_for_resend(self) -> bool:
-        """Reserve capacity to retry an unknown outcome, with priority over first attempts.
+        """Reserve capacity to retry an effect with an unknown outcome, ahead of first attempts.
 
-        Return ``False`` if no call may begin soon. Under load the executor reserves every free
-        slot, so a resend must wait for the next one.
+        Wait up to a second for a running call to end. Return ``False`` if no capacity was reserved.
         """
         self._resends_waiting += 1
         try:
@@ -140,7 +139,7 @@ class RateLimiter:
         return taken
 
     def release(self, calls: int = 1, *, host: _Host | None = None) -> None:
-        """Release calls that were not made, or whose response is no longer awaited."""
+        """Give back capacity reserved for calls, without counting them as successes or failures."""
         if calls:
             self._vacate(host or self._own, calls)
             self._tokens = min(self._burst, self._tokens + calls)
@@ -167,14 +166,17 @@ class RateLimiter:
         self._vacate(host, 1)
 
     def reserve_types(self) -> dict[str, int]:
-        """Reserve all remaining capacity of the effects that have their own ``concurrency`` limit."""
+        """Reserve all free capacity of the effect types that have their own ``concurrency`` limit.
+
+        Return the number of reserved calls by effect name, such as ``{"send_email": 3}``.
+        """
         reserved, self._free_by_type = self._free_by_type, dict.fromkeys(self._free_by_type, 0)
         return reserved
 
     def reserve_type(self, name: str) -> bool:
-        """Reserve one call for an effect.
+        """Reserve one call under the ``concurrency`` limit of the named effect type.
 
-        Return ``False`` if its ``concurrency`` limit is reached.
+        Return ``False`` if the limit is reached.
         """
         if self._free_by_type.get(name) == 0:
             return False
@@ -187,21 +189,22 @@ class RateLimiter:
             self._free_by_type[name] += slots[name]
 
     async def pace(self) -> None:
-        """Wait until the rate limit allows a lookup or a tombstone request."""
+        """Wait until the provider's rate limit allows one more request, and count that request."""
         if self._rate_per_s is not None:
             self._fill()
             self._tokens -= 1
             await asyncio.sleep(max(0.0, -self._tokens) / self._rate_per_s)
 
     def is_host_blocked(self, effect_id: UUID) -> bool:
-        """Return whether the effect's last attempt went to a host that accepts no call now."""
+        """Return whether the host that this effect last called is busy or paused after failures."""
         host = self._hosts.get(self._host_of.get(effect_id, ""))
         return host is not None and not self._room_at(host)
 
     async def move(self, slot: Slot, name: str) -> bool:
-        """Transfer an attempt's reserved call to another host.
+        """Move a running attempt from its current host's concurrency limit to that of ``name``.
 
-        Return ``False`` if that host accepts no call now.
+        Wait briefly if that host is busy. Return ``False`` if it stays busy or is paused by
+        failures.
         """
         _remember(self._host_of, slot.effect_id, name)
         until_ms = self._now_ms() + slot.wait_max_s * 1000

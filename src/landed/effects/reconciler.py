@@ -64,7 +64,10 @@ _RECHECK_US: Final = 900_000_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnresolvedEffect:
-    """An unresolved effect and its context, read before any call. Times use the database clock."""
+    """An effect whose result is not known yet, with the data needed to decide how to check it.
+
+    The data is read before the provider is called. Times use the database clock.
+    """
 
     effect: EffectView
     contract: Contract
@@ -84,7 +87,10 @@ class UnresolvedEffect:
 
 
 class EvidenceWatcher(ConditionalLoop):
-    """A worker loop that schedules a check of an unknown outcome when a related event arrives."""
+    """A worker loop that watches for webhook events about effects whose result is not known yet.
+
+    It schedules an immediate check of each effect that an event mentions.
+    """
 
     ignores_wakeups = False
 
@@ -95,12 +101,12 @@ class EvidenceWatcher(ConditionalLoop):
         self._evidence = evidence.NewEvidence(recipient, types, now_us=context.app_context.now_us())
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return whether the recipient has an unresolved effect."""
+        """Return a SQL condition that this provider has an effect whose result is not known."""
         del parts
         return exists().where(effects.c.recipient == self._recipient, completion.IS_UNRESOLVED)
 
     async def run_once(self) -> int:
-        """Read the new events, and return the number of effects that they mention."""
+        """Schedule a check of the effects that new webhook events mention. Return their number."""
         self._evidence.skip_before(self._context.app_context.now_us() - _EVIDENCE_AGE_US)
         ids = await self._context.database.query(lambda db: self._evidence.find_effects(db.conn))
         if ids:
@@ -111,9 +117,11 @@ class EvidenceWatcher(ConditionalLoop):
 
 
 class Reconciler(RecipientAgent[ClaimedEffect]):
-    """The worker loop that resolves the unknown outcomes of one recipient's effects.
+    """The worker loop that finds out whether effects with an unknown outcome were executed.
 
-    It serves the queue ``reconcile:<recipient>``.
+    It handles one provider, using webhook events, status lookups and safe retries. If none of them
+    can
+    help, it opens an incident.
     """
 
     queue_of = staticmethod(reconcile_queue)
@@ -132,22 +140,22 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         self._watchers = [EvidenceWatcher(worker_context, recipient, proving)] if proving else []
 
     def extra_loops(self) -> Sequence[Loop]:
-        """Return the loop that watches for events that prove an outcome, if the contract lists any."""
+        """Return the loop that watches for webhook events that confirm effects, if there is one."""
         return self._watchers
 
     async def run_once(self) -> int:
-        """Check for new events, then resolve one batch of effects."""
+        """Read new webhook events, then check one batch of effects whose result is not known."""
         for watcher in self._watchers:
             await watcher.run_once()
         return await super().run_once()
 
     def capacity(self) -> queue.ClaimRequest:
-        """Return how many more unresolved effects may be claimed now."""
+        """Return how many more effects this loop may dequeue within its concurrency limit."""
         free = self.slots - self.held.total()
         return queue.ClaimRequest(limit=free, default_limit=free)
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[ClaimedEffect]:
-        """Read the claimed effects."""
+        """Read the database rows of the effects that this worker has taken from the queue."""
         return await self.database.query(lambda db: self._read(db, claims))
 
     async def work(self, claimed: ClaimedEffect) -> None:
@@ -244,7 +252,10 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
     # --- Lookup
 
     async def _is_resolved_by_lookup(self, unresolved: UnresolvedEffect) -> bool:
-        """Run the lookup and store its result. Return ``True`` if no other method is needed now."""
+        """Ask the provider whether the effect was executed, and store the result.
+
+        Return ``True`` if it was executed, is still in progress, or was certainly not executed.
+        """
         outcome = await self._run_lookup(unresolved)
         if isinstance(outcome, Absent):
             # Whether an absence is final depends on the contract and the time, not on the lookup.
@@ -270,7 +281,10 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
     async def _call(
         self, run: Callable[[EffectView, Contract], Awaitable[A]], unresolved: UnresolvedEffect
     ) -> A | Inconclusive:
-        """Run a lookup or tombstone function within the rate limit and the timeout."""
+        """Call an effect's ``lookup`` or ``tombstone`` function, with a rate limit and timeout.
+
+        Return its result, or ``Inconclusive`` if it raises or times out.
+        """
         await self._rate_limiter.pace()
         try:
             async with asyncio.timeout(unresolved.contract.timeout_s):
@@ -324,7 +338,12 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         )
 
     async def _has_resent(self, claimed: ClaimedEffect, unresolved: UnresolvedEffect) -> bool:
-        """Retry with the same key. Return ``True`` if an attempt was made or was postponed."""
+        """Send an effect with an unknown outcome again, with the same idempotency key.
+
+        If it cannot be sent now, for example because of a rate limit, schedule it for later. Return
+        ``False``
+        only if the attempt was not allowed to start.
+        """
         limiter, effect = self._rate_limiter, unresolved.effect
         if (
             mismatch_of(effect, unresolved.effect_type) is None
@@ -455,9 +474,10 @@ BATCH: Final = 100
 
 
 class AttemptRecovery(ConditionalLoop):
-    """The worker loop that closes attempts that are past their deadline.
+    """The worker loop that finds attempts with no outcome by their deadline, as after a crash.
 
-    Such an attempt may have been executed, so its effect becomes unknown, never due for a retry.
+    The request may have been executed, so the effect is marked as unknown instead of simply
+    retried.
     """
 
     name = "rescue"
@@ -466,11 +486,11 @@ class AttemptRecovery(ConditionalLoop):
         self._worker_context = worker_context
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return whether an attempt is overdue."""
+        """Return a SQL condition that some attempt has passed its deadline without an outcome."""
         return exists().where(attempts.is_overdue(parts.at))
 
     async def run_once(self) -> int:
-        """Close overdue attempts, and return how many were closed."""
+        """Mark attempts that passed their deadline as unknown, and return their number."""
         worker_context = self._worker_context
         overdue = await worker_context.transact(
             lambda db: attempts.overdue(db, limit=BATCH), is_durable=False

@@ -152,7 +152,7 @@ def view_by_key(
 
 
 def is_not_terminal(state: ColumnElement[str]) -> ColumnElement[bool]:
-    """Return a condition that an effect has not ended, written to match the partial index."""
+    """Return a SQL condition for unfinished effects, written so that it uses the partial index."""
     return state.not_in(sql_literals(*(one.value for one in EffectState if one in TERMINAL)))
 
 
@@ -211,9 +211,9 @@ _BY_IDENTITY: Final = Prepared(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrderedEffect:
-    """The version that an ordered effect requests.
+    """The place that a new effect requests in a sequence of effects that must be applied in order.
 
-    If ``version`` is ``None``, the effect gets the next one for its order key.
+    ``domain`` and ``key`` identify the sequence. If ``version`` is ``None``, the effect goes last.
     """
 
     domain: str
@@ -223,14 +223,16 @@ class OrderedEffect:
 
 
 class OrderPosition(NamedTuple):
-    """An effect's version, and whether a newer one was stored before it."""
+    """An effect's version number in its sequence, and whether a higher one was enqueued first."""
 
     version: int
     is_behind_head: bool
 
 
 def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
-    """Lock the order key and return the effect's position, without assigning the version yet.
+    """Lock a sequence of ordered effects, and return the version that a new effect will have.
+
+    The version is not stored until ``record_version`` is called.
 
     Raises:
         OrderConflictError: Another effect has this version.
@@ -267,7 +269,10 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
 def record_version(
     conn: Connection, order: OrderedEffect, version: int, effect_id: UUID, *, is_newest: bool
 ) -> None:
-    """Assign a version to an effect, and record it as its order key's latest if it is the highest."""
+    """Store an effect's version number within its sequence of ordered effects.
+
+    If ``is_newest`` is set, also store it as the sequence's highest version.
+    """
     conn.execute(
         insert(order_versions).values(
             order_domain=order.domain, order_key=order.key, version=version, effect_id=effect_id
@@ -289,12 +294,12 @@ EFFECT = "effect"
 
 
 def effect_queue(recipient: str) -> str:
-    """Return the name of the queue for a recipient's attempts."""
+    """Return the name of the queue of effects to send to a provider, such as ``"effect:stripe"``."""
     return f"effect:{recipient}"
 
 
 def reconcile_queue(recipient: str) -> str:
-    """Return the name of the queue for checks of a recipient's unresolved effects."""
+    """Return the name of a provider's queue of status checks, such as ``"reconcile:stripe"``."""
     return f"reconcile:{recipient}"
 
 
@@ -560,7 +565,7 @@ def _group(order: Ordered | None) -> str | None:
 
 
 def register(db: AppConnection, recipient: str, contract: Contract) -> bytes:
-    """Store a contract unless it is already stored, and return its digest."""
+    """Store a provider's contract (its declared guarantees) if it is new, and return its digest."""
     digest = contract.digest()
     db.conn.execute(
         insert_into(db.conn, contracts)
@@ -576,7 +581,10 @@ def register(db: AppConnection, recipient: str, contract: Contract) -> bytes:
 
 
 def load(conn: Connection, digest: bytes) -> Contract | None:
-    """Return the stored contract with a digest, or ``None``."""
+    """Read a provider's contract (its declared guarantees) by digest.
+
+    Return ``None`` if it is not stored.
+    """
     declaration = conn.execute(
         select(contracts.c.declaration).where(contracts.c.digest == digest)
     ).scalar()
@@ -590,7 +598,10 @@ def load_all(conn: Connection) -> dict[bytes, Contract]:
 
 
 def register_all(db: AppConnection, registry: Registry) -> None:
-    """Store the application's contracts, and load the earlier ones that open effects are bound to."""
+    """Store the contract (the declared guarantees) of each provider, and load all stored contracts.
+
+    Older contracts are needed because an effect keeps the one that it was enqueued with.
+    """
     own = [
         (effect.recipient, effect.contract) for effect in effects_of(registry).effect_types.values()
     ]

@@ -25,11 +25,16 @@ class EffectRegistry:
     """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
 
     def effect_types_of(self, recipient: str) -> list[Effect[Any]]:
-        """Return the effects of one recipient."""
+        """Return the ``@landed.effect`` definitions that write to the named provider."""
         return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
 
     def freeze(self) -> None:
-        """Validate the contracts, and index them by digest."""
+        """Finish registration at startup, and index the providers' contracts by digest.
+
+        Raises:
+            ConfigurationError: A contract lists a webhook event as proof of an effect that does not
+                exist.
+        """
         for recipient, contract in self.recipients.items():
             for event in contract.evidence_events:
                 if (recipient, event.proves) not in self.effect_types:
@@ -48,7 +53,7 @@ def effects_of(registry: Registry) -> EffectRegistry:
 
 
 def add_effect_type(registry: Registry, effect: Effect[Any], warnings: tuple[str, ...]) -> None:
-    """Register an effect, with the warnings about its contract."""
+    """Add an effect definition to the registry, along with any startup warnings about its provider."""
     section, name = effects_of(registry), (effect.recipient, effect.name)
     if name in section.effect_types:
         raise ConfigurationError(f"Effect {'.'.join(name)} is declared twice. Rename one of them.")

@@ -48,7 +48,10 @@ def omit_result(reason: str) -> bytes:
 def classify_status(
     contract: Contract, status: int, headers: Mapping[str, str], body: bytes
 ) -> Send:
-    """Classify an HTTP response to a write."""
+    """Return what an HTTP response means for an effect, such as succeeded, rejected or unknown.
+
+    The provider's contract defines the meaning of each status code.
+    """
     if len(body) > RESULT_BYTES_MAX:
         body = omit_result(f"the response has {len(body)} bytes")
     headers = {name.lower(): value for name, value in headers.items()}
@@ -59,7 +62,10 @@ def classify_status(
 
 
 def classify_response(contract: Contract, response: Any) -> Send | None:
-    """Classify a response object of httpx or requests. Return ``None`` for any other value."""
+    """Return what an httpx or requests response means for an effect, such as succeeded or rejected.
+
+    Return ``None`` if the value is not a response.
+    """
     try:
         status = response.status_code
     except Exception:  # noqa: BLE001  # a return value may be anything
@@ -79,7 +85,10 @@ def classify_response(contract: Contract, response: Any) -> Send | None:
 
 
 def classify_returned(api: Api | None, contract: Contract, returned: Any) -> Send | None:
-    """Classify a function's return value. Return ``None`` if it is not a response."""
+    """Return the outcome shown by a response that an effect function returned, such as succeeded.
+
+    Return ``None`` if the function returned something other than a response.
+    """
     if not isinstance(api, Smtp):
         return classify_response(contract, returned)
     try:
@@ -93,9 +102,11 @@ def classify_returned(api: Api | None, contract: Contract, returned: Any) -> Sen
 
 
 def classify_error(api: Api | None, contract: Contract, error: BaseException) -> Send | None:
-    """Classify an exception and its causes. Return ``None`` if none of them is recognized.
+    """Return what an HTTP, SMTP or SDK exception means for an effect, such as "not sent".
 
-    An unknown outcome anywhere in the chain wins, because a later error does not undo a lost response.
+    The exception's causes are examined too. If any of them means that the outcome is unknown, that
+    is
+    the result. Return ``None`` if none of them is recognized.
     """
     found: Send | None = None
     for one in iter_causes(error):

@@ -109,7 +109,10 @@ class AttemptCompleter:
         self._shutdown_s: float | None = None
 
     def begin_shutdown(self) -> None:
-        """Limit the remaining retries to ``SHUTDOWN_S`` from now."""
+        """Start the shutdown timer.
+
+        Failed writes of outcomes are retried for only three more seconds.
+        """
         if self._shutdown_s is None:
             self._shutdown_s = asyncio.get_running_loop().time()
 
@@ -208,7 +211,9 @@ class Attempts:
         *,
         is_resend: bool = False,
     ) -> AttemptEnd | AttemptNotBegun:
-        """Start an attempt, send it and store its outcome. The caller holds a rate limiter permit.
+        """Run one whole attempt: record its start, call the effect function and store the outcome.
+
+        The caller must have reserved one call with the rate limiter. This method releases it.
 
         Raises:
             StorageError: A transaction failed, or its outcome is unknown (crash-15). Nothing is
@@ -240,7 +245,9 @@ class Attempts:
         started_ms: float,
         is_resend: bool = False,
     ) -> AttemptEnd:
-        """Send a started attempt and store its outcome. This always consumes the caller's permit.
+        """Call the effect function for a started attempt, store the outcome and return the new state.
+
+        This always releases the call that the caller reserved with the rate limiter.
 
         Args:
             begun: The attempt, which this worker has just committed.
@@ -341,7 +348,10 @@ class Attempts:
         *,
         started_ms: float,
     ) -> AttemptOutcome:
-        """Call the effect's function once and return the outcome, which is unknown after any error."""
+        """Call the effect function once and return the outcome.
+
+        A timeout or an escaping error means unknown.
+        """
         passed_s = (self._worker_context.database.monotonic_ms() - started_ms) / 1000
         margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)
         left_s = contract.timeout_s - margin_s - passed_s
@@ -419,7 +429,10 @@ class Attempts:
         return ended
 
     def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:
-        """Record a retry that left the outcome unknown as an inconclusive check."""
+        """Add a retry that left the outcome unknown to the effect's history of status checks.
+
+        It thereby lengthens the delay before the next check, and counts toward opening an incident.
+        """
         fresh = view(db.conn, finished.effect.effect_id)
         assert fresh is not None, "effects are never deleted"
         outcome, delays = finished.outcome, finished.delays
@@ -437,7 +450,10 @@ class Attempts:
 
 
 def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
-    """Return the idempotency key, fence and expiry headers that the contract declares."""
+    """Return the headers to add to an effect's write request.
+
+    They carry its idempotency key, version and deadline, each only if the provider supports it.
+    """
     effect, headers = begun.effect, {}
     if contract.key is not None:
         headers[contract.key.header] = str(effect.idempotency_key)

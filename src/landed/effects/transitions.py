@@ -40,7 +40,7 @@ from landed.effects.models import (
 
 
 class OrderPolicy(StrEnum):
-    """How effects with the same order key are sequenced."""
+    """Whether an effect waits for older ones with the same ``order_by`` value, or replaces them."""
 
     STRICT = "strict"
     """A newer effect waits until the older one is terminal."""
@@ -52,20 +52,26 @@ class OrderPolicy(StrEnum):
 
 
 class FreeVersion(NamedTuple):
-    """A version that no effect with this order key has yet."""
+    """The result of ``classify_version`` when no other effect has the requested version number."""
 
     is_behind_head: bool
     """Whether a higher version exists. The effect is still stored, and the recipient decides."""
 
 
 class SameVersion(NamedTuple):
-    """A version that another effect already has. The new effect must not be stored."""
+    """The result of ``classify_version`` when another effect has the requested version.
+
+    It cannot be reused.
+    """
 
 
 def classify_version(
     version: int, *, head_version: int | None, is_version_taken: bool
 ) -> FreeVersion | SameVersion:
-    """Classify a version relative to the others with its order key."""
+    """Return ``SameVersion`` if a new effect's version is already in use, or else ``FreeVersion``.
+
+    ``FreeVersion`` also tells whether a higher version, ``head_version``, was enqueued first.
+    """
     if is_version_taken:
         return SameVersion()
     return FreeVersion(is_behind_head=head_version is not None and version <= head_version)
@@ -82,9 +88,11 @@ class FenceVerdict(StrEnum):
 def compare_fence(
     version: int, key: str, *, taken_version: int | None, taken_key: str | None
 ) -> FenceVerdict:
-    """Compare a request's version with the highest so far, as a recipient would.
+    """Decide whether a provider that rejects outdated writes should accept a request.
 
-    A newer version, or a retry of the current one, is accepted.
+    Return ``TAKE`` if its version is the highest so far, or repeats the highest with the same
+    idempotency
+    key. Otherwise return ``REJECT``.
     """
     if taken_version is None or version > taken_version:
         return FenceVerdict.TAKE
@@ -133,7 +141,7 @@ class Trigger(Enum):
 
 
 class TransitionKind(Enum):
-    """The kind of an entry in the effect state transition table, ``TABLE``."""
+    """How the effect state machine responds to an event, such as by changing state or rejecting it."""
 
     MOVE = "move"
     STAY = "stay"
@@ -148,7 +156,7 @@ class TransitionKind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Transition:
-    """The entry of the state transition table for one state and trigger.
+    """The result of applying an event to the effect state machine, including the next state.
 
     ``to`` is the current state unless ``kind`` is ``MOVE``.
     """
@@ -217,9 +225,11 @@ TABLE: Final = MappingProxyType(
 
 
 def decide(trigger: Trigger, situation: EffectSituation) -> Transition:
-    """Return the transition for a trigger. The caller writes it with a conditional update.
+    """Look up an effect's next state, given an event such as a successful response.
 
-    While an outcome is unknown, only evidence or an operator's decision leads to a terminal state.
+    Nothing is written. An effect with an unknown outcome finishes only through evidence or an
+    operator's
+    decision.
     """
     column = "terminal" if situation.state in TERMINAL else situation.state.value
     cell = TABLE[trigger].split()[_COLUMNS.index(column)]
@@ -259,7 +269,7 @@ def _holds(condition: str, situation: EffectSituation) -> bool:
 
 
 class LateMove(Enum):
-    """The consequence of an outcome that arrives after its attempt was closed."""
+    """What to do with an outcome that arrives after its attempt has ended, as by a timeout."""
 
     RECORD = "record"
     """Only store the outcome."""
@@ -277,7 +287,10 @@ class LateMove(Enum):
 def late(
     trigger: Trigger, state: EffectState, *, is_newest: bool, is_same_result: bool
 ) -> LateMove:
-    """Return the consequence of an outcome that arrives after its attempt was closed.
+    """Decide what to do with an outcome that arrives after its attempt was marked as ended.
+
+    A success normally confirms the effect, or opens an incident if it contradicts a final state.
+    Any other outcome is only stored.
 
     Args:
         trigger: The trigger that the outcome would have been if it had arrived in time.
@@ -306,10 +319,7 @@ def late(
 
 
 def late_target(step: LateMove, state: EffectState) -> EffectState:
-    """Return an effect's state after an outcome arrived for an attempt that was already closed.
-
-    The effect is either confirmed or unchanged.
-    """
+    """Return ``CONFIRMED`` if a late response confirms the effect, or else its current state."""
     return EffectState.CONFIRMED if step is LateMove.CONFIRM else state
 
 
@@ -375,9 +385,11 @@ def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> b
 
 
 def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
-    """Return the latest time to retry an unknown outcome, or ``None`` if no limit applies.
+    """Return the latest time at which a retry is safe, as the provider still knows the key.
 
-    If the recipient's key retention is unknown, the contract's retry window is used instead.
+    If it is not known how long the provider keeps idempotency keys, ``contract.retry_window_s`` is
+    used.
+    Return ``None`` if no request can have reached the provider yet, or duplicates are tolerated.
     """
     if history.key_known_since_us is None or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         # If duplicates are harmless, the key's retention does not matter.
@@ -393,7 +405,11 @@ def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
 def can_resolve_automatically(
     contract: Contract, effect_type: str, *, is_halted: bool = False
 ) -> bool:
-    """Return whether a retry, a lookup or an event can resolve an unknown outcome."""
+    """Return whether Landed can find out an effect's unknown outcome without an operator.
+
+    That takes a safe or permitted retry, a status lookup, or a webhook event that confirms the
+    effect.
+    """
     may_retry = contract.is_same_key_safe or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED
     return (
         (may_retry and not is_halted)
@@ -435,7 +451,10 @@ def is_unknown_outcome(outcome: AttemptOutcome) -> bool:
 def first_unknown_after(
     history: AttemptHistory, contract: Contract, outcome: AttemptOutcome, attempt_no: int
 ) -> int | None:
-    """Return the earliest attempt that is still unknown after this outcome, or ``None``."""
+    """Return the number of the earliest attempt whose outcome is still unknown after this one.
+
+    Return ``None`` if there is none. A success, for example, also resolves all earlier attempts.
+    """
     if is_unknown_outcome(outcome):
         return (
             attempt_no
@@ -475,7 +494,10 @@ def reason_of(outcome: AttemptOutcome) -> EffectReason | None:
 
 
 def weakest(*certainties: Certainty | None) -> Certainty:
-    """Return the weakest of several certainties, ignoring ``None``."""
+    """Return the least reliable of several certainty levels, ignoring ``None``.
+
+    From most to least reliable, they are ``PROVEN``, ``CONTRACTUAL`` and ``MANUAL``.
+    """
     order = (Certainty.PROVEN, Certainty.CONTRACTUAL, Certainty.MANUAL)
     return max((c for c in certainties if c is not None), key=order.index, default=Certainty.PROVEN)
 
@@ -494,11 +516,12 @@ def final_absence(
     last_send_deadline_us: int | None,
     newer_confirmed_us: int | None,
 ) -> Finality:
-    """Return why a "not found" result is final, or ``Finality.NONE`` if it is not.
+    """Decide whether a provider's "not found" proves that an effect will never be executed.
 
-    Elapsed time alone is never enough. With a fence, an older version cannot be executed once a
-    newer one is confirmed. Otherwise the wait starts at the last attempt's send deadline, the last
-    moment at which a request could have been sent. In both cases, the lookup's lag is added.
+    Return the reason, such as ``Finality.EXPIRY``, or ``Finality.NONE`` if a delayed request could
+    still be executed. The contract must guarantee one of two things: the provider rejects the
+    effect because a newer version has succeeded, or no request is executed later than a set time
+    after the last attempt's deadline. The time that the lookup may lag behind is added to both.
 
     Args:
         contract: The contract that the effect is bound to.

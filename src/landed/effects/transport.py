@@ -102,7 +102,12 @@ class ConnectionPools:
         self._async: dict[asyncio.AbstractEventLoop, httpx.AsyncHTTPTransport] = {}
 
     def get_sync(self, *, reuse: bool) -> httpx.HTTPTransport:
-        """Return a transport. Without ``reuse``, it closes its connection with the response."""
+        """Return a synchronous httpx transport.
+
+        With ``reuse`` it is this process's shared connection pool. Otherwise it is a new transport
+        that
+        closes its connection after the response.
+        """
         if not reuse:
             return httpx.HTTPTransport(verify=trusted(), limits=_NOT_REUSED)
         with self._lock:
@@ -111,7 +116,12 @@ class ConnectionPools:
             return self._sync[os.getpid()]
 
     def get_async(self, *, reuse: bool) -> httpx.AsyncHTTPTransport:
-        """Return a transport for the running event loop. See ``get_sync``."""
+        """Return an async httpx transport.
+
+        With ``reuse`` it is the running event loop's shared connection pool. Otherwise it is a new
+        transport
+        that closes its connection after the response.
+        """
         if not reuse:
             return httpx.AsyncHTTPTransport(verify=trusted(), limits=_NOT_REUSED)
         loop = asyncio.get_running_loop()

@@ -74,7 +74,7 @@ _Batch = Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]
 
 
 class Publisher(QueueRunner[_Batch]):
-    """The worker loop for one queue: ``publish:<destination>`` or ``alert``."""
+    """The worker loop that delivers stored messages to one outbox destination, or delivers alerts."""
 
     def __init__(
         self,
@@ -130,7 +130,10 @@ class Publisher(QueueRunner[_Batch]):
         return wait_s if wait_s > 0 else None
 
     async def load(self, claims: Sequence[task_queue.Claim]) -> Sequence[_Batch]:
-        """Read the claimed messages, and return those that can be sent as one batch."""
+        """Read the messages that this worker has dequeued, and return those that can be sent.
+
+        The result is a list with a single batch, or an empty list.
+        """
         batch = await self.database.transact(lambda db: self._read(db, claims), is_durable=False)
         return [batch] if batch else []
 
@@ -139,7 +142,7 @@ class Publisher(QueueRunner[_Batch]):
         return [claim for claim, _ in item]
 
     async def work(self, claimed: _Batch) -> None:
-        """Send a batch, and store each result."""
+        """Send a batch of messages concurrently, and store whether each was delivered."""
         pending = {asyncio.ensure_future(self._send(claim, row)) for claim, row in claimed}
         try:
             while pending:

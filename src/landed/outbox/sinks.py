@@ -61,9 +61,11 @@ class OutgoingMessage:
     order_seq: int | None = None
 
     def cloudevent(self) -> bytes:
-        """Return the message as a structured CloudEvent, so that its id and type are signed.
+        """Encode the message as a CloudEvents JSON document.
 
-        The ``sequence`` attribute lets a consumer detect gaps.
+        The id and type are in the body, so a signature of the body covers them. The ``sequence``
+        attribute
+        lets a consumer detect gaps.
         """
         envelope: dict[str, Json] = {
             "specversion": "1.0",
@@ -153,7 +155,10 @@ class AsyncSink(Protocol):
 
 
 class CustomSink:
-    """An adapter that validates a sink's results and runs a synchronous sink on its own threads."""
+    """A wrapper around a message destination that the application implements itself (a ``Sink``).
+
+    It validates the results of ``send``, and runs a synchronous ``send`` in a thread pool.
+    """
 
     def __init__(
         self, sink: Sink, *, threads: int, call: Callable[..., Any] = operator.call
@@ -165,7 +170,7 @@ class CustomSink:
 
     @property
     def dedup_window_s(self) -> float | None:
-        """The wrapped sink's deduplication window in seconds, if it has one."""
+        """The seconds for which the destination recognizes a duplicate message, or ``None``."""
         return getattr(self._sink, "dedup_window_s", None)
 
     async def send(self, message: OutgoingMessage) -> SendResult:
@@ -254,7 +259,11 @@ class HttpSink:
         )
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Send one message once."""
+        """POST a message to the endpoint as a webhook, without retrying.
+
+        Return ``Delivered`` for a 2xx response, ``Gone`` for 410, and ``NotDelivered`` for any
+        other status.
+        """
         body = message.cloudevent()
         headers = self._headers(message.message_id, body)
         try:
@@ -317,7 +326,7 @@ class LogSink:
         return Delivered({"log": _LOG.name})
 
     async def close(self) -> None:
-        """Do nothing."""
+        """Do nothing, because a logger has no connections to close."""
         return
 
 

@@ -194,7 +194,7 @@ class Topic:
         self.sink = LogSink()
 
     def declare(self, registry: Registry) -> None:
-        """Add the outbox to the registry."""
+        """Register this outbox as a destination, so that workers deliver its messages."""
         registry.destinations[self.name] = Destination(
             name=self.name,
             sink=_CurrentSink(self),
