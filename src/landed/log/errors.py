@@ -56,10 +56,11 @@ class VersionConflictError(LogRejectedError):
 
 
 class SequenceTakenError(LogRejectedError):
-    """The client already used this sequence number on this aggregate (code 2002).
+    """A write was rejected as a possible duplicate, based on its sequence number (code 2002).
 
-    This does not prove that your write succeeded. Read the event with that sequence number to see
-    which request wrote it. ``highest_seq`` is ``None`` if the node did not report it.
+    Each client numbers its events per aggregate, and the log requires those numbers to increase.
+    This error does not prove that your write succeeded. Read the event with that sequence number to
+    see which request wrote it. ``highest_seq`` is ``None`` if the server did not report it.
     """
 
     retry_action = RetryAction.ASK_OWNER
@@ -81,7 +82,11 @@ class SequenceTakenError(LogRejectedError):
 
 
 class SequenceInFlightError(LogRejectedError):
-    """A write with this or a higher client sequence number is still being committed (code 2013)."""
+    """A write was rejected because it may duplicate one that is still committing (code 2013).
+
+    The pending write is from the same client and has the same or a higher sequence number. It may
+    still fail, so retry later with the same number.
+    """
 
     retry_action = RetryAction.HOLD
     code = 2013
@@ -103,7 +108,7 @@ class SequenceInFlightError(LogRejectedError):
 
 
 class TrimmedError(LogRejectedError):
-    """The requested version was removed by a trim (code 1000).
+    """The requested events were removed from the start of the aggregate's history (code 1000).
 
     Read again from ``first_version``, the oldest version that remains.
     """
@@ -132,8 +137,9 @@ class AggregateClosedError(LogRejectedError):
 class InvalidWriteError(LogRejectedError):
     """The request is invalid. Retrying it unchanged will fail again.
 
-    Codes: 2000 (no events), 2001 (event type 0), 2004, 2900 (sequence jump), 3004 (trim beyond the
-    end), 9001 and 9002 (routing). ``fields`` holds the fields of the error response.
+    Codes: 2000 (no events), 2001 (event type 0), 2004 (events cannot be encoded), 2900 (sequence
+    number far too high), 3004 (trim beyond the current version), 9001 and 9002 (no single shard can
+    serve it). ``fields`` holds the fields of the error response.
     """
 
     def __init__(self, message: str, *, code: int, fields: dict[str, object] | None = None) -> None:
@@ -183,7 +189,10 @@ class NoFeedError(LogRejectedError):
 
 
 class NodeFailedError(LogRejectedError):
-    """The request failed on the node and changed nothing (codes 1002 to 1005, 2009, 2010, ...)."""
+    """The server hit an internal error, such as a failed disk read, and changed nothing.
+
+    The request can be retried. Codes include 1002 to 1005, 2009 and 2010.
+    """
 
     retry_action = RetryAction.HOLD
 
@@ -192,7 +201,7 @@ class NodeFailedError(LogRejectedError):
 
 
 class PoolUnavailableError(NotSentError):
-    """The connection pool rejected the request before connecting to a node."""
+    """The connection pool could not provide a connection, so the request was not sent."""
 
 
 class PoolClosedError(PoolUnavailableError):

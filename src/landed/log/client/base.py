@@ -48,10 +48,10 @@ _UNFILTERED: Final = [*ReadFilters()[1:]]
 
 
 def check_shape(mutation: Mutation) -> None:
-    """Reject a structurally invalid request before sending it.
+    """Raise an error if a write or delete is empty or names an aggregate twice.
 
     Raises:
-        MalformedWriteError: The request has no aggregates, or a part has no events.
+        MalformedWriteError: The request has no aggregates, or lacks events for one of them.
         LocalProtocolError: The request contains the same aggregate twice.
     """
     if isinstance(mutation, Trim):
@@ -193,7 +193,10 @@ LogRequest = Request | ListAggregates
 
 
 class LogInfo(NamedTuple):
-    """The id of an event log and the current position of its change feed."""
+    """The ID of an event log, how often it was restored, and the position of its newest change.
+
+    ``restore_epoch`` is a counter that increases with each restore from a backup.
+    """
 
     log_id: UUID
     restore_epoch: int
@@ -213,13 +216,17 @@ class Log(ABC):
     async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
         """Append events atomically, and return once they are durable and readable.
 
+        The log detects duplicate writes by the sequence number (``client_seq``) of the events.
+
         Raises:
-            VersionConflictError: Catch up, run the command again and use a new client sequence.
-            SequenceTakenError: Read the event with that sequence to see which request wrote it.
-            SequenceInFlightError, OutcomeUnknownError: Catch up and retry with the same sequence.
+            VersionConflictError: Read the newer events, run the command again and use a new
+                sequence number.
+            SequenceTakenError: Read the event with that number to see which request wrote it.
+            SequenceInFlightError, OutcomeUnknownError: Read the newer events and retry with the
+            same sequence number.
             NotSentError, BusyError: Retry the request unchanged.
             AggregateMissingError, AggregateClosedError, InvalidWriteError, NotAllowedError: Do not
-                retry.
+            retry.
         """
         check_shape(write)
         return await self.ask(write, Appended, timeout_s)
@@ -279,7 +286,7 @@ class Log(ABC):
         return await self.ask(wanted, ListedAggregates, None)
 
     async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
-        """Return an aggregate's metadata.
+        """Return an aggregate's version range, whether it is deleted, and who last changed it.
 
         Raises ``AggregateMissingError`` if it was never written.
         """
@@ -300,10 +307,12 @@ class Log(ABC):
         await self.ask(delete, Deleted, timeout_s)
 
     async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
-        """Return one page of changes to all aggregates after a position, in a stable order.
+        """Return one page of the change feed, which lists the changes to all aggregates.
+
+        The page starts after position ``read.after``. The order of the changes is stable.
 
         Raises:
-            NoFeedError: The server does not support the feed extension.
+            NoFeedError: The server does not provide a change feed.
         """
         return await self.ask(read, FeedPage, timeout_s)
 
@@ -313,7 +322,7 @@ class Log(ABC):
 
     @abstractmethod
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        """Return the log's identity and current feed position."""
+        """Return the log's ID, its restore counter and the position of its newest change."""
 
     @abstractmethod
     async def close(self) -> None:
@@ -332,10 +341,11 @@ class Log(ABC):
 
 
 def for_decisions(log: Log) -> Log:
-    """Return a client for running commands, which shares this client's connections.
+    """Return a client that reads only from the cluster's leader, for use by command handlers.
 
-    Reads go only to the leader, so commands never see stale state. Busy errors are not retried,
-    because the command loop counts its own attempts. An in-process log is returned unchanged.
+    A command must decide on current state, and other servers may lag behind. The client shares the
+    connections of ``log``. It does not retry busy errors, because the command loop counts its own
+    attempts. An in-process log is returned unchanged.
     """
     narrow = getattr(log, "for_decisions", None)
     return log if narrow is None else cast("Log", narrow())

@@ -234,16 +234,19 @@ class PoolConnection(asyncio.BufferedProtocol):
             self._break("reset", "the connection was lost")
 
     def abandon(self, exchange: PendingRequest, reason: str) -> None:
-        """Handle a caller that stopped waiting for its response.
+        """Stop using this connection because a caller no longer waits for its response.
 
-        If the response is still pending, the connection accepts no more requests. It closes as soon
-        as no other caller is waiting on it (rule P10).
+        The connection accepts no more requests, and closes as soon as no other caller is waiting on
+        it (rule P10). Nothing happens if the response has already arrived.
         """
         if exchange in self._queue:
             self._retire(reason)
 
     def expire(self, now: float) -> float:
-        """Fail requests that timed out. Return the next deadline in loop time."""
+        """Fail the requests that timed out, and return the earliest deadline of the others.
+
+        Times are on the event loop's clock. The result is infinity if no request is waiting.
+        """
         next_due = math.inf
         is_late = False
         for exchange in self._queue:
@@ -379,7 +382,10 @@ def flush_all(connections: Sequence[PoolConnection]) -> None:
 
 
 class Dialler:
-    """A factory for connections to one log server. See ``PoolConnection`` for the callbacks."""
+    """A factory that opens connections to one log server and performs the handshake.
+
+    See ``PoolConnection`` for the callbacks.
+    """
 
     def __init__(
         self,
@@ -404,12 +410,13 @@ class Dialler:
     async def connect(self) -> PoolConnection:
         """Open a connection with the newest protocol version that both sides support.
 
-        A node disconnects on an unknown version. The version is probed with ``Identify``, so no
-        request is lost (rule P27). It is not cached, because the node may be upgraded.
+        A server disconnects on an unknown version. Each version is therefore tried with the
+        ``Identify`` handshake, so that no real request is lost (rule P27). The result is not
+        cached, because the server may be upgraded.
 
         Raises:
-            IdentityRejectedError: The node rejected the credentials.
-            OSError: The node is unreachable or supports none of the client's versions.
+            IdentityRejectedError: The server rejected the credentials.
+            OSError: The server is unreachable or supports none of the client's versions.
         """
         flaws = []
         for version in CLIENT_VERSIONS:

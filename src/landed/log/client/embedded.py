@@ -29,7 +29,10 @@ class EmbeddedLog(Log):
         self._process = os.getpid()
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:  # noqa: ARG002
-        """Return the log's identity and position. Never blocks, so ``timeout_s`` has no effect."""
+        """Return the log's ID, its restore counter and the position of its newest change.
+
+        This never blocks, so ``timeout_s`` has no effect.
+        """
         self._raise_if_closed()
         identity = self._engine.identity
         return LogInfo(identity.log_id, identity.restore_epoch, self._engine.position)
@@ -78,7 +81,10 @@ class EmbeddedLog(Log):
             timer.cancel()
 
     def _check_owner(self) -> None:
-        """Raise ``ConfigurationError`` in another event loop or process, where a call would hang."""
+        """Raise ``ConfigurationError`` if the log is used from another event loop or after a fork.
+
+        Such a call would otherwise hang.
+        """
         loop = asyncio.get_running_loop()
         if self._loop is None:
             self._loop = loop

@@ -64,7 +64,7 @@ class BreakerState(Enum):
 
 
 class Waiter(Protocol):
-    """A queued request, as seen by ``assign``, which distributes requests among connections."""
+    """The attributes of a queued request that ``assign`` needs to choose a connection for it."""
 
     kind: Sharing
     size: int
@@ -72,7 +72,7 @@ class Waiter(Protocol):
 
 
 class AssignableConnection(Protocol):
-    """A connection, as seen by ``assign``, which distributes requests among connections."""
+    """The attributes of a connection that ``assign`` needs to decide if it can take a request."""
 
     is_open: bool
     """Whether the connection accepts requests."""
@@ -179,7 +179,10 @@ def assign(
 
 
 class _Candidate(Generic[C]):
-    """A usable connection and its load, including the requests assigned so far."""
+    """A connection that could take another request, with a count of its requests and bytes.
+
+    The counts include requests that the current ``assign`` call has planned but not yet sent.
+    """
 
     __slots__ = ("bytes", "connection", "count", "kind")
 
@@ -309,7 +312,11 @@ class Breaker:
         self._open_until: float | None = None
 
     def state(self, now: float) -> BreakerState:
-        """Return the state at loop time ``now``."""
+        """Return whether connection attempts are allowed at time ``now``.
+
+        The result is ``CLOSED`` (allowed), ``OPEN`` (suspended) or ``TRIAL`` (one attempt is
+        allowed).
+        """
         if self._open_until is None:
             return BreakerState.CLOSED
         return BreakerState.OPEN if now < self._open_until else BreakerState.TRIAL
@@ -426,7 +433,11 @@ class Node:
         self._schedule()
 
     def abandon(self, exchange: PendingRequest) -> None:
-        """Handle a request whose caller was cancelled."""
+        """Stop tracking a request whose caller was cancelled.
+
+        A queued request is removed from the queue. If it was already sent, its connection takes no
+        further requests.
+        """
         if exchange in self._waiting:
             self._drop(exchange)
             self._schedule()  # it may have blocked later requests
@@ -434,7 +445,10 @@ class Node:
             exchange.sent_over.abandon(exchange, "cancelled")
 
     def expire(self, now: float) -> float:
-        """Fail timed-out requests and close stale connections. Return the next deadline."""
+        """Fail timed-out requests, and close connections that are too old or idle for too long.
+
+        Return the event loop time at which to call this again, or infinity.
+        """
         next_due = math.inf
         # Computed first, because removing a request shifts the queue.
         covered = set(islice(self._waiting, self._covered))
@@ -640,7 +654,10 @@ class Node:
     # --- Connections ---
 
     def _settled(self, connection: PoolConnection) -> None:
-        """Handle a connection that can accept more requests again."""
+        """Schedule the sending of queued requests, because a connection has room for them.
+
+        If the connection is idle, start its idle timer, or close it if the pool is closing.
+        """
         if self._is_closed and connection.is_open and not connection.pending:
             connection.close("closing")
         elif not connection.pending:

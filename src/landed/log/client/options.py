@@ -171,7 +171,7 @@ class PoolOptions:
 
 
 class Address(NamedTuple):
-    """The normalized address of a node."""
+    """The host and port of a log server, or the path of its Unix socket."""
 
     host: str
     """A name in lower case, an IP address without brackets, or the path of a Unix socket."""

@@ -92,7 +92,7 @@ class AddressBook:
         return (*self._configured, *self._discovered)
 
     def redirected(self, to: Address) -> None:
-        """Record a redirect to a new leader."""
+        """Record that a server named ``to`` as the leader, and send later requests there first."""
         if to not in self.known:
             if len(self._discovered) == DISCOVERED_MAX:
                 self._discovered.pop(0)
@@ -151,7 +151,7 @@ class LeaderSearch:
         return address
 
     def redirected(self, to: Address) -> None:
-        """Record that the last node redirected to this address."""
+        """Try ``to`` next, because the last server named it as the leader."""
         self._named = to
         self._book.redirected(to)
 
@@ -162,7 +162,7 @@ E = TypeVar("E", bound=LandedError)
 
 
 class RequestPolicy(NamedTuple):
-    """Read consistency and retry settings for a call."""
+    """Settings for a request: which servers may serve reads, and how often to retry busy errors."""
 
     consistency: Consistency
     busy_retries: int
@@ -225,7 +225,7 @@ class Cluster:
     # --- Calls ---
 
     def begin(self, policy: RequestPolicy, timeout_s: float | None) -> PoolCall:
-        """Start a call and return its state.
+        """Return a ``PoolCall`` that tracks the deadline and attempts of one new request.
 
         Raises:
             PoolClosedError: The pool is closed.
@@ -297,7 +297,7 @@ class Cluster:
                 call.served_by = node.name
 
     def node(self, address: Address) -> Node:
-        """Return the node for an address, creating it on first use."""
+        """Return the ``Node`` that holds the connections to a server, creating it on first use."""
         node = self._nodes.get(address)
         if node is None:
             assert self._loop is not None
@@ -373,7 +373,7 @@ class Cluster:
             )
 
     def _watch(self, at: float) -> None:
-        """Ensure that the shared timer calls ``_expire`` no later than loop time ``at``."""
+        """Set the pool's timer so that timeouts are checked no later than event loop time ``at``."""
         if at < self._timer_at and self._loop is not None:
             if self._timer is not None:
                 self._timer.cancel()
@@ -449,9 +449,10 @@ async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> 
 async def _try_nodes(
     cluster: Cluster, search: LeaderSearch, ended: RequestEnd, request: Mutation, call: PoolCall
 ) -> MutationResponse | None:
-    """Handle the first server's result, and try the other servers if it did not accept the request.
+    """Send a write, trim or delete to one server after another until the leader accepts it.
 
-    Return ``None`` if no node accepted the request.
+    ``ended`` is the result from the first server, which was already tried. Return the success
+    response, or ``None`` if no server accepted the request.
 
     See rule P18 in docs/rules.
     """
@@ -479,7 +480,10 @@ async def _try_nodes(
 def _redirected(
     cluster: Cluster, search: LeaderSearch, address: Address, error: NotLeaderError
 ) -> bool:
-    """Follow a redirect. Return ``False`` if it has no valid leader address."""
+    """Update the search for the leader after a server responded that it is not the leader.
+
+    Return ``True`` if the response named a valid leader address, which is then tried next.
+    """
     leader = _reachable(cluster, error.leader_address)
     cluster.on_event("pool.redirected", {"from": str(address), "to": str(leader)})
     if leader is None:
@@ -492,9 +496,10 @@ def _redirected(
 async def _retry_while_busy(
     cluster: Cluster, address: Address, ended: RequestEnd, request: Mutation, call: PoolCall
 ) -> MutationResponse | LandedError:
-    """Return one node's response or error, retrying while the node is busy.
+    """Resend a request with backoff while the server is busy. Return its response or error.
 
-    Another node would only redirect to this one (rule P21).
+    ``ended`` is the result of the first attempt. Other servers are not tried, because they would
+    only redirect to this one (rule P21).
     """
     wait_s = BUSY_FIRST_S
     retries = call.policy.busy_retries
@@ -599,7 +604,10 @@ async def send_read(
 async def _try_read_nodes(
     cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float
 ) -> ReadResponse | LandedError:
-    """Try each permitted node. Return the first response, or the last error."""
+    """Send a read to each server that the consistency setting allows, until one serves it.
+
+    Return the successful response, or the last error.
+    """
     search = LeaderSearch(cluster.book, cluster.book.leader)
     address: Address | None = search.first
     last: LandedError | None = None
@@ -638,10 +646,11 @@ async def _send_read(
     *,
     wait_s: float,
 ) -> RequestEnd:
-    """Send a read to one node.
+    """Send a read request to one server and return the result.
 
-    A node without extensions may disconnect instead of returning an error. Two consecutive
-    disconnects count as "not understood" if the node has never handled an extension request.
+    A third-party server may disconnect when it gets a Landed-only request, such as a feed read. If
+    it does so twice in a row and has never served such a request, the result is a ``NotUnderstood``
+    response.
     """
     ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
     if operation_of(request) not in EXTENSIONS:
@@ -724,7 +733,7 @@ class Pool(Log):
         return response
 
     def read_all(self, read: Read) -> AsyncIterator[Batch]:
-        """Iterate over all matching batches. See ``Log.read_all``.
+        """Iterate over an aggregate's matching event batches, fetching pages as needed.
 
         Pages can be large, so each has exclusive use of a connection while it is fetched.
         """
@@ -737,7 +746,7 @@ class Pool(Log):
         return page
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        """Return the log's identity and current feed position.
+        """Return the log's ID, its restore counter and the position of its newest change.
 
         Raises:
             NoFeedError: The server does not support Landed's protocol extensions.

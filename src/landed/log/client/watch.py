@@ -42,7 +42,10 @@ class Reader:
         self._entries: list[FeedEntry] | None = None
 
     def add(self, entry: FeedEntry) -> None:
-        """Buffer an entry and wake the watcher."""
+        """Buffer a change, and wake the ``Log.watch`` iterator that is waiting for it.
+
+        If the buffer overflows, it is discarded and the iterator reads the log directly.
+        """
         if self._entries is not None:
             self._entries.append(entry)
             if len(self._entries) > ENTRIES_MAX:
@@ -50,7 +53,10 @@ class Reader:
         self.arrived.set()
 
     def miss(self) -> None:
-        """Record that feed entries may have been missed, and wake the watcher."""
+        """Discard the buffer and wake the iterator, which must then read the log directly.
+
+        This is called when changes may have been missed, for example after a reconnect.
+        """
         self._entries = None
         self.arrived.set()
 
@@ -82,7 +88,7 @@ class FeedFollower:
 
     @contextmanager
     def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
-        """Subscribe to new entries for these aggregates for the duration of the block."""
+        """Yield a buffer that receives the changes to these aggregates while the block runs."""
         reader = Reader()
         self._count += 1
         for key in keys:
@@ -173,7 +179,7 @@ class Watch:
         self._last_success_at = self._now()
 
     async def batches(self, follower: FeedFollower) -> AsyncIterator[Batch]:
-        """Yield every batch after version ``after``, indefinitely."""
+        """Yield each new batch of the aggregate's events in order, waiting for more indefinitely."""
         with follower.reading({self._key}) as reader:
             while True:
                 entries = reader.take()
@@ -196,9 +202,10 @@ class Watch:
                 reader.miss()
 
     async def _new_batches(self, entries: list[FeedEntry] | None) -> AsyncIterator[Batch]:
-        """Yield the new event batches in the feed entries.
+        """Yield the event batches that follow the last one yielded.
 
-        If a version is missing, read it from the log.
+        They are taken from the change feed ``entries``. If ``entries`` is ``None`` or skips a
+        version, they are read from the log instead.
         """
         for entry in entries or ():
             if (
@@ -218,9 +225,10 @@ class Watch:
         self._last_success_at = self._now()
 
     async def _history_continues(self) -> bool:
-        """Return whether the last yielded batch is still in the log.
+        """Return whether the last batch of events that was yielded is still in the log.
 
-        If it is, a deletion reported by the feed happened before that batch was written.
+        This is checked when the change feed reports that the aggregate was deleted. If the batch is
+        still there, the deletion is older than the batch and can be ignored.
         """
         if self._last is None:
             return False

@@ -41,14 +41,14 @@ class ReadFilters(NamedTuple):
 
 
 class Read(NamedTuple):
-    """Request for one page of an aggregate's batches, in version order."""
+    """Request for one page of an aggregate's events, grouped by write, in version order."""
 
     key: AggregateKey
     filters: ReadFilters = ReadFilters()
 
 
 class GetDetails(NamedTuple):
-    """Request for an aggregate's metadata."""
+    """Request for an aggregate's version range, deletion status and last writer."""
 
     key: AggregateKey
 
@@ -65,7 +65,7 @@ class FeedRead(NamedTuple):
 
 
 def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
-    """Return whether a batch matches the batch filters, ignoring the version range."""
+    """Return whether a batch of events passes the client, user and server time filters."""
     if filters.include_client is not None and batch.client_id != filters.include_client:
         return False
     if filters.exclude_client is not None and batch.client_id == filters.exclude_client:
@@ -78,12 +78,15 @@ def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
 
 
 def has_event_conditions(filters: ReadFilters) -> bool:
-    """Return whether any filter applies to individual events."""
+    """Return whether the read filters single events by type, time or sequence number.
+
+    The other filters keep or drop all the events of a write together.
+    """
     return bool(filters.include_types) or any(bound is not None for bound in filters[9:])
 
 
 def selects_event(filters: ReadFilters, event: Event) -> bool:
-    """Return whether an event matches the event filters.
+    """Return whether an event passes the type, time and sequence number filters.
 
     See rule R6 in docs/rules.
     """
@@ -138,10 +141,10 @@ ANY: Final = None
 
 
 class Part(NamedTuple):
-    """The part of a write that targets one aggregate. It is stored as one batch.
+    """The events that a write appends to one aggregate, and the conditions for appending them.
 
-    A part with an expected version, no events and both flags false is a guard. It appends nothing,
-    but the whole write is rejected if the aggregate has a different version.
+    A part with an expected version, no events and both flags false only checks the version. It
+    appends nothing, but the whole write is rejected if the aggregate has a different version.
     """
 
     key: AggregateKey
@@ -163,7 +166,7 @@ class Part(NamedTuple):
 
 
 class Write(NamedTuple):
-    """An atomic write request. Either all parts are appended or none.
+    """A request to append events to one or more aggregates atomically.
 
     See rule M1 in docs/rules.
     """
@@ -195,9 +198,10 @@ PlainEvent = tuple[int, int, EventId | bytes | None, int, int, int, bytes, bytes
 
 
 class PlainWrite(Struct, frozen=True, gc=False):
-    """A compact form of the most common write: one event, deduplicated by client sequence number.
+    """A lightweight form of ``Write`` for the most common case: one event for one aggregate.
 
-    It is equivalent to ``as_write()``, which takes longer to build than to validate.
+    The event's sequence number is always checked for duplicates. The server uses this form because
+    building a full ``Write`` takes longer than validating it.
     """
 
     packed_key: bytes
@@ -235,7 +239,7 @@ class Trim(NamedTuple):
 
 
 class DeletePart(NamedTuple):
-    """The part of a delete that targets one aggregate."""
+    """One aggregate to delete, with its expected version and whether it may be recreated."""
 
     key: AggregateKey
     expected_version: U64 | None

@@ -78,7 +78,7 @@ class Event(NamedTuple):
 
 
 class Batch(NamedTuple):
-    """The events that one write appended to one aggregate, as read back."""
+    """The events that one write appended to one aggregate. They share one version number."""
 
     version: int
     """Starts at 1 and has no gaps within one generation of the aggregate."""
@@ -90,7 +90,7 @@ class Batch(NamedTuple):
 
 
 class FeedKind(IntEnum):
-    """The type of change in a feed entry."""
+    """The type of a change to an aggregate: it was deleted, written to or trimmed."""
 
     DELETED = 0
     WRITTEN = 1
@@ -191,7 +191,11 @@ class Appended(NamedTuple):
 
 @_distinct_type
 class Trimmed(NamedTuple):
-    """Response to a trim that was applied, now or earlier."""
+    """Response to a request to remove an aggregate's oldest versions.
+
+    It confirms that they are no longer readable, whether this request or an earlier one removed
+    them.
+    """
 
 
 @_distinct_type
@@ -201,7 +205,7 @@ class Deleted(NamedTuple):
 
 @_distinct_type
 class Page(NamedTuple):
-    """One page of the batches that match a read, in ascending version order."""
+    """One page of an aggregate's events, grouped by write, in ascending version order."""
 
     batches: tuple[Batch, ...]
     next_version: int | None
@@ -213,7 +217,10 @@ class Page(NamedTuple):
 
 @_distinct_type
 class Details(NamedTuple):
-    """An aggregate's metadata, without its events. Also available for deleted aggregates."""
+    """An aggregate's version range, deletion status and last writer, without its events.
+
+    It is also available for deleted aggregates.
+    """
 
     first_version: int
     """The first readable version; 0 if deleted."""
@@ -229,7 +236,7 @@ class Details(NamedTuple):
 
 @_distinct_type
 class FeedPage(NamedTuple):
-    """One page of feed entries after the requested position, in feed order."""
+    """One page of the change feed, which lists the changes to all aggregates in a stable order."""
 
     entries: tuple[FeedEntry, ...]
     next_after: int
@@ -255,7 +262,7 @@ class NoEvents(NamedTuple):
 
 @_distinct_type
 class ReservedType(NamedTuple):
-    """Rejection of an event with the reserved major type 0."""
+    """Rejection of a write because an event has ``type_major`` 0, which is reserved."""
 
     key: AggregateKey | None
     client_seq: int | None
@@ -263,9 +270,10 @@ class ReservedType(NamedTuple):
 
 @_distinct_type
 class SequenceTaken(NamedTuple):
-    """Rejection of a write whose client sequence number is not above the highest one committed.
+    """Rejection of a possible duplicate write, detected by its sequence number.
 
-    The earlier write may be a different request. See rule I12 in docs/rules.
+    The client has already committed this or a higher number to the aggregate. That earlier write
+    may have been a different request. See rule I12 in docs/rules.
     """
 
     key: AggregateKey | None
@@ -275,9 +283,10 @@ class SequenceTaken(NamedTuple):
 
 @_distinct_type
 class SequenceInFlight(NamedTuple):
-    """Rejection of a write while the same or a higher client sequence number is being committed.
+    """Rejection of a write that may duplicate one that is still being committed.
 
-    See rule I9 in docs/rules.
+    The pending write is from the same client and has the same or a higher sequence number. See rule
+    I9 in docs/rules.
     """
 
     key: AggregateKey | None
@@ -297,9 +306,9 @@ class TooLarge(NamedTuple):
 
 @_distinct_type
 class SequenceJump(NamedTuple):
-    """Rejection of a client sequence that is implausibly far above the highest one.
+    """Rejection of a write whose sequence number is far above the client's previous one.
 
-    Accepting it would make all sequences in between unusable.
+    A client's numbers must increase, so accepting it would make all numbers in between unusable.
     """
 
     key: AggregateKey | None
@@ -334,7 +343,7 @@ class AggregateClosed(NamedTuple):
 
 @_distinct_type
 class BelowFirstVersion(NamedTuple):
-    """Rejection of a read that starts at a trimmed version."""
+    """Rejection of a read that starts before the aggregate's oldest remaining version."""
 
     requested: int | None
     first_version: int | None
@@ -342,7 +351,7 @@ class BelowFirstVersion(NamedTuple):
 
 @_distinct_type
 class TrimBeyondEnd(NamedTuple):
-    """Rejection of a trim beyond the aggregate's current version."""
+    """Rejection of a request to remove old versions that would also remove the current one."""
 
     requested: int | None
     version: int | None

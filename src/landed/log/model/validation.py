@@ -37,23 +37,27 @@ from landed.log.model.types import (
 
 
 class KnownState(Protocol):
-    """The state that requests are validated against, including changes not yet committed.
+    """The lookups that validation needs: aggregate versions and each client's sequence numbers.
 
-    See rule W9 in docs/rules.
+    The results include changes that were accepted but are not yet committed. See rule W9 in
+    docs/rules.
     """
 
     def head(self, key: AggregateKey) -> Head:
         """Return the aggregate's version and status, or ``NEVER`` if it was never written."""
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
-        """Return the client's highest committed sequence for the aggregate, or 0."""
+        """Return the highest sequence number that the client committed to the aggregate, or 0."""
 
     def in_flight(self, key: AggregateKey, client_id: ClientId) -> int | None:
-        """Return the client's highest accepted sequence that is not yet durable, or ``None``."""
+        """Return the highest sequence number of the client's uncommitted writes to the aggregate.
+
+        Return ``None`` if there are no such writes.
+        """
 
 
 class AggregateChange(NamedTuple):
-    """The effect of an accepted request on one aggregate."""
+    """An aggregate's new version and status after an accepted write, trim or delete."""
 
     key: AggregateKey
     head: Head
@@ -68,15 +72,17 @@ AdmittedChanges = tuple[AggregateChange, ...]
 def validate_write(
     write: Write, state: KnownState, *, now_ms: int, seq_jump_max: int
 ) -> AdmittedChanges | Rejection:
-    """Validate a write and return its changes, or the rejection of the first invalid part.
+    """Check a write, and return the new state of each aggregate or the first rejection.
 
-    All parts are validated before any is appended. See rules M1 and M3 in docs/rules.
+    Nothing is stored. If the write is invalid for one aggregate, all of it is rejected. See rules
+    M1 and M3 in docs/rules.
 
     Args:
         write: One or more parts, each for a different aggregate.
         state: The accepted state of every aggregate and client in the write.
         now_ms: The server timestamp, in milliseconds since the Unix epoch.
-        seq_jump_max: Maximum distance above the highest sequence, or 0 for no limit.
+        seq_jump_max: How far a sequence number may exceed the client's highest so far, or 0 for no
+            limit.
     """
     rejection = _check_form(write)
     if rejection is not None:
@@ -118,19 +124,19 @@ def check_version_and_sequence(
     in_flight: int | None,
     seq_jump_max: int,
 ) -> Rejection | None:
-    """Check a part's expected version and client sequence. Return a rejection or ``None``.
+    """Check a write to one aggregate for a version conflict or a duplicate sequence number.
 
-    The arguments are plain integers so that single-event writes can call this directly. See rules
-    W5 and W6 in docs/rules.
+    Return the rejection, or ``None`` if the write is valid. The arguments are plain integers so
+    that single-event writes can call this directly. See rules W5 and W6 in docs/rules.
 
     Args:
         key: The aggregate, reported in the rejection.
         expected_version: The version the writer expects, or ``None`` for any.
         version: The current version, or the version at deletion.
-        lowest: The part's lowest client sequence.
-        highest: The part's highest client sequence.
-        taken: The writer's highest durable sequence (0 if none). ``None`` skips the check.
-        in_flight: The writer's highest accepted sequence that is not yet durable, if any.
+        lowest: The lowest ``client_seq`` of the new events.
+        highest: The highest ``client_seq`` of the new events.
+        taken: The writer's highest committed number (0 if none). ``None`` skips the check.
+        in_flight: The writer's highest number that is accepted but not committed, if any.
         seq_jump_max: See ``validate_write``.
     """
     # Check the version first. A writer with a stale view must get a conflict, because handling a
@@ -154,10 +160,10 @@ def check_version_and_sequence(
 def validate_delete(
     delete: Delete, state: KnownState, *, now_ms: int
 ) -> AdmittedChanges | Rejection:
-    """Validate an atomic delete and return its changes or a rejection.
+    """Check a delete request, and return the new state of each aggregate or a rejection.
 
-    A missing aggregate takes precedence over a version conflict in any part. See rule D2 in
-    docs/rules.
+    If one aggregate is missing and another has a version conflict, the missing one is reported. See
+    rule D2 in docs/rules.
     """
     for part in delete.parts:
         if state.head(part.key).lifecycle is not Lifecycle.LIVE:
@@ -183,9 +189,9 @@ def validate_delete(
 
 
 def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
-    """Validate a trim and return its change or a rejection.
+    """Check a request to remove old versions. Return the aggregate's new state or a rejection.
 
-    See rules T1 and T3 in docs/rules.
+    The result is empty if those versions were already removed. See rules T1 and T3 in docs/rules.
     """
     head = state.head(trim.key)
     if head.lifecycle is not Lifecycle.LIVE:
@@ -207,9 +213,10 @@ def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChan
 def _with_others(
     rejection: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
 ) -> Rejection:
-    """Extend a version conflict with those of the request's other aggregates.
+    """Add the version conflicts of the request's other aggregates to a conflict rejection.
 
-    The client can then catch up on all of them before it retries. See rule M10 in docs/rules.
+    The client can then reload all of them before it retries. Other rejections are returned
+    unchanged. See rule M10 in docs/rules.
     """
     if not isinstance(rejection, VersionConflict) or len(parts) == 1:
         return rejection
@@ -222,7 +229,7 @@ def _with_others(
 
 
 def _check_form(write: Write) -> Rejection | None:
-    """Run the checks that do not depend on stored state.
+    """Return a rejection if a write lacks events or uses the reserved event type 0.
 
     See rule W2 in docs/rules.
     """
@@ -254,7 +261,7 @@ def _check_existence(part: Part, head: Head) -> Rejection | None:
 
 
 def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
-    """Return the lowest and highest client sequence of the events.
+    """Return the lowest and highest ``client_seq`` of the events, or ``(0, 0)`` if there are none.
 
     See rule I6 in docs/rules.
     """
@@ -286,10 +293,11 @@ _ID_BYTES: Final = 16
 
 
 def shard_of(key: AggregateKey, limits: Limits) -> int:
-    """Return the key's 0-based shard, which is its routing ID modulo the shard count.
+    """Return the number of the shard that stores an aggregate, starting at 0.
 
-    The ID is not hashed, so clients can co-locate aggregates by choosing their IDs. See rule G2 in
-    docs/rules.
+    ``limits.routing_rule`` selects one of the key's three UUIDs, which is taken modulo the shard
+    count. It is not hashed, so clients can co-locate aggregates by choosing their IDs. See rule G2
+    in docs/rules.
     """
     start = _ID_BYTES * ROUTING_RULES.index(limits.routing_rule)
     return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards
@@ -329,9 +337,10 @@ _GUARD_TYPE: Final = UUID("6c616e64-6564-4000-8000-000000000065")
 
 
 def build_epoch_guard(org: UUID, log_id: UUID, restore_epoch: int) -> Part:
-    """Build an extra write part that makes the write fail if the log was replaced or restored.
+    """Return an extra ``Part`` that makes a write fail if the log was replaced or restored.
 
-    It must be the last part of the write.
+    ``restore_epoch`` is the log's count of restores from a backup, as the client last saw it. The
+    part has no events and must come last in the write.
     """
     key = AggregateKey(org, _GUARD_TYPE, _guard_id(log_id, restore_epoch))
     return Part(key, (), 0, False, False)

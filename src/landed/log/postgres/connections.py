@@ -51,7 +51,7 @@ pooler may give the session to another client.
 
 @contextmanager
 def transaction(connection: psycopg.Connection[Any]) -> Iterator[None]:
-    """Run a block in a transaction with Landed's settings.
+    """Run a block in a transaction with JIT off, a fixed search path and an idle timeout.
 
     The isolation level is always READ COMMITTED, so that statements after a lock wait see the
     previous holder's commit.
@@ -96,7 +96,7 @@ class FailureKind(Enum):
 
 
 class Failure(NamedTuple):
-    """The classification and description of an error."""
+    """A classified database error: whether it is safe to retry, its cause and how to fix it."""
 
     kind: FailureKind
     reason: str
@@ -163,7 +163,11 @@ _IDLE: Final = frozenset({"25P03", "57P05"})
 
 
 def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
-    """Return the classification of an error that occurred in ``phase``."""
+    """Classify a database error as not sent, transient, permanent or of unknown outcome.
+
+    ``phase`` is how far the transaction had got. For example, a lost connection is safe to retry
+    before COMMIT was sent, but leaves the outcome unknown after that.
+    """
     state = getattr(error, "sqlstate", None)
     if state is not None and not _may_have_committed(error, state, phase):
         listed = BY_STATE.get(state) or BY_CLASS.get(state[:2])
@@ -190,7 +194,10 @@ def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
 def storage_error(
     error: BaseException, phase: TransactionPhase, *, doing: str = ""
 ) -> StorageError:
-    """Convert a driver error to a one-line ``StorageError`` with ``is_outcome_known`` set."""
+    """Convert a psycopg error to a ``StorageError`` with a one-line message.
+
+    Its ``is_outcome_known`` is ``False`` if the transaction may have committed.
+    """
     why = classify_error(error, phase)
     text = str(error).strip().partition("\n")[0]
     message = ": ".join(filter(None, (doing, why.reason, text)))
@@ -229,7 +236,7 @@ VERSION_MIN: Final = 14
 
 
 class ServerSettings(NamedTuple):
-    """The server settings that apply to the current session."""
+    """A PostgreSQL server's version, read-only status and durability settings."""
 
     version: int
     """The major version."""
@@ -267,7 +274,7 @@ def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connecti
 
 
 def query_settings(connection: psycopg.Connection[Any]) -> ServerSettings:
-    """Query and return the server's settings.
+    """Return the server's version, read-only status and durability settings.
 
     Raises:
         StorageError: The query failed.
@@ -482,7 +489,7 @@ class Connections(OwnedByProcess):
 
 
 class _Call:
-    """A handle for aborting one call that is blocked on its socket."""
+    """A handle that lets another thread abort a database call by shutting down its socket."""
 
     __slots__ = ("_connection", "_lock", "is_aborted")
 

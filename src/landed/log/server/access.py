@@ -112,7 +112,7 @@ class Caller(NamedTuple):
 
     @property
     def identified(self) -> Identified:
-        """The response that the server sends to this caller's ``Identify`` handshake."""
+        """The successful handshake response for this caller, with its client ID and access level."""
         level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
         return Identified(self.client_id, level)
 
@@ -145,14 +145,17 @@ class Access:
         return not all(proof.startswith(_HASHED) for proof in self._callers)
 
     def is_current(self, caller: Caller) -> bool:
-        """Return whether the caller is still listed with the same permissions."""
+        """Return whether the access file, as last loaded, still gives the caller the same rights."""
         known = self._callers.get(caller.proof)
         if known is not None and caller.has_proven_id:
             known = known._replace(client_id=caller.client_id, has_proven_id=True)
         return known == caller
 
     def by_certificate(self, certificate: Mapping[str, Any] | None) -> Caller | None:
-        """Return the caller for a verified certificate from ``getpeercert()``, or ``None``."""
+        """Return the caller whose name appears in a TLS client certificate, or ``None``.
+
+        ``certificate`` is the verified result of ``getpeercert()``.
+        """
         for name in _names_in(certificate or {}):
             caller = self._callers.get(name)
             if caller is not None and not name.startswith(_HASHED):
@@ -195,7 +198,7 @@ def now_ms() -> int:
 
 
 def hashed(key: bytes) -> str:
-    """Return a key's hash as it appears in the callers file."""
+    """Return a key's SHA-256 hash in the form that the callers file uses, ``sha256:<hex>``."""
     return _HASHED + sha256(key).hexdigest()
 
 

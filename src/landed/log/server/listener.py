@@ -63,7 +63,7 @@ class Server:
 
     @property
     def counters(self) -> Counters:
-        """The counters since startup."""
+        """The totals of connections, requests and bytes since the server started."""
         return self._shared.counters
 
     @property
@@ -78,7 +78,7 @@ class Server:
 
     @property
     def log_position(self) -> int:
-        """The position of the newest entry in the log's change feed."""
+        """The position of the newest change in the log, counted across all aggregates."""
         return self._shared.engine.position
 
     @property

@@ -45,9 +45,10 @@ from landed.log.storage.listing import list_page
 
 
 def _identified(identify: Identify) -> Identified | Failure:
-    """Respond to the ``Identify`` handshake on a server without access control.
+    """Return the response to a client's handshake on a server without access control.
 
-    An RSA signature in the request is still verified.
+    If the client sent an RSA signature, it is still verified. The response then holds the client ID
+    derived from the public key, or is an error.
     """
     if None in (identify.public_key, identify.nonce, identify.signature):
         return Identified()
@@ -102,14 +103,14 @@ TURN_S: Final = 0.005
 
 
 class PipelinedRequest(Struct, eq=False):
-    """A request and its response, once available."""
+    """A request in a connection's response queue, with its response once that is available."""
 
     pipeline: RequestPipeline
     received: Received | ReceivedPlain
     response: WireResponse | Failure | None = None
 
     def done(self, response: WireResponse | Failure) -> None:
-        """Set the response.
+        """Store the response, and have it sent once all earlier requests have theirs.
 
         Only the first call has an effect, because a long poll can be ended early.
         """
@@ -216,7 +217,10 @@ class RequestPipeline:
         return self.undecoded > 0 or self._held is not None
 
     def know(self, caller: Caller) -> None:
-        """Record the authenticated caller, and lift the request size limit for unauthenticated clients."""
+        """Record who the client authenticated as, and allow it to send full-size requests.
+
+        Until a client has authenticated, its requests are limited to 16 KiB.
+        """
         self.caller = caller
         if self._shared.shares is not None:
             self.share = self._shared.shares.of(caller)
@@ -229,7 +233,7 @@ class RequestPipeline:
         self._wire.receive(data)
 
     def advance(self) -> int:
-        """Start every request that can start now. Return the number of requests decoded."""
+        """Decode and start as many buffered requests as possible. Return the number decoded."""
         taken = 0
         if self.watcher is not None:
             if self.undecoded:
@@ -314,7 +318,10 @@ class RequestPipeline:
         return exchange
 
     def on_unknown_outcome(self) -> None:
-        """Notify the server if a request's unknown outcome has stopped the storage engine."""
+        """Notify the server if the storage engine has stopped.
+
+        This is called when a request ends with an unknown outcome, such as after a failed commit.
+        """
         if self._shared.engine.is_stopped:
             self._shared.on_engine_stopped()
 
@@ -340,12 +347,15 @@ class RequestPipeline:
         self._cut_feed()
 
     def detach(self) -> None:
-        """Continue executing requests, but discard their responses."""
+        """Discard all further responses, because the client has disconnected.
+
+        Writes, trims and deletes that were fully received are still executed.
+        """
         self.is_detached = True
         self._cut_feed()
 
     def discard(self) -> None:
-        """Discard undecoded input and end the subscription, if any."""
+        """Discard input that is not yet decoded, and end the client's change subscription, if any."""
         if self.watcher is not None:
             self._shared.watches.end(self.watcher)
             self.watcher = None
@@ -356,9 +366,11 @@ class RequestPipeline:
             self._shared.admission.dropped(undecoded)
 
     def _authorize(self, access: Access, received: Received) -> Identified | Failure | None:
-        """Authenticate or authorize a request. Return its response, or ``None`` to execute it.
+        """Check a client's credentials and its permission to make a request.
 
-        An unauthenticated client gets an error response and is then disconnected.
+        Return ``None`` if the request may be executed. Otherwise, return the response to send,
+        which is a rejection or the result of the handshake. An unauthenticated client gets an error
+        response and is then disconnected.
         """
         request = received.request
         if isinstance(request, Identify):
@@ -402,7 +414,7 @@ class RequestPipeline:
         dispatch(request, shared.engine, done)
 
     def _watch(self, exchange: PipelinedRequest, wanted: WatchChanges) -> None:
-        """Acknowledge a watch request and subscribe to changes."""
+        """Subscribe the client to change notifications, or reject its request to watch."""
         latency_ms = wanted.latency_ms or 0
         owner = self.address if self.caller is None else self.caller.proof
         if wanted.shard:
@@ -422,11 +434,11 @@ class RequestPipeline:
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
     ) -> Callable[[WireResponse | Failure], None]:
-        """Return a completion callback that charges a request's duration to the caller's time budget.
+        """Return a callback that completes a request and records how long it took.
 
-        Only the time beyond the estimate ``owed_s`` is added.
-
-        The cost of a read cannot be estimated from the size of the request or the response.
+        The time counts toward throttling the caller. ``owed_s`` is the estimate that was already
+        counted, so only the excess is added. The time is measured because the cost of a read cannot
+        be estimated from the size of the request or the response.
         """
         if self.caller is None:
             return exchange.done

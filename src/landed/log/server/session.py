@@ -36,9 +36,10 @@ _HANDSHAKE_S: Final = 0.001
 
 
 class Handshakes:
-    """A TLS listener that creates a session for each completed handshake.
+    """A TLS listener that limits how many handshakes can be in progress at once.
 
-    When the per-address or total limit is reached, the oldest pending handshake is cancelled.
+    When the per-address or total limit is reached, the oldest pending handshake is cancelled. Each
+    completed handshake gets a ``Session``.
     """
 
     def __init__(
@@ -145,7 +146,10 @@ async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket
 
 
 def network_of(address: Any) -> str:
-    """Return the key for per-address limits: an IPv4 address or an IPv6 /64 network."""
+    """Return the name under which a client counts toward per-address limits.
+
+    This is its IPv4 address, its IPv6 /64 network, or ``"unix"`` if it has no IP address.
+    """
     try:
         host = ipaddress.ip_address(address[0])
     except (IndexError, TypeError, ValueError):  # a Unix socket, or already disconnected
@@ -180,7 +184,7 @@ _OPEN: Final = SessionPhase.OPEN  # enum member lookup is slow
 
 
 class Session(asyncio.BufferedProtocol):
-    """The asyncio protocol for one client connection."""
+    """The server's handler for one client socket, with its flow control and timeouts."""
 
     def __init__(self, shared: Shared) -> None:
         self._shared = shared
@@ -264,9 +268,9 @@ class Session(asyncio.BufferedProtocol):
         self._schedule_flush()
 
     def connection_lost(self, _error: Exception | None) -> None:
-        """Detach from the socket. Fully received requests are still executed.
+        """Discard further responses after the socket has closed.
 
-        See rule W20 in docs/rules.
+        Writes that were fully received are still executed. See rule W20 in docs/rules.
         """
         self._transport = None
         if self._phase is SessionPhase.GONE:
@@ -427,9 +431,10 @@ class Session(asyncio.BufferedProtocol):
             self._transport.pause_reading()
 
     def _charge(self) -> None:
-        """Charge the started requests to the caller's time budget.
+        """Deduct the estimated processing time of the started requests from the caller's budget.
 
-        If they were expensive, let other connections run first.
+        The budget keeps one caller from monopolizing the server. If the requests were expensive,
+        other connections run first.
         """
         line = self._pipeline
         cost_s, line.owed_s = line.owed_s, 0.0
@@ -445,7 +450,10 @@ class Session(asyncio.BufferedProtocol):
                 self._schedule_flush()  # a closing session is not throttled
 
     def _rest(self) -> None:
-        """Pause reading until the caller's time budget allows more requests."""
+        """Stop reading from a client that has used more than its share of the server's time.
+
+        ``resume`` is called when it may continue.
+        """
         share, transport = self._pipeline.share, self._transport
         if self._is_resting or share is None or transport is None:
             return
@@ -456,7 +464,7 @@ class Session(asyncio.BufferedProtocol):
         share.wait(self)
 
     def resume(self) -> None:
-        """Resume a throttled connection."""
+        """Start processing requests again after a pause for using too much server time."""
         self._is_resting = False
         if self._phase is not _OPEN or self._is_choked:
             return  # processing resumes when that state ends

@@ -56,11 +56,11 @@ class PausedReader(Protocol):
     """A connection whose reading can be paused while the server's memory limit is exceeded."""
 
     def make_room(self) -> None:
-        """Resume reading."""
+        """Resume reading from the socket, because the server has memory for more requests."""
 
 
 class Admission:
-    """A limit on the bytes of incomplete and running requests across all connections.
+    """A limit on the memory used by incomplete and running requests across all connections.
 
     Above the limit, reading pauses until completed requests free memory. If no request is running,
     one connection at a time may finish reading its request. Memory is thus bounded by the limit
@@ -96,13 +96,13 @@ class Admission:
         self._running += size
 
     def finished(self, size: int) -> None:
-        """Release the bytes of completed requests, and resume paused readers if possible."""
+        """Subtract completed requests from the memory in use, and resume paused connections."""
         self._running -= size
         self.held -= size
         self._wake()
 
     def dropped(self, size: int) -> None:
-        """Release bytes that were discarded without being decoded."""
+        """Subtract discarded input from the memory in use, and resume paused connections."""
         self.held -= size
         self._wake()
 
@@ -174,7 +174,10 @@ class _Contention:
         self._changed_at = _NEVER
 
     def has_others(self, share: Share, now: float) -> bool:
-        """Record activity for one time budget, and return whether another budget was recently active."""
+        """Record that a caller or organization is active, and return whether it has competition.
+
+        It has competition if the server switched between it and another within the last second.
+        """
         if share is not self._last:
             self._changed_at = _NEVER if self._last is None else now
             self._last = share
@@ -182,7 +185,7 @@ class _Contention:
 
 
 class Shares:
-    """The server time budgets of all callers and organizations."""
+    """The budgets of processing time that keep any caller or organization from starving others."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -190,7 +193,10 @@ class Shares:
         self._shares: dict[object, Share] = {}
 
     def of(self, caller: Caller) -> Share:
-        """Return the caller's time budget, which is nested in the budget of its organization."""
+        """Return the caller's budget of processing time, creating it on first use.
+
+        Time charged to it is also charged to the caller's organization.
+        """
         share = self._shares.get(caller.proof)
         if share is None:
             key = caller.organisation or caller.name
@@ -205,13 +211,15 @@ class Shares:
 
 
 class Share:
-    """The budget of server time for one caller or organization, and the connections that share it.
+    """A budget of processing time that keeps one caller or organization from starving others.
+
+    After its connections have used some of the server's time, they are paused for about as long.
 
     Args:
         loop: The event loop.
-        rivals: The contention detector. Without access control it is ``None``, and each
-            connection has its own share that is always throttled.
-        above: The parent share, which is charged too.
+        rivals: Detects competing callers, so that a lone caller is not throttled. Without access
+            control it is ``None``, and each connection has its own budget that is always enforced.
+        above: The organization's budget, which is charged too.
     """
 
     __slots__ = ("_above", "_free_at", "_loop", "_rivals", "_timer", "_waiting", "connections")
@@ -231,25 +239,28 @@ class Share:
         self.connections: dict[Throttled, None] = {}
 
     def join(self, connection: Throttled) -> None:
-        """Add a connection to this time budget and to the organization's budget."""
+        """Count a connection as belonging to this caller and to its organization."""
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
     def leave(self, connection: Throttled) -> None:
-        """Remove a connection from this time budget and from the organization's budget."""
+        """Stop counting a connection as belonging to this caller and to its organization."""
         self.connections.pop(connection, None)
         if self._above is not None:
             self._above.leave(connection)
 
     def charge(self, cost_s: float) -> None:
-        """Deduct seconds of server time from this budget and from the organization's budget."""
+        """Record ``cost_s`` seconds of processing time, which delays the caller's next requests.
+
+        The time is also charged to the caller's organization.
+        """
         self._free_at = max(self._free_at, self._loop.time()) + cost_s
         if self._above is not None:
             self._above.charge(cost_s)
 
     def must_wait(self) -> bool:
-        """Return whether a new request must wait because the time budget is used up."""
+        """Return whether a new request must wait because the caller has used too much server time."""
         return bool(self._waiting) or self._waits_s() > AHEAD_S
 
     def wait(self, connection: Throttled) -> None:
@@ -339,7 +350,7 @@ class Watcher:
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, entry: _Entry) -> None:
-        """Record a feed entry if it matches the subscription's filters."""
+        """Queue a notification of a change to an aggregate, if it matches the client's filters."""
         key, version, wanted = entry.key, entry.version, self.wanted
         if (
             entry.position <= self._after
@@ -398,9 +409,9 @@ class Watcher:
 
 
 class _Owner:
-    """The subscriptions of one caller or IP address.
+    """The change subscriptions of one caller or IP address, and their undelivered changes.
 
-    The time spent notifying them is charged to that caller's time budget.
+    Delivery counts toward that caller's share of the server's processing time.
     """
 
     def __init__(self, name: str, share: Share) -> None:
@@ -416,14 +427,17 @@ class _Owner:
             self.finish()
 
     def deliver(self) -> None:
-        """Deliver the queued changes now, or as soon as the caller's time budget allows."""
+        """Pass the queued changes to the subscriptions now, or later if the caller is throttled."""
         if self._share.must_wait():
             self._share.wait(self)
         else:
             self.resume()
 
     def resume(self) -> None:
-        """Deliver some of the queued changes, and charge the time to the caller's budget."""
+        """Pass queued changes to the subscriptions for about 5 ms, and schedule the rest for later.
+
+        The estimated time counts toward throttling the caller.
+        """
         cost_s = 0.0
         notified: set[Watcher] = set()
         while self._backlog and cost_s < SLICE_S:
@@ -477,11 +491,12 @@ class Watches:
         owner_name: str,
         share: Share | None,
     ) -> Watcher:
-        """Start a subscription at the current end of the change feed.
+        """Create and return a subscription to the changes that are made from now on.
 
         Args:
             owner_name: The caller, or the client's address if callers are not authenticated.
-            share: The caller's share. With ``None``, the watches of one address get a common share.
+            share: The caller's budget of processing time. With ``None``, the subscriptions of one
+                address get a common budget.
         """
         watcher = Watcher(wanted, self._engine.position, self._loop, on_ready)
         owner = self._owners.get(owner_name)
@@ -638,13 +653,13 @@ class Shared:
         """The smaller receive buffer used while ``admission.is_full``."""
 
     def joined(self, session: Served) -> None:
-        """Register a new session."""
+        """Register a new client connection."""
         if not self.sessions:
             self.on_first()
         self.sessions[session] = self.silent[session] = None
 
     def left(self, session: Served) -> None:
-        """Unregister a session that is closed and has no unfinished requests."""
+        """Unregister a client connection that is closed and has no unfinished requests."""
         self.sessions.pop(session, None)
         self.silent.pop(session, None)
         if not self.sessions:
