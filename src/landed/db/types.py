@@ -88,9 +88,10 @@ class Payload(TypeDecorator[StoredPayload]):
 
 
 class PayloadText(TypeDecorator[str]):
-    """A string column that may quote a payload, such as an error, and is encrypted like one.
+    """A string column that is encrypted if the application has an encryption key.
 
-    A value that cannot be decrypted is read as a placeholder.
+    It is for values that may quote a payload, such as error messages. A value that cannot be
+    decrypted is read as a placeholder.
     """
 
     impl = Text
@@ -173,7 +174,10 @@ $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
-    """Create the function that PostgreSQL's triggers call before the tables are created."""
+    """Arrange for the PostgreSQL function that triggers use to reject changes to be created.
+
+    It is created before the tables of ``metadata``.
+    """
     _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 
@@ -299,12 +303,12 @@ def blob(name: str, *, nullable: bool = False) -> Column[object]:
 
 
 def payload(name: str) -> Column[object]:
-    """Return a nullable ``Payload`` column."""
+    """Return a nullable bytes column that is encrypted if the application has an encryption key."""
     return Column(name, PAYLOAD, nullable=True)
 
 
 def payload_text(name: str, *, nullable: bool = False) -> Column[object]:
-    """Return a ``PayloadText`` column."""
+    """Return a string column that is encrypted if the application has an encryption key."""
     return Column(name, PAYLOAD_TEXT, nullable=nullable)
 
 
