@@ -53,7 +53,10 @@ def redacted(address: str) -> str:
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """Return the message with credentials masked wherever it quotes one of the strings in ``words``."""
+    """Return the message with the credentials masked in any of the given URLs that it contains.
+
+    Each of ``words`` may be a URL, a connection string, or an option such as ``--log=URL``.
+    """
     for word in words:
         for address in (word, word.partition("=")[2]):
             if address and (shown := redacted(address)) != address:

@@ -17,7 +17,10 @@ import msgspec
 
 
 class Outcome(Enum):
-    """The outcome of a failed request. ``UNKNOWN`` must never be treated as a rejection."""
+    """Whether a failed request was not sent, was rejected, or may have been applied.
+
+    ``UNKNOWN`` must never be treated as a rejection.
+    """
 
     NOT_SENT = "not_sent"
     """The request was not sent, and any earlier attempt of the same call was rejected."""
@@ -95,8 +98,9 @@ class NotSentError(LandedError):
 class OutcomeUnknownError(LandedError):
     """The request was sent, but no reliable response arrived. It may or may not have been applied.
 
-    Catch up and retry with the same client sequence. ``reason`` is one of ``timeout``, ``eof``,
-    ``reset``, ``protocol``, ``closing``, ``cancelled`` or ``server``.
+    Read the aggregate's new events, then retry with the same sequence number, so that the log can
+    detect a duplicate. ``reason`` is one of ``timeout``, ``eof``, ``reset``, ``protocol``,
+    ``closing``, ``cancelled`` or ``server``.
     """
 
     outcome = Outcome.UNKNOWN

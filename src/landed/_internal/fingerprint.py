@@ -34,7 +34,10 @@ Json = None | bool | int | float | str | Sequence["Json"] | Mapping[str, "Json"]
 
 
 class Fingerprint(NamedTuple):
-    """A digest and the name of its scheme. Only digests of the same scheme are comparable."""
+    """A hash of a payload, and the name of the method that computed it, such as ``jcs-1``.
+
+    Only hashes from the same method are comparable.
+    """
 
     form: str
     digest: bytes
@@ -89,12 +92,12 @@ def canonical_json(value: Json) -> bytes:
 
 
 def fingerprint_json(value: Json) -> Fingerprint:
-    """Fingerprint a JSON value by its canonical form."""
+    """Return a SHA-256 hash of a JSON value that does not depend on key order or formatting."""
     return fingerprint_canonical(canonical_json(value))
 
 
 def fingerprint_canonical(data: bytes) -> Fingerprint:
-    """Fingerprint a JSON value that was written by ``canonical_json``."""
+    """Return the SHA-256 fingerprint of JSON bytes that ``canonical_json`` has already encoded."""
     return Fingerprint(JCS, hashlib.sha256(data).digest())
 
 

@@ -114,7 +114,10 @@ class PayloadKeys:
         return bytes.fromhex(name) in self._ciphers
 
     def protect(self, payload: StoredPayload) -> bytes:
-        """Return the stored form of a payload, encrypted if there is a key."""
+        """Encrypt a payload for storage with the newest key. Without keys, it stays unencrypted.
+
+        A payload that could not be decrypted is returned as its original ciphertext.
+        """
         if isinstance(payload, UnreadablePayload):
             return payload.stored
         if self.newest is None:
@@ -149,7 +152,7 @@ class PayloadKeys:
             )
 
     def protect_text(self, text: str) -> str:
-        """Return the stored form of a string, encrypted if there is a key."""
+        """Encrypt a string for storage with the newest key. Without keys, return it unchanged."""
         if isinstance(text, UnreadableText):
             return text.stored
         if self.newest is None or not text:
@@ -216,7 +219,10 @@ def get_encryption_keys() -> PayloadKeys:
 
 
 def set_encryption_keys(keys: Sequence[str] | None) -> None:
-    """Set this process's keys. ``None`` keeps them, or loads them from the environment.
+    """Set the keys that this process uses to encrypt and decrypt stored payloads.
+
+    With ``None``, keys that are already set are retained. If there are none, they are read from
+    ``LANDED_ENCRYPTION_KEYS``.
 
     Raises:
         ConfigurationError: A key is malformed, or different keys are already set.

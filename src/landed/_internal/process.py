@@ -23,7 +23,10 @@ from landed._internal.errors import ConfigurationError
 
 
 class OwnedByProcess:
-    """Base class for objects with open files, sockets or threads. Call ``own`` after opening."""
+    """A base class for objects whose files, sockets or threads a forked child must not use.
+
+    Call ``own`` after opening them, to record which process they belong to.
+    """
 
     __slots__ = ("__weakref__", "_process")
 

@@ -31,9 +31,10 @@ class SourceDelays:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecipientDelays:
-    """The delays of the API that receives an effect, used to compute retention periods.
+    """The delays of an external API that Landed calls, such as how long it remembers a key.
 
-    Values are in seconds, and ``None`` means unknown.
+    They determine how long the records of those calls must be retained. Values are in seconds, and
+    ``None`` means unknown.
     """
 
     series_s: float | None
@@ -45,9 +46,10 @@ class RecipientDelays:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstallationDelays:
-    """The application's own delays, used to compute retention periods.
+    """The application's own delays, such as how late an operator may still replay an event.
 
-    Values are in seconds, and ``None`` means unknown.
+    They determine how long records must be retained to detect duplicates. Values are in seconds,
+    and ``None`` means unknown.
     """
 
     backlog_s: float | None = DAY_S
@@ -104,7 +106,11 @@ class RetentionPeriod(NamedTuple):
 
 
 def receipt_retention(source: SourceDelays, installation: InstallationDelays) -> RetentionPeriod:
-    """Return how long a source's completed receipts must be retained to detect duplicates."""
+    """Return how long the records of handled events must be retained to detect redeliveries.
+
+    This is the longest time after which the source or an operator can send an event again, or the
+    audit or legal period if that is longer, plus a safety margin.
+    """
     return _longest(_receipt_paths(source, installation), installation)
 
 
@@ -113,9 +119,10 @@ def effect_retention(
     sources: Iterable[SourceDelays],
     installation: InstallationDelays,
 ) -> RetentionPeriod:
-    """Return how long the record of a completed effect must be retained to prevent a duplicate.
+    """Return how long the record of a completed external call must be retained.
 
-    This depends on its recipient and on the events that can enqueue it.
+    The record prevents the call from being made twice. The period depends on the API that was
+    called, and on how late the events that trigger the call can be redelivered.
     """
     control = _max(recipient.key_retention_s, recipient.control_retention_s)
     paths = [

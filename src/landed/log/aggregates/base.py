@@ -147,7 +147,11 @@ class EventMethod(NamedTuple):
 
 
 class ClassEvent:
-    """An event method, with the class through which it was accessed, as in ``Card.redeemed``."""
+    """The descriptor that ``@event`` puts in place of a method.
+
+    Calling it on an aggregate applies and records the event. Accessed on a class, as in
+    ``Card.redeemed``, it identifies both the event and that class.
+    """
 
     def __init__(self, method: EventMethod, kind: type[Aggregate]) -> None:
         functools.update_wrapper(self, method.function)
@@ -158,7 +162,7 @@ class ClassEvent:
         return ClassEvent(self.method, owner) if instance is None else MethodType(self, instance)
 
     def __call__(self, instance: Aggregate, /, *args: Any, **kwargs: Any) -> None:
-        """Apply the event to an instance and record it."""
+        """Run the event method on an aggregate, and queue the event for writing to the log."""
         instance._record_event(self.method, args, kwargs)
 
 
@@ -296,7 +300,7 @@ class Aggregate:
 
     @classmethod
     def check(cls) -> None:
-        """Validate the class definition.
+        """Check that the event arguments can be stored and all attributes have initial values.
 
         Raises:
             ConfigurationError: An event argument has no annotation or cannot be stored as JSON, or
@@ -372,7 +376,10 @@ class Aggregate:
 
 
 def find_event_method(attribute: object) -> EventMethod | None:
-    """Return the declaration of an ``@event`` method, or None for any other object."""
+    """Return the stored name, function and ``upcast`` option of a method decorated with ``@event``.
+
+    Return None for any other object.
+    """
     if callable(attribute):  # possibly below another decorator
         attribute = inspect.unwrap(attribute, stop=lambda one: isinstance(one, ClassEvent))
     return attribute.method if isinstance(attribute, ClassEvent) else None
@@ -404,7 +411,10 @@ def encode_arguments(arguments: msgspec.Struct) -> bytes:
 
 
 def decode_arguments(cls: type[Aggregate], name: str, data: bytes) -> msgspec.Struct:
-    """Decode an event's stored arguments, after converting them with its ``upcast`` function.
+    """Decode an event's stored JSON arguments into the types that its method expects.
+
+    If the event has an ``upcast`` function, which converts arguments stored in an older format, it
+    runs first.
 
     Raises:
         UndecodableEventError: The class has no such event, or the arguments do not fit its method.
@@ -466,13 +476,15 @@ def fold(state: Aggregate, stored: bytes) -> None:
 
 
 def replay_decision(before: A, decided: A) -> A:
-    """Apply the events that a function recorded to the original state, to verify that they replay.
+    """Check that replaying a request's new events reproduces the state that its handler left.
+
+    ``before`` is the aggregate before the handler ran, and ``decided`` is the handler's copy of it.
 
     Returns:
-        The new state, which shares no object with the function's copy.
+        The replayed state, which shares no object with the handler's copy.
 
     Raises:
-        ConfigurationError: The result differs from the state that the function left.
+        ConfigurationError: The two states differ.
     """
     replayed = before
     if decided._pending_events:
@@ -491,7 +503,7 @@ def replay_decision(before: A, decided: A) -> A:
 
 
 def check_arguments(kind: type[Aggregate], name: str, data: bytes) -> None:
-    """Validate an event that a client created.
+    """Check that the name and arguments of an event sent by a client match an ``@event`` method.
 
     Raises:
         Rejected: The class has no such event, or the event takes other arguments.
@@ -514,7 +526,8 @@ def attributes_of(state: Aggregate) -> dict[str, Any]:
 def copy_of(state: A, *, is_for_decision: bool) -> A:
     """Return a deep copy of an aggregate.
 
-    The copy is read-only unless ``is_for_decision`` is true.
+    Calling an event method on the copy raises an error, unless ``is_for_decision`` is true, as it
+    is for the copy that a request handler receives.
     """
     copied = object.__new__(type(state))
     vars(copied).update(

@@ -88,11 +88,11 @@ class Names:
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
 
     def owns(self, key: AggregateKey) -> bool:
-        """Return True if the key belongs to this application."""
+        """Return True if an aggregate key belongs to this application. Several can share a log."""
         return key.org == self.org
 
     def purge_cursor(self) -> AggregateKey:
-        """Return the key of the record that tracks the progress of purging responses."""
+        """Return the log key of the record that stores where the last response purge stopped."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "purged responses"))
 
     def kinds(self) -> AggregateKey:
@@ -108,9 +108,10 @@ class Names:
 
 
 def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
-    """Return the part of a write that links a stored response to an aggregate that it did not change.
+    """Build the part of a write that records that a request used an aggregate without changing it.
 
-    The link lets the response be found when the aggregate is erased.
+    The request's stored response may contain the aggregate's data. This entry lets Landed find and
+    erase that response when the aggregate is erased.
     """
     return Part(mentions, (event_of(record, b""),), None, True, False)
 
@@ -142,7 +143,11 @@ def read_record(event: Event) -> KeyRecord:
 def event_of(
     record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE, event_ms: int = 0
 ) -> Event:
-    """Build an event whose event id is the id of the given record, which links the two."""
+    """Build an event with the payload ``value``, using the id of ``record`` as its event id.
+
+    ``record`` is usually a request's idempotency record, so the id shows which request wrote the
+    event.
+    """
     return Event.new(
         type_major, value, client_seq=0, event_id=EventId(record.id), event_ms=event_ms
     )
@@ -209,7 +214,10 @@ TIMEOUT_S: Final = 5.0
 
 
 class ResponsePurger:
-    """Erases an application's old responses, resuming from a stored feed position."""
+    """A cleanup task that erases old responses, which were stored for retried requests.
+
+    It saves its position in the log, so each run continues where the last one stopped.
+    """
 
     def __init__(self, names: Names, log: Log) -> None:
         self._names = names
@@ -329,8 +337,9 @@ async def find_aggregate(log: Log, application: str, name: str) -> StoredAggrega
 
 
 async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -> None:
-    """Erase an aggregate and retire its id, so that a stale replica cannot recreate it.
+    """Delete an aggregate's events and snapshots, and the stored responses that involve it.
 
+    The id cannot be used again, so a replica with a stale cache cannot recreate the aggregate.
     Responses are erased before events, so an interrupted erasure can be repeated.
 
     Raises:

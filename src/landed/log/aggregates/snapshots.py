@@ -46,10 +46,10 @@ _CACHES: Final = frozenset(
 
 
 def compute_code_digest(cls: type) -> str | None:
-    """Hash a class and everything that it refers to, in any of the application's modules.
+    """Return a hash of a class's code, and of the application code and constants that it refers to.
 
-    Returns:
-        The digest, or None if the class refers to too many objects to inspect.
+    A snapshot is used only if this hash has not changed since it was saved. Return None if the
+    class refers to too many objects to inspect.
     """
     digest = sha256()
     seen: dict[int, tuple[int, Any]] = {}
@@ -189,7 +189,7 @@ class EventIdentity(NamedTuple):
 
     @classmethod
     def of(cls, event: Event) -> EventIdentity:
-        """Return the identity of an event."""
+        """Return an event's id and timestamp, which together identify it."""
         return cls(event.event_id, event.event_ms)
 
 
@@ -197,7 +197,10 @@ _DECODE: Final = msgspec.json.Decoder(tuple[str, EventIdentity, dict[str, Any]])
 
 
 class Snapshots:
-    """The snapshots of one application, stored in its log."""
+    """A store for saved copies of aggregate states, which avoid replaying a long history on load.
+
+    The copies are stored in the application's log.
+    """
 
     every = 1_000
     """Versions between two snapshots."""

@@ -79,7 +79,7 @@ _PERMANENT: Final = frozenset({StepResult.MISSING, StepResult.WRITE_REJECTED})
 
 
 class Decision(NamedTuple):
-    """The result of running a function on its aggregates."""
+    """A request handler's response, and whether to store it and the handler's events."""
 
     response: bytes
     """The encoded response, returned to the caller and to every retry."""
@@ -226,7 +226,7 @@ class AggregateStore:
             self._locks.release(held_locks)
 
     async def remember_kind(self, kind: type[Aggregate]) -> None:
-        """Record that the log contains aggregates of this class."""
+        """Store the name of an aggregate class in the log, so that a later rename can be detected."""
         await self._kinds.remember(kind)
 
     async def purge_responses(self, before_ms: int) -> int:
@@ -234,10 +234,10 @@ class AggregateStore:
         return await ResponsePurger(self._names, self._log).erase(before_ms)
 
     async def decide_once(self, request: Request, decide: Decide) -> Outcome:
-        """Run ``decide`` and commit its result once per idempotency key.
+        """Run the request handler ``decide``, and commit its events and its response together.
 
-        ``decide`` runs again after a version conflict. A retry of the request gets the stored
-        response.
+        This commit happens at most once per idempotency key. A retry of the request gets the stored
+        response. ``decide`` runs again after a version conflict.
 
         Raises:
             Rejected: The key was used for a different request, or an aggregate is named twice. Also
@@ -447,7 +447,8 @@ class AggregateStore:
     async def _read_after(self, aggregate_key: AggregateKey, start: _Loaded) -> list[Batch] | None:
         """Return the event batches written after a cached state.
 
-        Return None if the last event of that state is no longer in the log.
+        Return None if the log no longer has that state's last event, for example after a restore
+        from a backup. The caller must then discard the cached state.
         """
         if start.last_event is None:
             return await self._batches(aggregate_key, 1)
@@ -602,9 +603,10 @@ class ApplicationLog:
             await self.close()
 
     async def run(self, work: Work[T]) -> T:
-        """Run ``work`` with the store and return its result.
+        """Call the async function ``work`` with the ``AggregateStore``, and return its result.
 
-        Cancelling the caller does not cancel the work.
+        It runs on the event loop that owns the log's connection. Cancelling the caller does not
+        cancel it.
 
         Raises:
             LandedError: The log cannot be opened.
@@ -622,11 +624,11 @@ class ApplicationLog:
         return await asyncio.shield(running)
 
     async def run_on_log(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
-        """Run ``work`` with the log and return its result."""
+        """Call the async function ``work`` with the open ``Log``, and return its result."""
         return await self.run(lambda store: work(store.log))
 
     def run_sync(self, work: Work[T]) -> T:
-        """Run ``work`` with the store from synchronous code and return its result."""
+        """Call the async function ``work`` with the ``AggregateStore``, and wait for its result."""
         return self._submit(work).result()
 
     async def close(self) -> None:

@@ -79,7 +79,7 @@ class SentEvent(msgspec.Struct):
 
 
 class QueuedNumber(msgspec.Struct):
-    """The identifiers of a queued event, without its payload."""
+    """The sequence number and id of an event in a browser's queue, and whether it was ever sent."""
 
     seq: _Sequence
     id: UUID
@@ -87,7 +87,7 @@ class QueuedNumber(msgspec.Struct):
 
 
 class FromBrowser(msgspec.Struct):
-    """The fields that identify the user, the device and the aggregate in every request."""
+    """The base class for a browser's request bodies. It names the user, device and aggregate."""
 
     user: str
     device: UUID
@@ -95,7 +95,7 @@ class FromBrowser(msgspec.Struct):
 
 
 class SentEvents(FromBrowser):
-    """A request to append events in order."""
+    """The body of a request in which a browser uploads its queued events for one aggregate."""
 
     tried: _Number
     """The highest sequence that the browser previously sent for this name."""
@@ -103,7 +103,11 @@ class SentEvents(FromBrowser):
 
 
 class QueuedNumbers(FromBrowser):
-    """A recovery request from a browser whose storage was restored or copied."""
+    """A request body that lists the sequence numbers and ids of a browser's queued events.
+
+    A browser sends it when its storage turns out to be a copy or a restored backup. The server
+    responds with the events that it already has, and those that need new numbers.
+    """
 
     highest: _Number
     """The highest sequence that the log reported."""
@@ -124,7 +128,7 @@ class _File(NamedTuple):
 
 
 def serve_file(request: Request, name: str) -> Response:
-    """Return one of the client's files, or 304 if the browser's cached copy is current."""
+    """Respond with a JavaScript file of the browser client, or with 304 if it has not changed."""
     file = _files().get(name)
     if file is None:
         return PlainTextResponse("File not found.", 404)
@@ -174,7 +178,7 @@ T = TypeVar("T", bound=FromBrowser)
 
 
 class EventRejection(NamedTuple):
-    """The first rejected event of a request, and the reason."""
+    """The sequence number of the first uploaded event that the server rejected, and the reason."""
 
     seq: int
     code: str
@@ -182,7 +186,11 @@ class EventRejection(NamedTuple):
 
 
 class ResolvedName(NamedTuple):
-    """The aggregate that a name sent by a browser refers to, for the signed-in user."""
+    """The aggregate that a browser's request refers to: its log key, class and id.
+
+    A browser sends only a name. The application's ``key`` function maps that name to an aggregate
+    for the signed-in user.
+    """
 
     key: AggregateKey
     kind: type[Aggregate] | None
@@ -354,7 +362,10 @@ class Gateway:
         return owners.get(seq) == entry.event_id
 
     async def _recover(self, caller: Any, body: QueuedNumbers) -> Response:
-        """Return the repairs that a browser must make to a queue that was restored or copied."""
+        """Respond with the queued events that the log already has, and those that need new numbers.
+
+        A browser requests this when its storage turns out to be a copy or a restored backup.
+        """
         named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
             raise Rejected("not_allowed", f"This user may not access {body.name!r}.", status=404)
@@ -435,9 +446,9 @@ class Gateway:
         )
 
     def _client_id(self, caller: Any, device: UUID) -> ClientId:
-        """Return the client id of a browser.
+        """Return the id under which a browser's events are written to the log.
 
-        It includes the user, so other users cannot write under it.
+        It is derived from the user and the device, so other users cannot write under it.
         """
         return ClientId(self._id("browser", f"{_identity(caller)}\n{device}"))
 

@@ -36,7 +36,7 @@ READERS_MAX: Final = 256
 
 
 class RunOnLog(Protocol):
-    """A callable that runs a function on the application's log."""
+    """A callable that passes the application's open event log to an async function and awaits it."""
 
     async def __call__(self, work: Callable[[Log], Coroutine[Any, Any, T]], /) -> T:
         """Run ``work`` with the log and return its result."""
@@ -84,7 +84,10 @@ class Follower(FeedFollower):
 
     @contextmanager
     def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
-        """Yield a reader that receives future changes to these aggregates."""
+        """Subscribe to future changes to these aggregates, and yield the reader that collects them.
+
+        The subscription ends with the ``with`` block.
+        """
         if self._task is None:
             self._loop = asyncio.get_running_loop()
             _end_before_stopping(self)
@@ -149,7 +152,7 @@ class ClientPosition(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> ClientPosition | None:
-        """Parse the encoded form. Return None if it is invalid."""
+        """Parse a position such as ``17-1766260800000-1``. Return None if it is invalid."""
         return cls(*map(int, text.split("-"))) if _POSITION.fullmatch(text) else None
 
 
@@ -219,9 +222,9 @@ class _StreamState:
         self._keys = {name: key for name, key, _ in wanted if key is not None}
 
     async def encode_changes(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
-        """Yield the server-sent events for new change feed entries.
+        """Yield the server-sent events that deliver the log's new changes to the browser.
 
-        If ``None`` is passed, entries were missed, and the events are read from the log instead.
+        ``entries`` is None if some changes were missed. The events are then read from the log.
         """
         if entries is None:
             for name in self._keys:
@@ -297,7 +300,10 @@ class _StreamState:
         return self.message("batch", {**header, "isMine": is_mine, "events": events})
 
     def message(self, kind: str, data: object) -> bytes:
-        """Encode one server-sent event. Its id holds the client's positions."""
+        """Encode one server-sent event, with ``data`` as JSON.
+
+        Its id lists the last version sent for each aggregate, so that a browser can resume there.
+        """
         positions = ".".join(map(str, self._positions.values()))
         # A line break is only whitespace in JSON, but would end the data field.
         text = msgspec.json.encode(data).replace(b"\n", b" ").replace(b"\r", b" ")

@@ -77,7 +77,10 @@ class CatchUpReader(Generic[S]):
         return self.log.details(key, timeout_s=self._timeout_s())
 
     def info(self) -> Awaitable[LogInfo]:
-        """Read the log's identity before the command's deadline."""
+        """Read the log's id and its restore epoch before the command's deadline.
+
+        The restore epoch is a counter that increases with each restore from a backup.
+        """
         return self.log.info(timeout_s=self._timeout_s())
 
     def _timeout_s(self) -> float:
@@ -170,10 +173,10 @@ async def _fold_to_end(
 
 
 async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
-    """Store the state reached after one page of events, and return whether to continue reading.
+    """Store the state reached after one page of events in the projection (the state cache).
 
-    If the page contained the request being searched for, its result is returned even if storing
-    fails.
+    Return False if the aggregate was evicted from the cache, so that the caller must reload it. If
+    the page contained the request being searched for, return True even if storing fails.
     """
     step = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
@@ -188,9 +191,10 @@ async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bo
 async def _restart(
     reader: CatchUpReader[S], view: View[S], trimmed: TrimmedError
 ) -> tuple[View[S], Page] | CannotFold:
-    """Restart from a snapshot event after older events were trimmed.
+    """Continue reading an aggregate whose oldest events were trimmed (deleted) from the log.
 
-    If there is no snapshot, report that the state cannot be rebuilt.
+    If the first remaining event is a snapshot of the whole state, return an initial state and the
+    first page to apply to it. Otherwise return ``CannotFold``, because the state cannot be rebuilt.
 
     See rule S11 in docs/rules.
     """
@@ -242,9 +246,10 @@ async def _when_missing(
 
 
 def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -> bool:
-    """Return True if the stored request with this key is a different command.
+    """Return True if an idempotency key was first used for a different command than this one.
 
-    If the domain provides no fingerprint for an event, the event matches any command.
+    The commands are compared by fingerprint, a hash of their operation and arguments. A stored
+    fingerprint of None matches any command.
 
     See rule S2 in docs/rules.
     """
@@ -269,7 +274,10 @@ It covers clock drift between leaders, and servers that treat the bound as exclu
 
 @dataclass(frozen=True, slots=True)
 class OwnEvent:
-    """A lookup result: the client sequence belongs to an event that this request wrote."""
+    """A search result that shows that the current request has already written its event.
+
+    It holds the aggregate version that the write created, and the hash of the command.
+    """
 
     version: int
     fingerprint: bytes | None
@@ -277,14 +285,19 @@ class OwnEvent:
 
 @dataclass(frozen=True, slots=True)
 class ForeignEvent:
-    """A lookup result: the client sequence belongs to an event that another request wrote."""
+    """A search result that shows that another request used the same client sequence number.
+
+    The log accepts each number only once per client and aggregate, so the current request's write
+    with that number was not committed.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Unwritten:
-    """A lookup result: no readable event has the client sequence.
+    """A search result that shows that no readable event has the given client sequence number.
 
-    This does not prove that the sequence is unused.
+    The log uses these numbers to detect duplicate writes. This result does not prove that the
+    number is unused, because its event may be trimmed or not visible yet.
 
     See rule S22 in docs/rules.
     """
@@ -302,10 +315,14 @@ async def find_owner(
     event_id: EventId,
     domain: Domain[Any],
 ) -> Owner:
-    """Look up which event was written with a given client sequence number.
+    """Find out which request wrote the event that has a given client sequence number.
 
-    Only batches with this client id count. Another client's event with the same sequence would make
-    a committed write look lost, and it would be sent again under a new sequence (rule S21).
+    The log uses this number to detect duplicate writes. Return ``OwnEvent`` if the event has
+    ``event_id``, ``ForeignEvent`` if it has another id, and ``Unwritten`` if there is no such
+    event.
+
+    Only events of ``client_id`` count. Another client's event with the same number would make a
+    committed write look lost, and it would be sent again under a new number (rule S21).
 
     Raises:
         LandedError: The read failed. Retry the call.
@@ -342,12 +359,13 @@ async def find_request(
     since_ms: int,
     domain: Domain[Any],
 ) -> OwnEvent | None:
-    """Search this service's recent events for a request whose stored result has expired.
+    """Search an aggregate's recent events for one that this service wrote with ``event_id``.
 
-    ``since_ms`` is server time, milliseconds since 1970, never a host's clock.
+    This recognizes a retry after its cached result has expired. Return the event's version and
+    command hash, or None. ``since_ms`` is Unix time in milliseconds on the log server's clock.
 
     Raises:
-        LandedError: the read failed.
+        LandedError: The read failed.
     """
     only_id = next(iter(client_ids)) if len(client_ids) == 1 else None  # a read filters by one id
     filters = ReadFilters(include_client=only_id, min_server_ms=max(0, since_ms - SCAN_SLACK_MS))

@@ -28,10 +28,10 @@ R = TypeVar("R")
 
 
 class NewEvent(NamedTuple):
-    """An event that a command's ``decide`` function wants to write.
+    """An event that a command's ``decide`` function returns to have it written to the log.
 
-    The loop assigns its client sequence and event id, because a sequence that is not derived from
-    the log can cause duplicate writes.
+    It has no event id or sequence number. ``SafeLoop`` assigns both, because they are used to
+    detect retries, and wrong values can cause duplicate writes.
     """
 
     type_major: int
@@ -147,7 +147,7 @@ class Command(Generic[S, R]):
 
 
 class Applied(StrEnum):
-    """Whether a command's events were committed to the log."""
+    """An enum that states whether a command's events were committed: yes, no or unknown."""
 
     APPLIED = "applied"
     NOT_APPLIED = "not_applied"
@@ -155,9 +155,10 @@ class Applied(StrEnum):
 
 
 class ResponseSource(StrEnum):
-    """How a command's result was obtained, listed from the most to the least exact.
+    """The origin of a command's result: a new write, a stored result, or the current state.
 
-    For a command on several aggregates, the least exact source is reported.
+    The members are listed from the most to the least exact. For a command on several aggregates,
+    the least exact one is reported.
     """
 
     FRESH = "fresh"
@@ -186,18 +187,18 @@ class Done(Generic[R]):
 
     @property
     def applied(self) -> Applied:
-        """Always ``APPLIED``."""
+        """Whether the command was committed. Always ``APPLIED`` for this outcome."""
         return Applied.APPLIED
 
     @property
     def is_retryable(self) -> bool:
-        """Always False."""
+        """Whether to retry the command. Always False, because it succeeded."""
         return False
 
 
 @dataclass(frozen=True, slots=True)
 class CommandRejected(Generic[S]):
-    """A business rule rejected the command, and no attempt of this call can still commit."""
+    """The outcome of a command that a business rule rejected. Nothing was or will be written."""
 
     reason: Reject
     states: tuple[S, ...]
@@ -206,29 +207,32 @@ class CommandRejected(Generic[S]):
 
     @property
     def applied(self) -> Applied:
-        """Always ``NOT_APPLIED``."""
+        """Whether the command was committed. Always ``NOT_APPLIED`` for a rejected command."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
-        """Always False."""
+        """Whether to retry the command. Always False, because a business rule rejected it."""
         return False
 
 
 @dataclass(frozen=True, slots=True)
 class KeyReused:
-    """The event id was already used for a command with a different fingerprint."""
+    """The outcome of a command whose idempotency key was already used for a different command."""
 
     attempts: int = 1
 
     @property
     def applied(self) -> Applied:
-        """Always ``NOT_APPLIED``."""
+        """Whether the command was committed. Always ``NOT_APPLIED`` for a reused key."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
-        """Always False."""
+        """Whether to retry the command.
+
+        Always False, because the key belongs to another command.
+        """
         return False
 
 
@@ -243,20 +247,20 @@ class Conflicted:
 
     @property
     def applied(self) -> Applied:
-        """Always ``NOT_APPLIED``."""
+        """Whether the command was committed. Always ``NOT_APPLIED`` after a conflict."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
-        """Always True."""
+        """Whether to retry the command. Always True, because the next attempt may not conflict."""
         return True
 
 
 @dataclass(frozen=True, slots=True)
 class Unresolved:
-    """The command may have been committed, or its result is unavailable.
+    """The outcome of a command that may have been committed, or whose result could not be read.
 
-    Retry with the same key.
+    Retry with the same idempotency key to get the result.
     """
 
     applied: Applied
@@ -266,7 +270,7 @@ class Unresolved:
 
     @property
     def is_retryable(self) -> bool:
-        """Always True."""
+        """Whether to retry the command. Always True, because a retry can find out its result."""
         return True
 
 
@@ -282,12 +286,12 @@ class Unavailable:
 
     @property
     def applied(self) -> Applied:
-        """Always ``NOT_APPLIED``."""
+        """Whether the command was committed. Always ``NOT_APPLIED`` for this outcome."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
-        """Always True."""
+        """Whether to retry the command. Always True, because the failure is temporary."""
         return True
 
 
@@ -320,7 +324,7 @@ class Fault:
 
     @property
     def is_retryable(self) -> bool:
-        """Always False."""
+        """Whether to retry the command. Always False, because the failure is permanent."""
         return False
 
 

@@ -72,10 +72,10 @@ R = TypeVar("R")
 
 
 class KnownLog:
-    """A record of whether the connected log is the one that the projection was built from.
+    """A flag that shows whether the cached states were checked to come from the connected log.
 
-    The check runs once, and again after any failure, because replacing or restoring a log always
-    breaks the connection.
+    The check runs once, and again after any failure, because replacing a log or restoring it from a
+    backup always breaks the connection.
     """
 
     __slots__ = ("is_known",)
@@ -84,9 +84,10 @@ class KnownLog:
         self.is_known = False
 
     async def verify(self, reader: CatchUpReader[S], projection: Projection[S]) -> None:
-        """Read the log's identity, and reset the projection if it was built from another log.
+        """Check that the cached aggregate states come from the connected log. Drop them if not.
 
-        A server that does not report an identity is accepted.
+        A log that was restored from a backup counts as a different log. A server that does not
+        report its id is accepted.
 
         Raises:
             LandedError: The request failed. Retry the call.
@@ -187,10 +188,10 @@ class Execution(Generic[S, R]):
 
     @property
     def is_outcome_unknown(self) -> bool:
-        """Whether the command's outcome is unknown.
+        """Whether it is still unknown if the command will be committed.
 
-        That is the case if an earlier write may still commit, or if the log reported its sequence
-        as in flight.
+        That is the case if an earlier write may still commit, or if the log reported that it is
+        still processing a write with the same sequence number.
         """
         return self.may_commit or self.last_sent is StepResult.IN_FLIGHT
 
@@ -209,7 +210,10 @@ class Execution(Generic[S, R]):
 
 
 def read_failed(call: Execution[S, R], error: LandedError) -> StepResult:
-    """Record a failure of a read or of the projection, and return the step result."""
+    """Store a failed read's error message and retry delay on ``call``.
+
+    Return ``READ_FAILED`` if the read can be retried, or ``BROKEN`` if the failure is permanent.
+    """
     result = after_read(error)
     call.detail = str(error)
     call.known_log.is_known = False
@@ -221,7 +225,11 @@ def read_failed(call: Execution[S, R], error: LandedError) -> StepResult:
 
 
 def write_failed(call: Execution[S, R], error: LandedError) -> StepResult:
-    """Record a write that failed or has an unknown outcome, and return the step result."""
+    """Store the details of a failed write on ``call``, and return the kind of failure.
+
+    For example, return ``CONFLICT`` for a version conflict, or ``UNKNOWN`` if the write may have
+    been committed. The result selects the command's next step.
+    """
     result = after_write(error)
     call.detail = str(error)
     call.retry_after_s = _retry_after_s(error)
@@ -356,7 +364,11 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
 
 
 async def evaluate(call: Execution[S, R]) -> StepResult:
-    """Determine whether each attempt with an unknown outcome can still commit."""
+    """Check what became of this command's earlier writes whose outcome is unknown.
+
+    The result selects the next step. For example, ``OWN_EVENT`` means that one of the writes
+    committed, ``LIVE`` that one still can, and ``DEAD`` that none can.
+    """
     if call.rejected:
         call.rejected = tuple([one for one in call.rejected if can_commit(one, call.views)])
     if not call.unknown:
@@ -489,7 +501,10 @@ async def record(call: Execution[S, R]) -> StepResult:
 
 
 async def verify(call: Execution[S, R]) -> StepResult:
-    """Find out which events use the client sequences that the log rejected as already taken.
+    """Check if this request is already committed, after the log rejected it as a duplicate.
+
+    The log detects duplicates by the client's sequence number. Return ``OWN_EVENT`` if this
+    request's own event has that number, or ``OTHER_REQUEST`` if another request used it.
 
     See rule S20 in docs/rules.
     """
@@ -549,7 +564,11 @@ STEPS: Final[dict[Step, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]]
 
 
 def _recognize(call: Execution[S, R]) -> StepResult:
-    """Check whether the loaded states include this request's result, for all aggregates or only some."""
+    """Check whether the cached results show that this request was already committed.
+
+    Return ``HIT`` if all of its aggregates have a result, ``PARTIAL_HIT`` if some do, and
+    ``NO_HIT`` if none do. Return ``OTHER_FINGERPRINT`` if its key was used for a different command.
+    """
     call.recorded_results = [view.own_result for view in call.views]
     if call.recorded_results.count(None) == len(call.recorded_results):
         return _NO_HIT
@@ -583,7 +602,11 @@ def _check_other_writer(call: Execution[S, R]) -> StepResult:
 
 
 async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
-    """Scan the log for a request whose stored result has expired."""
+    """Search the log's recent events for this request, in case its cached result has expired.
+
+    The search covers ``horizon_s`` seconds before each aggregate's newest event. Return ``NO_HIT``
+    if the request is not there.
+    """
     reader = call.reader
     views = list(call.views)
     for index, view in enumerate(views):
@@ -627,10 +650,11 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
 async def _find_owners(
     call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]
 ) -> StepResult:
-    """Look up which request wrote the client sequence that the attempt used for each aggregate.
+    """Find out if a write committed, by reading the events that have its sequence numbers.
 
-    One event of this request proves that the whole write committed. One event of another request
-    proves that it did not.
+    One event of this request proves that the whole write committed (``OWN_EVENT``). One event of
+    another request proves that it did not (``OTHER_REQUEST``). If there is no such event, return
+    ``UNWRITTEN``.
     """
     is_sibling = False
     try:
@@ -661,9 +685,11 @@ async def _find_owners(
 
 
 async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
-    """Classify a version conflict in which the aggregate's version is lower than expected.
+    """Find out why the log reported a lower version for an aggregate than the one read earlier.
 
-    Some servers report a deleted aggregate as version 0.
+    Return ``CLOSED`` if the aggregate was deleted, which some servers report as version 0. Return
+    ``REGRESSED`` if the log has lost events. Otherwise return ``CONFLICT``, so that the command
+    retries.
     """
     for view in call.views:
         if not view.version:
@@ -685,9 +711,10 @@ async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
-    """Store the highest client sequence that the log reported, for later calls.
+    """Store the highest sequence number known to be used, so later commands start above it.
 
-    This call must not use it, because the sequence may belong to its own event, not yet visible.
+    The current command must not move to a higher number, because the used one may belong to its own
+    event, which is not visible yet.
     """
     taken = call.taken
     if taken is None or taken.highest_seq is None:
@@ -713,10 +740,10 @@ def _check_shape(decision: Accept, targets: int) -> None:
 
 
 def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: AggregateKey) -> None:
-    """Check that the domain derives the command's fingerprint from the events.
+    """Raise ``ValueError`` if the command's hash differs from the hash computed from its events.
 
-    Otherwise this process would recognize a retry, but replicas that read the events from the log
-    would reject it as a reused key.
+    This hash, the fingerprint, distinguishes a retry from a reused idempotency key. If the two
+    differed, replicas that read the events from the log would reject a retry as a reused key.
     """
     domain, expected = call.reader.domain, call.command.fingerprint
     derived = fingerprint_in(events, call.event_id, key, domain)

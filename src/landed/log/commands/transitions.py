@@ -86,7 +86,10 @@ class StepResult(StrEnum):
 
 
 class NextSequence(StrEnum):
-    """How the client sequence of the next attempt is chosen."""
+    """Whether the next write attempt uses a new client sequence number or repeats the last one.
+
+    The log uses this number to detect duplicate writes, so repeating it makes a resend safe.
+    """
 
     DERIVE = "derive"
     """Use the service's highest sequence after the next catch-up, plus one."""
@@ -112,7 +115,11 @@ class End(StrEnum):
 
 
 class Transition(NamedTuple):
-    """A transition of the command state machine: the next step, and how to choose the client sequence."""
+    """One entry in the table that defines what a command does after each step.
+
+    It names the next step or final state. It also specifies whether the next write gets a new
+    client sequence number, which the log uses to detect duplicate writes.
+    """
 
     sequence: NextSequence
     then: Step | End
@@ -207,7 +214,11 @@ def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) ->
 
 
 class Attempt(NamedTuple):
-    """The expected versions and client sequences of one write attempt, one for each aggregate."""
+    """The numbers that were sent with one attempt to write a command's events.
+
+    For each aggregate, it holds the version that the write expected, and the client sequence
+    number, which the log uses to detect duplicate writes.
+    """
 
     client_seqs: tuple[int, ...]
     """The lowest sequence of each part."""
@@ -216,7 +227,11 @@ class Attempt(NamedTuple):
 
 
 class AttemptStatus(StrEnum):
-    """The status of a write attempt with an unknown outcome, based on the events read since."""
+    """Whether a write whose outcome is unknown can still commit.
+
+    ``LIVE`` means that it can, and ``DEAD`` that it cannot. ``CONTESTED`` means that its sequence
+    number may already be used, so the event with that number must be read to find out.
+    """
 
     LIVE = "live"
     DEAD = "dead"
@@ -226,14 +241,14 @@ class AttemptStatus(StrEnum):
 def classify_attempt(
     attempt: Attempt, views: Seq[View[Any]]
 ) -> tuple[AttemptStatus, tuple[int, ...]]:
-    """Determine whether a write with an unknown outcome can still commit, given that it was not found.
+    """Determine from newly read events whether a write with an unknown outcome can still commit.
 
-    The attempt can only commit at its expected version plus one. If the service's visible sequence
-    has reached the attempt's, the owner of that sequence must be looked up. Otherwise, any event
-    beyond the expected version proves that another write took the position.
+    The status is ``CONTESTED`` if this service's events have reached the write's sequence number.
+    The caller must then look up which request used that number. Otherwise it is ``DEAD`` if an
+    aggregate has moved past the version that the write expects, and ``LIVE`` if none has.
 
     Returns:
-        The status and, for CONTESTED, the indexes of the parts to look up.
+        The status and, for ``CONTESTED``, the indexes of the aggregates to look up.
     """
     contested = tuple(
         index for index, view in enumerate(views) if view.client_seq >= attempt.client_seqs[index]
@@ -252,7 +267,11 @@ def can_commit(attempt: Attempt, views: Seq[View[Any]]) -> bool:
 
 
 def next_seq(view: View[Any]) -> int:
-    """Return a client sequence higher than any that was read from the log or reported as taken."""
+    """Return the client sequence number for this service's next write to an aggregate.
+
+    The log uses this number to detect duplicate writes. It is one more than the highest number
+    known to be used.
+    """
     return max(view.client_seq, view.client_seq_floor) + 1
 
 
@@ -278,9 +297,10 @@ def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> boo
 
 
 def after_write(error: LandedError) -> StepResult:
-    """Return the step result that corresponds to a failed write's error.
+    """Classify the error of a failed write, for example as ``CONFLICT``, ``BUSY`` or ``UNKNOWN``.
 
-    An error with an unknown outcome is never treated as a rejection.
+    The result selects the command's next step. An error after which the write may have been
+    committed is never treated as a rejection.
     """
     match error:
         case VersionConflictError():

@@ -16,7 +16,9 @@ _NO_ID: Final = re.compile(r"[^\w.-]+")
 
 
 class DeviceQueues:
-    """The device queues on this machine. The applications that own them need not be running.
+    """A view of this machine's offline queue files, for operators to resolve rejected events.
+
+    The applications that own the files need not be running.
 
     Args:
         paths: The queue files. Files that do not exist yet are ignored.
@@ -26,11 +28,14 @@ class DeviceQueues:
         self._paths = [Path(path) for path in paths]
 
     def entries(self) -> list[DerivedIncident]:
-        """Return one incident for each blocked event."""
+        """Return an incident, for an operator to review, for each queued event that cannot sync."""
         return [_entry(path, one) for path, one in self._blocked()]
 
     def decide(self, id: str, do: str, why: str) -> None:
-        """Resume or abandon a blocked event. The device applies the change on its next sync.
+        """Apply an operator's decision about a queued event that the log rejected.
+
+        If ``do`` is ``"resume"``, the device sends the event again on its next sync. Otherwise the
+        event is abandoned, with ``why`` as the reason.
 
         Raises:
             ActionRejectedError: The event is no longer blocked.

@@ -74,7 +74,7 @@ class AggregateEvent(ReceivedEvent[T]):
 
 
 class _Body(msgspec.Struct):
-    """The payload under which an aggregate's event is stored in the inbox."""
+    """The JSON that is stored for an event's handlers: aggregate id, version and arguments."""
 
     aggregate_id: str
     version: int
@@ -82,9 +82,9 @@ class _Body(msgspec.Struct):
 
 
 class _Cursor(msgspec.Struct):
-    """The position up to which the change feed has been copied to the inbox.
+    """A record of how far the log's events have been passed on to ``@landed.on`` handlers.
 
-    All processes share it.
+    It is stored in the application's database, and all processes share it.
     """
 
     log: tuple[UUID, int] | None = None
@@ -125,7 +125,10 @@ class _Handler(NamedTuple):
         return tuple(f"{SOURCE}.{alias}/{self.event_type}" for alias in self.aliases)
 
     def convert(self, payload: bytes) -> dict[str, Any]:
-        """Return the attributes of an ``AggregateEvent`` that depend on the payload."""
+        """Decode a stored event, and return keyword arguments for building an ``AggregateEvent``.
+
+        They hold the aggregate's id and version, and the event's arguments.
+        """
         body = msgspec.json.decode(payload, type=_Body)
         arguments = decode_arguments(self.kind, self.event, body.arguments)
         document = msgspec.json.decode(encode_arguments(arguments))
@@ -167,7 +170,10 @@ class AggregateHandlers:
         from_start: bool,
         limits: Mapping[str, object],
     ) -> Callable[[F], F]:
-        """Return the decorator of ``Landed.on``."""
+        """Return a decorator that registers a function as a handler for these aggregate events.
+
+        This implements ``Landed.on``.
+        """
         found = [one for one in events if isinstance(one, ClassEvent)]
         if not found or len(found) < len(events):
             raise ConfigurationError(
@@ -190,7 +196,11 @@ class AggregateHandlers:
         return register
 
     def _declare(self, registry: Registry) -> None:
-        """Register the inbox source for aggregate events, its handlers, and the loop that reads the feed."""
+        """Add the ``@landed.on`` handlers to the worker's registry.
+
+        Also add the background loop that reads new events from the log and queues them for the
+        handlers.
+        """
         types = {one.event_type for one in self._handlers}
         add_source(
             registry,
@@ -224,7 +234,10 @@ class AggregateHandlers:
         ]
 
     def _schedule_backfills(self, db: AppConnection) -> None:
-        """Schedule the delivery of past events to new handlers, in the transaction that subscribes them."""
+        """Schedule the delivery of all past events to new handlers that have ``from_start=True``.
+
+        Raise ``ConfigurationError`` if such a handler was deployed earlier without that option.
+        """
         cursor = _decode_cursor(receipts.lock(db, SOURCE))
         for one in self._handlers:
             names = (one.name, *one.former_names)
@@ -244,7 +257,7 @@ class AggregateHandlers:
         await self._log.run_on_log(lambda log: log.info())
 
     async def is_behind(self) -> bool:
-        """Return whether the log has events that are not in the inbox yet."""
+        """Return whether the log has events that have not been queued for their handlers yet."""
         info = await self._log.run_on_log(lambda log: log.info())
         cursor = _decode_cursor(
             await self._runtime.query(lambda db: receipts.load(db.conn, SOURCE))
@@ -274,7 +287,11 @@ class AggregateHandlers:
         await asyncio.to_thread(transact, runtime.engine, start_here)
 
     async def start_in_test(self, database: WorkerDatabase) -> None:
-        """Skip the events of earlier tests, since the log is not rolled back with the test's transaction."""
+        """Make handlers start at the current end of the log, at the beginning of a test.
+
+        The log is not rolled back with a test's transaction, so it still has the events of earlier
+        tests.
+        """
         info = await self._log.run_on_log(lambda log: log.info())
         await database.transact(self._schedule_backfills)
         await database.transact(partial(_start_cursor, info))
@@ -289,7 +306,7 @@ class AggregateHandlers:
 
 
 class _FeedFollower:
-    """The worker loop that copies events from the feed into the inbox."""
+    """The worker loop that reads new events from the log and queues them for their handlers."""
 
     name = SOURCE
 
@@ -302,7 +319,10 @@ class _FeedFollower:
         self._context = context
 
     async def run_once(self) -> int:
-        """Process one page of the feed. Return 0 if there was nothing new."""
+        """Read the log's next page of changes, and queue its events for their handlers.
+
+        Return the number of changes processed (at least 1), or 0 if there was nothing new.
+        """
         info = await self._log.run_on_log(lambda log: log.info())
         stored = await self._context.database.read(lambda conn: receipts.load(conn, SOURCE))
         cursor = _decode_cursor(stored)

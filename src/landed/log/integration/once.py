@@ -62,9 +62,9 @@ AsyncRenderError = Callable[[Exception], Awaitable[StoredResponse | None] | Stor
 
 @dataclass(frozen=True, kw_only=True)
 class AggregateFunction(OnceFunction):
-    """A registered function that takes aggregates.
+    """A ``@landed.once`` function whose parameters include event-sourced aggregates.
 
-    It may run several times per request, on fresh copies, so it must not perform I/O.
+    It runs again on fresh copies of them after a version conflict, so it must not perform I/O.
     """
 
     aggregates: Mapping[str, type[Aggregate]]
@@ -75,7 +75,10 @@ class AggregateFunction(OnceFunction):
 
     @property
     def required_type(self) -> Any:
-        """The type that the stored response is converted to, or None for an aggregate."""
+        """The function's return annotation, or None if it returns an aggregate.
+
+        The stored response is converted to this type.
+        """
         is_aggregate = isinstance(self.return_type, type) and issubclass(
             self.return_type, Aggregate
         )
@@ -83,12 +86,15 @@ class AggregateFunction(OnceFunction):
 
     @property
     def writes_events(self) -> bool:
-        """Always true, because the function writes to the log."""
+        """Whether the function writes events to the log. Always true for this class."""
         return True
 
     @property
     def is_async(self) -> bool:
-        """Always true, because the function runs on the log's event loop and needs no worker thread."""
+        """Whether to call the function through ``run_async``.
+
+        Always true, because it runs on the log's event loop and needs no worker thread.
+        """
         return True
 
     def run(
@@ -145,7 +151,11 @@ class AggregateFunction(OnceFunction):
         render_error: AsyncRenderError,
         before_run: Callable[[], None] | None = None,
     ) -> Result:
-        """Run the function until its events and its response are written."""
+        """Run the function on the request's aggregates, and commit its events and response.
+
+        The function runs again after a version conflict. If the idempotency key was already
+        committed, return the stored response instead.
+        """
         if request.expires_us is not None:
             raise IdempotencyError(
                 RejectionReason.MALFORMED, "This route does not support the Landed-Expires header."

@@ -47,7 +47,10 @@ class EventIdReusedError(QueueError):
 
 
 class SequenceOrderError(QueueError):
-    """Another event used or skipped this client sequence, so events were sent out of order."""
+    """An event was sent out of order, so the log did not accept its sequence number.
+
+    Another event from the same client already has this number or a higher one.
+    """
 
     outcome = Outcome.REJECTED
 
@@ -116,7 +119,7 @@ class Saved(NamedTuple):
 
 
 class QueuedEvent(NamedTuple):
-    """A queued event."""
+    """An event that was saved in a device's local queue, to be sent to the log later."""
 
     client_seq: int
     event_id: EventId
@@ -129,7 +132,7 @@ class QueuedEvent(NamedTuple):
     """Whether the event may have been sent, and may therefore be in the log."""
 
     def event(self) -> Event:
-        """Return the event in the form that the log accepts."""
+        """Convert this queued event to an ``Event`` that can be written to the log."""
         return Event.new(
             self.type_major,
             self.value,
@@ -153,17 +156,20 @@ class Run(NamedTuple):
 
     @property
     def first(self) -> int:
-        """The client sequence of the first event, which the log uses to detect duplicates."""
+        """The sequence number of the first event. The log uses it to detect duplicate writes."""
         return self.entries[0].client_seq
 
     @property
     def last(self) -> int:
-        """The client sequence of the last event."""
+        """The sequence number that the queue assigned to the last event in this request."""
         return self.entries[-1].client_seq
 
 
 class ConfirmedRun(NamedTuple):
-    """Confirmation that the events of a request are in the log, up to the client sequence ``upto``."""
+    """Confirmation that the log has stored some or all of the events sent in one request.
+
+    ``run`` holds the events that were sent. Those with a sequence number up to ``upto`` are stored.
+    """
 
     run: Run
     upto: int
@@ -183,7 +189,7 @@ class Blocked(NamedTuple):
 
 
 class Status(NamedTuple):
-    """A summary of a device queue."""
+    """A device queue's event counts, its size, and the aggregates that cannot sync."""
 
     client_id: ClientId
     next_seq: int
@@ -219,7 +225,10 @@ class Recovered(NamedTuple):
 
 
 class AggregateRepair(NamedTuple):
-    """The changes needed to make one aggregate's queued events consistent with the log."""
+    """A plan to fix one aggregate's queued events after the queue file was copied or restored.
+
+    It lists the events that the log already has, and those that need new sequence numbers.
+    """
 
     aggregate: int
     key: AggregateKey
@@ -242,14 +251,16 @@ def plan_repair(
     owners: Mapping[int, EventId | None],
     reported: int,
 ) -> AggregateRepair:
-    """Compare an aggregate's queued events with the log, and return which to mark synced or renumber.
+    """Plan how to fix an aggregate's queued events after the queue file was copied or restored.
 
-    Events are matched by id, because an earlier recovery may have renumbered them.
+    Such a queue may reuse sequence numbers, which the log uses to detect duplicate writes. The
+    returned plan marks events that the log already has as synced. They are matched by id, because
+    an earlier repair may have renumbered them.
 
-    If another event holds an event's sequence, that event was not committed, and neither was any
-    later one. Events are sent in order and the log checks a request's lowest sequence, so no later
-    event could have been accepted. The same applies after an event that was never sent. All these
-    events are renumbered to preserve their order.
+    If the log has another event under an event's number, that event was not committed, and neither
+    was any later one. Events are sent in order and the log checks a request's lowest number, so no
+    later event could have been accepted. The same applies after an event that was never sent. All
+    these events get new numbers, which preserves their order.
 
     An event that was sent but is not visible may be in trimmed history, so it needs manual review.
 
@@ -259,8 +270,8 @@ def plan_repair(
         aggregate: The aggregate's row id in the queue file.
         key: The aggregate's key.
         entries: The queued events, in order.
-        owners: The event id for each sequence that is visible in the log.
-        reported: The highest sequence in the log's rejection, or 0 if it had none.
+        owners: The event id for each sequence number that is visible in the log.
+        reported: The highest sequence number in the log's rejection, or 0 if it had none.
     """
     highest_seq = max(reported, *owners) if owners else reported
     there = set(owners.values())

@@ -73,23 +73,31 @@ class AsyncQueue:
 
     @property
     def client_id(self) -> ClientId:
-        """The device's client id. It changes after a restore or a copy of the queue is detected."""
+        """The id under which this device writes to the log.
+
+        It is replaced if the queue file turns out to be a copy or a restored backup.
+        """
         return self._store.client_id
 
     async def enqueue(
         self, key: AggregateKey, type_major: int, value: bytes, **options: Any
     ) -> Saved:
-        """Save one event. See ``DeviceQueue.enqueue``."""
+        """Durably add one event to the queue, to be sent later. See ``DeviceQueue.enqueue``."""
         return await self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
 
     async def save(self, work: Callable[[QueueTransaction], T]) -> T:
-        """Run ``work`` in one transaction and return its result. See ``DeviceQueue.save``."""
+        """Call ``work`` with a transaction in which it can queue events, and return its result.
+
+        See ``DeviceQueue.save``.
+        """
         result = await self._in_thread(lambda: self._store.save(work))
         self._has_work.set()
         return result
 
     async def sync(self, log: Log, *, timeout_s: float | None = None) -> Synced:
-        """Send all queued events that are not blocked, and return a summary.
+        """Send the queued events to the log, and return how many were sent and how many remain.
+
+        An aggregate is skipped if the log has permanently rejected its next event.
 
         It is safe to cancel at any point. Without ``timeout_s``, network failures are retried
         indefinitely. A queue that was restored from a backup or copied is repaired automatically,
@@ -118,7 +126,10 @@ class AsyncQueue:
         )
 
     async def sync_forever(self, log: Log) -> None:
-        """Sync now and after every save, until cancelled. Raises the same errors as ``sync``."""
+        """Send the queued events to the log now and after every save, until cancelled.
+
+        This raises the same errors as ``sync``.
+        """
         while True:
             self._has_work.clear()
             await self.sync(log)
@@ -132,7 +143,10 @@ class AsyncQueue:
     async def pending(
         self, key: AggregateKey | None = None
     ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
-        """Return the queued events in order, for example to display them after the log's events."""
+        """Return the events that are waiting to be synced, oldest first, with their aggregate keys.
+
+        Pass ``key`` to get only the events of one aggregate.
+        """
         return await self._in_thread(lambda: self._store.pending(key))
 
     async def status(self) -> Status:
@@ -145,7 +159,10 @@ class AsyncQueue:
         self._has_work.set()
 
     async def unblock(self, key: AggregateKey) -> bool:
-        """Resume sending a blocked aggregate. Return False if it was not blocked."""
+        """Resume sending an aggregate's events after the log rejected one of them.
+
+        The rejected event is sent again. Return False if the aggregate was not blocked.
+        """
         is_free = await self._in_thread(lambda: self._store.unblock(key))
         self._has_work.set()
         return is_free
@@ -227,7 +244,10 @@ class DeviceQueue:
 
     @property
     def client_id(self) -> ClientId:
-        """The device's client id. It changes after a restore or a copy of the queue is detected."""
+        """The id under which this device writes to the log.
+
+        It is replaced if the queue file turns out to be a copy or a restored backup.
+        """
         return self._store.client_id
 
     def enqueue(self, key: AggregateKey, type_major: int, value: bytes, **options: Any) -> Saved:
@@ -246,7 +266,7 @@ class DeviceQueue:
         return self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
 
     def save(self, work: Callable[[QueueTransaction], T]) -> T:
-        """Run ``work`` in one transaction and return its result.
+        """Call ``work`` with a transaction in which it can queue events, and return its result.
 
         Use it to save several events, or to update your own tables with them. ``work`` must be
         synchronous. If it raises, the transaction is rolled back.
@@ -289,7 +309,10 @@ class DeviceQueue:
     def pending(
         self, key: AggregateKey | None = None
     ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
-        """Return the queued events in order, for example to display them after the log's events."""
+        """Return the events that are waiting to be synced, oldest first, with their aggregate keys.
+
+        Pass ``key`` to get only the events of one aggregate.
+        """
         return self._store.pending(key)
 
     def status(self) -> Status:
@@ -297,15 +320,20 @@ class DeviceQueue:
         return self._store.status()
 
     def abandon(self, client_seq: int, reason: str) -> None:
-        """Permanently skip a queued event. Its sequence is not reused, and later events are sent.
+        """Give up on the queued event numbered ``client_seq``, so that later events can be sent.
+
+        The event is not sent again, and its number is not reused.
 
         Raises:
-            QueueError: No queued event has this sequence.
+            QueueError: No queued event has this sequence number.
         """
         self._store.abandon(client_seq, reason)
 
     def unblock(self, key: AggregateKey) -> bool:
-        """Resume sending a blocked aggregate. Return False if it was not blocked."""
+        """Resume sending an aggregate's events after the log rejected one of them.
+
+        The rejected event is sent again. Return False if the aggregate was not blocked.
+        """
         return self._store.unblock(key)
 
     def prune(self) -> int:

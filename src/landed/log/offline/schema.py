@@ -204,7 +204,9 @@ COLUMNS: Final = "client_seq, event_id, event_ms, type_major, type_minor, value,
 
 
 def status_of(path: str | Path) -> Status:
-    """Return the status of a queue that another process may own.
+    """Read a queue file, and return its event counts, its size and the aggregates that cannot sync.
+
+    This works even while another process has the queue open.
 
     Raises:
         ConfigurationError: The file does not exist.
@@ -229,7 +231,10 @@ def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
 
 
 def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int | None) -> Status:
-    """Read the queue's status inside an open transaction."""
+    """Return a queue's event counts, its size and the aggregates that cannot sync.
+
+    The caller must have opened a transaction, so that the values are consistent.
+    """
     client_id, pruned = sql.execute("SELECT client_id, pruned_seq FROM device").fetchone()
     (next_seq,) = sql.execute("SELECT next_seq FROM counter").fetchone()
     counts = dict(sql.execute("SELECT state, count(*) FROM events GROUP BY state").fetchall())
@@ -296,7 +301,7 @@ class QueueFile(OwnedByProcess):
                 self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """Detach a forked child from the file, without affecting the parent's locks."""
+        """Close a forked child's copies of the lock descriptors. The parent keeps its locks."""
         if self._files is not None:
             self._files.leave()
 

@@ -95,21 +95,29 @@ def choose_action(error: LandedError) -> SendAction:
 
 
 class Regressed(NamedTuple):
-    """The log has events under this client id that this queue did not send."""
+    """A sync result that shows that the queue file is a copy or a restored backup.
+
+    The log has events under this device's client id that this queue has no record of sending.
+    """
 
     highest_seq: int
     detail: str
 
 
 class NotVisible(NamedTuple):
-    """The log reported a client sequence as taken, but its event cannot be read.
+    """A sync result that leaves it unknown whether an event was committed.
 
-    The event may have been trimmed or deleted.
+    The log reported the event's sequence number as already used, but no event with that number can
+    be read. It may have been trimmed or deleted.
     """
 
 
 class Contradiction(NamedTuple):
-    """The log reported a sequence as taken, but also reported a lower highest sequence."""
+    """A sync result that shows that the log's response contradicts itself.
+
+    The log rejected a sequence number as already used, but reported that the highest used number is
+    lower.
+    """
 
     highest_seq: int
 
@@ -117,14 +125,14 @@ class Contradiction(NamedTuple):
 def classify_taken(
     run: Run, highest_seq: int, owners: Mapping[int, EventId | None]
 ) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
-    """Determine which events of a request are in the log, after its sequence was rejected as taken.
+    """Determine which events the log has stored, after it rejected a request as a duplicate.
 
-    ``owners`` maps each client sequence that is readable in the log to its event id. An event
-    counts as committed only if it or a later event of the request is in ``owners``. Absence proves
-    nothing.
+    The log detects duplicates by sequence number. ``owners`` maps each number that is readable in
+    the log to its event id. An event counts as committed only if it or a later event of the request
+    is in ``owners``. Absence proves nothing.
 
-    A sequence that this queue never sent, or that holds a different event, must have been written
-    by another copy of the queue.
+    Return ``Regressed`` if the log has a number that this queue never sent, or a different event
+    under one of its numbers. Another copy of the queue must have written it.
 
     See rules Q13 and Q15 in docs/rules.
     """
@@ -152,10 +160,11 @@ async def owners_of(
     last: int | None = None,
     is_all_needed: bool = False,
 ) -> dict[int, EventId | None]:
-    """Return the ids of the events that a client wrote with the sequences ``first`` to ``last``.
+    """Read a client's events on an aggregate, and return a dict of sequence number to event id.
 
-    A trimmed aggregate is read from its first remaining version, unless ``is_all_needed`` is set. A
-    missing aggregate yields an empty result, which does not prove that the sequences are unused.
+    Only the numbers from ``first`` to ``last`` are included. A trimmed aggregate is read from its
+    first remaining version, unless ``is_all_needed`` is set. A missing aggregate yields an empty
+    result, which does not prove that the numbers are unused.
 
     Raises:
         LandedError: The read failed. Retry the call.
@@ -189,7 +198,7 @@ async def _owners(log: Log, read: Read) -> dict[int, EventId | None]:
 
 
 class Committed(NamedTuple):
-    """The events of a request are committed, up to the client sequence ``upto``."""
+    """Confirmation that the log has stored a request's events, up to the one numbered ``upto``."""
 
     upto: int
     version: int | None
@@ -323,7 +332,7 @@ class SendingPolicy:
 
 
 class Synced(NamedTuple):
-    """The result of a sync."""
+    """The result of sending a queue to the log: how many events were stored and how many remain."""
 
     landed: int
     """The number of events that this sync confirmed to be in the log."""
@@ -376,7 +385,7 @@ class Sender:
         self.recovered = Recovered((), (), ())
 
     async def run(self) -> None:
-        """Send until no unblocked events remain.
+        """Send queued events to the log until none remain, except those held up by a rejection.
 
         Raises:
             SendingFaultError: The log's response indicates a bug.
@@ -458,7 +467,10 @@ class Sender:
     # --- retries and recovery ---
 
     async def _pause(self, error: LandedError, about: str = "") -> None:
-        """Wait before retrying after a failure. A call to ``connected`` ends the wait early."""
+        """Wait with exponential backoff after a failure.
+
+        The wait ends early if the application signals that the network is back.
+        """
         self._failures += 1
         self.last_error = f"{error}{about}"
         pause_s = self._policy.pause_s(self._failures, self._rng)

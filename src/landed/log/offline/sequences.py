@@ -32,9 +32,10 @@ _FACTORY_TOKEN: Final = object()
 
 
 class Sequence:
-    """A client sequence number that stays the same if the process restarts and resends the event.
+    """An event's sequence number, which the log uses to detect duplicate writes.
 
-    Create one with ``from_stream``, ``from_upstream`` or ``from_row``.
+    It must stay the same if the process restarts and resends the event. Create one with
+    ``from_stream``, ``from_upstream`` or ``from_row``.
     """
 
     __slots__ = ("number", "origin")
@@ -63,10 +64,10 @@ class DatabaseRow(Protocol):
 
 
 async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID) -> Sequence:
-    """Return the client sequence for an event by reading the aggregate from the log.
+    """Choose the sequence number for an event by reading the aggregate's events from the log.
 
-    If the event is already there, this is its sequence. Otherwise it is the client's next unused
-    one.
+    The log uses this number to detect duplicate writes. If the event is already there, return its
+    number. Otherwise return the client's next unused one.
 
     Use this with one writer at a time. A service with several replicas needs ``SafeLoop``, which
     also checks the aggregate's version.
@@ -85,10 +86,11 @@ async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id:
 
 
 def from_upstream(upstream_id: int) -> Sequence:
-    """Use a durable upstream number as the sequence, such as an outbox row id or a message offset.
+    """Return an event's sequence number from a durable id, such as an outbox row id or an offset.
 
-    For each aggregate, the numbers must increase in sending order and must never be reused. With
-    SQLite, use AUTOINCREMENT, because the ids of deleted rows are otherwise reused.
+    The log uses this number to detect duplicate writes. For each aggregate, the numbers must
+    increase in sending order and must never be reused. With SQLite, use AUTOINCREMENT, because the
+    ids of deleted rows are otherwise reused.
 
     Raises:
         ConfigurationError: The value is not an integer of 1 or greater.
@@ -97,10 +99,10 @@ def from_upstream(upstream_id: int) -> Sequence:
 
 
 def allocate_sequence(sql: sqlite3.Connection, writer: str = "log") -> int:
-    """Allocate the next sequence in the transaction that saves your data.
+    """Increment a counter in your SQLite database, and return a sequence number for an event.
 
-    Store the returned number in the data's row, and read it with ``from_row``. The counter is in
-    the table ``landed_sequence`` in your database.
+    Call this in the transaction that saves your data. Store the number in the data's row, and read
+    it with ``from_row`` when you send the event. The counter is in the table ``landed_sequence``.
 
     Raises:
         ConfigurationError: No transaction is open.
@@ -123,7 +125,9 @@ def allocate_sequence(sql: sqlite3.Connection, writer: str = "log") -> int:
 
 
 def from_row(row: DatabaseRow, column: str = "client_seq") -> Sequence:
-    """Return the sequence that ``allocate_sequence`` allocated, from the row that stores it.
+    """Return an event's sequence number from a column of your own database row.
+
+    The column must hold a number from ``allocate_sequence``.
 
     Raises:
         ConfigurationError: The column does not hold an integer of 1 or greater.
@@ -140,9 +144,10 @@ class Written(NamedTuple):
 
 
 class SequencedWriter:
-    """A writer for outbox workers and consumers, whose sequences come from a durable source.
+    """A log writer that can resend an event after a crash without duplicating it.
 
-    Resending an event with the same sequence never duplicates it. Use one writer at a time.
+    Each event needs a sequence number from a durable source, such as an outbox row id. The log
+    stores each number only once. Use one writer at a time.
     """
 
     def __init__(self, log: Log, *, client_id: UUID) -> None:

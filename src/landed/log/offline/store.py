@@ -72,7 +72,10 @@ class QueueTransaction:
         event_ms: int | None = None,
         iv: bytes | None = None,
     ) -> Saved:
-        """Assign the next sequence to an event and queue it. See ``DeviceQueue.enqueue``."""
+        """Add an event to the queue in this transaction, and return its sequence number and id.
+
+        See ``DeviceQueue.enqueue`` for the arguments.
+        """
         entry = QueuedEvent(
             client_seq=0,
             event_id=EventId(event_id or uuid4()),
@@ -147,7 +150,7 @@ _ROW_BYTES: Final = 160
 
 
 class QueueStore(QueueFile):
-    """The durable state of a device queue: its events, their sequences and the client id.
+    """The SQLite storage of a device queue: its events, sequence counter and client id.
 
     It is thread-safe, and transactions are serialized.
     """
@@ -328,10 +331,11 @@ class QueueStore(QueueFile):
     # --- sending ------------------------------------------------------------------------------
 
     def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
-        """Mark confirmed events as synced, and return the next events to send, marked as attempted.
+        """Return the next group of queued events to send, or None if nothing can be sent.
 
-        Both changes share one disk flush. Aggregates are served round-robin, starting after the row
-        id ``after``.
+        The events belong to one aggregate, and are marked as possibly sent. Aggregates are served
+        round-robin, starting after the row id ``after``. To save a disk flush, the same transaction
+        marks the previous request's ``confirmed`` events as synced.
         """
         with self._transaction() as sql:
             if confirmed is not None:
@@ -441,7 +445,10 @@ class QueueStore(QueueFile):
         )
 
     def unblock(self, key: AggregateKey) -> bool:
-        """Resume sending a blocked aggregate. Return False if it was not blocked."""
+        """Resume sending an aggregate's events after the log rejected one of them.
+
+        The rejected event is sent again. Return False if the aggregate was not blocked.
+        """
         with self._transaction() as sql:
             return bool(
                 sql.execute(
@@ -452,10 +459,12 @@ class QueueStore(QueueFile):
             )
 
     def abandon(self, client_seq: int, reason: str) -> None:
-        """Permanently skip a queued event. Its sequence is not reused, and later events are sent.
+        """Give up on the queued event numbered ``client_seq``, so that later events can be sent.
+
+        The event is not sent again, and its number is not reused.
 
         Raises:
-            QueueError: No queued event has this sequence.
+            QueueError: No queued event has this sequence number.
         """
         with self._transaction() as sql:
             row = sql.execute(
@@ -475,10 +484,10 @@ class QueueStore(QueueFile):
             )
 
     def repair(self, repair: AggregateRepair) -> Recovered:
-        """Apply a repair plan after the queue was restored or copied.
+        """Fix an aggregate's queued events after the queue file was copied or restored.
 
-        The counter moves above every known sequence. Only events that cannot have been committed
-        are renumbered. They keep their order, and each records its previous sequence.
+        Events that the log already has are marked as synced. Those that cannot have been committed
+        get new sequence numbers, in their original order. Return a summary of the changes.
         """
         with self._transaction() as sql:
             return apply_repair(sql, repair, block=self._block)
@@ -557,7 +566,9 @@ class BlockedEvent(NamedTuple):
 
 
 def list_blocked_events(path: Path) -> list[BlockedEvent]:
-    """Return the blocked events of a queue that another process may own.
+    """Return the events in a queue file that the log rejected, and that hold up later events.
+
+    This works even while another process has the queue open.
 
     Raises:
         ConfigurationError: The file does not exist.
@@ -573,10 +584,10 @@ def list_blocked_events(path: Path) -> list[BlockedEvent]:
 
 @contextmanager
 def open_unlocked(path: Path) -> Iterator[QueueStore]:
-    """Open a queue without taking ownership, to unblock or abandon an event.
+    """Open a queue file without locking it, to retry or give up on a rejected event.
 
-    The owner sees the change in its next transaction. Do not save or send events through this
-    store, because two processes would then use the same sequence numbers.
+    The process that holds the lock sees the change in its next transaction. Do not save or send
+    events through this store, because two processes would then use the same sequence numbers.
     """
     store = QueueStore(connect_file(path), clock=SystemClock(), name=str(path))
     with closing(store):

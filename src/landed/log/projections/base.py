@@ -37,17 +37,20 @@ class Domain(Protocol[S]):
         """
 
     def fingerprint_of(self, event: Event, key: AggregateKey, /) -> bytes | None:
-        """Return the fingerprint of the command that produced this event.
+        """Return the fingerprint (a hash of the request) of the command that wrote an event.
 
         It must equal that command's ``fingerprint``, so that any replica can distinguish a retry
-        from a reused key. Return None if the event does not carry enough information. If all events
-        of a batch return None, the batch matches any command.
+        from a reused idempotency key. Return None if the event does not carry enough information.
+        If all events of a batch return None, the batch matches any command.
         """
 
 
 @runtime_checkable
 class SnapshotDomain(Protocol):
-    """A domain with snapshot events. The history before a snapshot event can be trimmed."""
+    """An optional extension of ``Domain``, for use when some events hold the whole state.
+
+    The events before such a snapshot event can be deleted from the log.
+    """
 
     def is_snapshot(self, event: Event, /) -> bool:
         """Return True if applying only this event to the initial state yields the complete state."""
@@ -150,10 +153,16 @@ class Projection(Protocol[S]):
         """
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Record that all client sequence numbers up to ``client_seq`` are used for this aggregate."""
+        """Raise the lower bound for the sequence numbers of this service's writes to an aggregate.
+
+        The log rejects a number that was already used, so later writes must start above
+        ``client_seq``.
+        """
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """Bind the projection to a log, and stop using any data that came from a different log.
+        """Record which log the cached states come from, and stop using states from any other log.
+
+        A log that was restored from a backup has a new ``restore_epoch`` and counts as another log.
 
         Raises:
             StorageError: The projection belongs to another log and cannot reset itself.
@@ -186,9 +195,10 @@ def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
 
 
 def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[S]:
-    """Merge two stored results of the same request.
+    """Combine two cache entries for the result of the same request into one.
 
-    The result that ``choose_result`` prefers is retained, with the later of the two expiry times.
+    It has the later of the two expiry times. A result written by this service is preferred, and
+    then the one with the higher version.
 
     See rule S28 in docs/rules.
     """
@@ -212,7 +222,11 @@ def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> Recorde
 
 
 class OwnWrites(NamedTuple):
-    """The client ids of this service, and the lifetime of its stored results."""
+    """The settings for recognizing this service's own writes among the events in the log.
+
+    They are the client ids that the service writes under, and how long it caches results for
+    retries.
+    """
 
     client_id: ClientId
     """The current client id. Only its batches advance the client sequence."""
@@ -327,7 +341,11 @@ def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S])
 def fingerprint_in(
     events: Iterable[Event], event_id: EventId, key: AggregateKey, domain: Domain[S]
 ) -> bytes | None:
-    """Return a request's fingerprint from the first of its events that provides one."""
+    """Return the hash of the command that wrote the events with ``event_id``.
+
+    The hash is computed from the first such event that carries enough information. Return None if
+    none does.
+    """
     for event in events:
         if event.event_id == event_id:
             fingerprint = domain.fingerprint_of(event, key)

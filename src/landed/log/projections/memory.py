@@ -72,10 +72,10 @@ class _Aggregate(Generic[S]):
 
 
 class MemoryProjection(Generic[S]):
-    """An in-memory ``Projection`` that holds at most ``aggregates_max`` aggregates.
+    """An in-memory cache of the states and command results of up to ``aggregates_max`` aggregates.
 
-    The least recently used aggregate is evicted together with its results. Its next use folds it
-    from the start, which restores them.
+    The least recently used aggregate is evicted. On its next use, its state and results are rebuilt
+    from its events.
     """
 
     def __init__(self, *, aggregates_max: int = AGGREGATES_MAX, clock: Clock | None = None) -> None:
@@ -112,7 +112,10 @@ class MemoryProjection(Generic[S]):
         return True
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store the results of a write. See ``Projection.record``."""
+        """Store a committed write's new states, and its results for retries.
+
+        See ``Projection.record``.
+        """
         now_ms = self._clock.monotonic_ms()
         for step in steps:
             aggregate = self._aggregates.get(step.key.packed)
@@ -126,13 +129,20 @@ class MemoryProjection(Generic[S]):
                 aggregate.move(step)
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Record that all client sequence numbers up to ``client_seq`` are used for this aggregate."""
+        """Raise the lower bound for the sequence numbers of this service's writes to an aggregate.
+
+        The log rejects a number that was already used, so later writes must start above
+        ``client_seq``.
+        """
         aggregate = self._aggregates.get(key.packed)
         if aggregate is not None:
             aggregate.client_seq_floor = max(aggregate.client_seq_floor, client_seq)
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """Bind the projection to a log, and clear it if the log has changed."""
+        """Record which log the cached states come from, and clear the cache if it has changed.
+
+        A log that was restored from a backup has a new ``restore_epoch`` and counts as another log.
+        """
         if self._log is not None and self._log != (log_id, restore_epoch):
             self._aggregates.clear()
         self._log = (log_id, restore_epoch)

@@ -47,7 +47,7 @@ Apply = Callable[[Connection, FeedEntry], None]
 
 
 class LogIdentity(Protocol):
-    """The identity of a log."""
+    """A log's unique id, and a counter that increases each time the log is restored from a backup."""
 
     @property
     def log_id(self) -> UUID:
@@ -65,7 +65,7 @@ class FeedSource(Protocol):
         """Return one page of the log's change feed, starting after a position."""
 
     async def info(self, *, timeout_s: float | None = None) -> LogIdentity:
-        """Return the log's identity."""
+        """Return the log's unique id, and a counter that increases with each restore from a backup."""
 
 
 def cursor_table(metadata: MetaData) -> Table:
@@ -118,7 +118,10 @@ class TableProjection:
         self._cursors = cursor_table(MetaData())
 
     def prepare(self) -> None:
-        """Create the cursor table if it does not exist. Concurrent calls are safe."""
+        """Create the table that stores each projection's position in the log, if it is missing.
+
+        Concurrent calls are safe.
+        """
         try:
             self._cursors.create(self._engine, checkfirst=True)
         except (IntegrityError, ProgrammingError, OperationalError):
@@ -143,7 +146,7 @@ class TableProjection:
                 await asyncio.sleep(PAUSE_S)
 
     async def catch_up(self) -> None:
-        """Apply all changes that the log currently has.
+        """Apply all of the log's pending changes to your tables, and then return.
 
         Raises:
             IncompatibleStorageError, Exception: See ``run``.
@@ -153,7 +156,9 @@ class TableProjection:
             pass
 
     async def run_once(self, *, wait_s: float = 0.0) -> bool:
-        """Apply one page in one transaction, and return True if it reached the end of the feed.
+        """Read the log's next page of changes, and apply it to your tables in one transaction.
+
+        Return True if no more changes are pending.
 
         Raises:
             IncompatibleStorageError, Exception: See ``run``.
@@ -180,7 +185,11 @@ class TableProjection:
         connection.execute(self._cursors.delete().where(self._cursors.c.name == self._name))
 
     def _begin(self, info: LogIdentity) -> int:
-        """Return the stored position, after checking that the tables were built from this log."""
+        """Return the log position up to which changes have been applied, or 0 on the first run.
+
+        Raise ``IncompatibleStorageError`` if the tables were built from another log, or before this
+        log was restored from a backup.
+        """
         cursors, log_id = self._cursors, str(info.log_id)
         row = select(cursors).where(cursors.c.name == self._name)
         try:
@@ -232,7 +241,7 @@ class TableProjection:
 
 
 def _is_transient(error: DBAPIError) -> bool:
-    """Return True if the error is transient and not caused by the statement."""
+    """Return True if retrying may fix a database error, such as a lost connection or a deadlock."""
     if error.connection_invalidated:
         return True
     state: str | None = getattr(error.orig, "sqlstate", "none")

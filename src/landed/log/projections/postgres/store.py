@@ -383,9 +383,9 @@ class PostgresProjection(Generic[S]):
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """Return the stored state of each aggregate.
+        """Return the cached state and version of each aggregate, in the order of ``keys``.
 
-        Until ``bind_log`` is called, every aggregate has its initial state.
+        Until ``bind_log`` has specified which log to use, every aggregate has its initial state.
         """
         if self._fold is None:
             return tuple([View(key, domain.initial(key), 0, 0, 0, 0, None) for key in keys])
@@ -402,11 +402,18 @@ class PostgresProjection(Generic[S]):
         return bool(is_taken)
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store the results of a write. See ``Projection.record``."""
+        """Store a committed write's new states, and its results for retries.
+
+        See ``Projection.record``.
+        """
         await self._execute(RECORD, self._steps(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Record that all client sequence numbers up to ``client_seq`` are used for this aggregate."""
+        """Raise the lower bound for the sequence numbers of this service's writes to an aggregate.
+
+        The log rejects a number that was already used, so later writes must start above
+        ``client_seq``.
+        """
         await self._execute(
             RAISE_FLOOR,
             {
@@ -419,7 +426,10 @@ class PostgresProjection(Generic[S]):
         )
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """Bind the projection to a log. Data from a previous log is ignored and deleted later."""
+        """Use only the cached states that come from the given log. Other rows are deleted later.
+
+        A log that was restored from a backup has a new ``restore_epoch`` and counts as another log.
+        """
         if self._log != (log_id, restore_epoch):
             self._log, self._fold = (log_id, restore_epoch), None
         await self._find_fold()
@@ -615,10 +625,11 @@ def connect(url: str, *, size: int = SIZE) -> Connections:
 
 
 def rebuild(url: str, name: str) -> int:
-    """Make a projection rebuild its states from the log, and return the number of state sets reset.
+    """Make a projection discard its cached states and rebuild them from the log.
 
-    Running replicas switch to the new build within seconds. Both builds are correct, and unexpired
-    results are restored by folding.
+    Return the number of caches that were reset. There is one for each combination of log, client id
+    and state type. Running replicas switch to the new cache within seconds. Reading the events
+    again also restores the unexpired command results.
 
     Raises:
         ConfigurationError: The URL is invalid, or no projection has this name.
