@@ -14,7 +14,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-brokers test-debian-postgres test-oldest test-django6 long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-brokers test-debian-postgres test-oldest test-django6 long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
@@ -40,11 +40,14 @@ setup: $(VENV)/.ready ## Create .venv with everything in it
 demo: $(VENV)/.runs ## Run the main job and print its URL (no services needed)
 	@$(BIN)/python -m demo
 
-test: setup ## Everything that must hold, in under ten minutes
+test: setup ## The checks and the main test suite, in under ten minutes
 	@# Compiles the tests beside the checks, once: else each worker does so, at the same time.
 	@$(BIN)/python -m pytest --collect-only -qq > /dev/null 2>&1 & $(MAKE) --no-print-directory check; \
 	checked=$$?; wait; exit $$checked
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'not long'
+	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'not long and not slow'
+
+test-slow: setup ## The event log's expensive suites: conformance, fleets, kills, offline browsers
+	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'slow and not long'
 
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers
@@ -69,7 +72,7 @@ test-oldest: $(VENV)/oldest/.ready ## The differential test of routes, on the ol
 PYTHON_DJANGO6 ?= python3.12
 $(VENV)/django6/.ready: Makefile pyproject.toml $(VENV)/.ready
 	$(PYTHON_DJANGO6) -m venv --clear $(@D)
-	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -e '.[django,postgres]' 'django>=6,<7' psycopg2-binary pytest-django django-ninja djangorestframework
+	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -e '.[django,postgres]' 'django>=6,<7' psycopg2-binary pytest-django
 	@touch $@
 
 test-django6: $(VENV)/django6/.ready ## The tests of the Django app on Django 6; option: PYTHON_DJANGO6=PATH

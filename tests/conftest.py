@@ -79,10 +79,28 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
+SLOW = (
+    "tests/browser/offline/",
+    "tests/conformance/test_engines.py",
+    "tests/integration/fleet/",
+    "tests/integration/jetstream/",
+    "tests/integration/test_copying.py",
+    "tests/integration/test_postgres_kill.py",
+    "tests/integration/test_postgres_writers.py",
+    "tests/simulation/test_explorer.py",
+    "tests/simulation/test_planted_bugs.py",
+    "tests/simulation/test_small_worlds.py",
+    "tests/unit/log/storage/sqlite/test_damage.py",
+)
+"""The event log's expensive suites. CI runs them after ``make test``, which must fit in ten minutes."""
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark what needs a PostgreSQL: ``-m postgres`` runs it on another server."""
+    """Apply the ``slow`` and ``postgres`` markers before ``-m`` selects tests."""
     for item in items:
+        if item.nodeid.startswith(SLOW):
+            item.add_marker("slow")
         _, _, parameters = item.name.partition("[")
         if "postgres_cluster" in getattr(item, "fixturenames", ()) or "postgres" in parameters:
             item.add_marker("postgres")

@@ -141,10 +141,10 @@ _GRANT_HINT: Final = (
 
 @dataclass(frozen=True, slots=True)
 class AppContext:
-    """The application's name, its clock, and the secret key (digest key) for the hashes it stores.
+    """The application's name, digest key and clock, which all of its records depend on.
 
-    Stored idempotency keys and hashes depend on the name and the secret. Both are therefore checked
-    against the database at startup.
+    The name is part of every derived key, and the digest key of every identity. Both are checked against
+    the database at startup.
     """
 
     name: str
@@ -158,7 +158,7 @@ class AppContext:
         object.__setattr__(self, "_time", NonDecreasingClock(self.clock))
 
     def on(self, conn: Connection) -> AppConnection:
-        """Return an ``AppConnection`` that pairs an open transaction with this context."""
+        """Bind this context to a connection that is in a transaction."""
         return AppConnection(conn, self)
 
     def now_us(self) -> int:
@@ -173,9 +173,9 @@ class AppContext:
         return int(self.clock.wall_ms()) * _MICROS
 
     def not_below(self, stored_us: int) -> int:
-        """Make sure that ``now_us`` never returns a time earlier than ``stored_us``.
+        """Keep ``now_us`` from returning less than a stored time.
 
-        Return how many microseconds the host's clock is behind that time.
+        Return how far the host's clock is behind that time.
         """
         return self._time.not_below(stored_us)
 
@@ -184,7 +184,7 @@ class AppContext:
         return keyed_digest(self.digest_key, *(part.encode() for part in parts))
 
     def content_digest(self, content: bytes) -> bytes:
-        """Return a keyed hash of a payload, which is stored so that payloads can be compared.
+        """Return the keyed digest that is used to compare payloads and fingerprints.
 
         An unkeyed hash would reveal content with few possible values, such as an amount, by brute
         force.
@@ -206,7 +206,7 @@ class AppContext:
 
 @dataclass(frozen=True, slots=True)
 class AppConnection:
-    """A database connection in a transaction, plus the application's name, clock and hash key."""
+    """A connection in a transaction, with the context of the application that owns the records."""
 
     conn: Connection
     context: AppContext
@@ -223,11 +223,11 @@ class AppConnection:
         return literal(self.context.now_us(), BigInteger)
 
     def now_us(self) -> int:
-        """Return the database's current time, in microseconds since the Unix epoch."""
+        """Return the value of ``now``, in microseconds since the Unix epoch."""
         return int(self.conn.execute(select(self.now)).scalar_one())
 
     def new_id(self) -> UUID:
-        """Generate a time-ordered (version 7) UUID for a new row."""
+        """Return a version 7 UUID."""
         return self.context.new_id()
 
 
@@ -536,9 +536,9 @@ def autocommit(engine: Engine, work: Callable[[Connection], T], *, in_place: boo
 
 
 def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
-    """Convert a database driver's error to a ``StorageError``.
+    """Convert a driver error to a ``StorageError``.
 
-    If a commit was interrupted and may have succeeded, its ``is_outcome_known`` is false.
+    An interrupted commit has an unknown outcome.
     """
     return StorageError(
         f"the database failed: {_first_line(error)}",
@@ -549,10 +549,9 @@ def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
 def configure_transaction(
     conn: Connection, wait_ms: int | None = None, *, by_key: bool = False
 ) -> None:
-    """Apply Landed's settings to the current PostgreSQL transaction. Do nothing on SQLite.
+    """Set a synchronous commit, an idle timeout and a lock timeout for a PostgreSQL transaction.
 
-    The commit waits for the disk, an idle transaction ends after a minute, and ``wait_ms`` limits
-    waits for locks. With ``by_key``, queries use indexes even on tables that seem small.
+    With ``by_key``, its statements use indexes even if the statistics say that a table is small.
     """
     if is_postgres(conn.dialect):
         waits = (
@@ -569,7 +568,7 @@ def sqlstate_of(error: BaseException | None) -> str | None:
 
 
 def is_held(error: BaseException | None) -> bool:
-    """Return whether a PostgreSQL statement timed out on a lock held by another transaction."""
+    """Return whether an error is a PostgreSQL lock timeout."""
     if isinstance(error, StorageError):
         error = error.__cause__
     return sqlstate_of(getattr(error, "orig", None)) == _LOCK_NOT_AVAILABLE
@@ -584,9 +583,9 @@ def is_retryable(error: DBAPIError) -> bool:
 
 
 def as_retry(error: DBAPIError) -> RetryTransactionError | None:
-    """Convert a deadlock or similar conflict to a ``RetryTransactionError``.
+    """Convert a retryable error to a ``RetryTransactionError``.
 
-    Return ``None`` if retrying the transaction would not help.
+    Return ``None`` for other errors.
     """
     if not is_retryable(error):
         return None
@@ -599,10 +598,7 @@ def as_retry(error: DBAPIError) -> RetryTransactionError | None:
 
 
 def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
-    """Return a random retry delay in microseconds, using exponential backoff.
-
-    The delay lies between 0 and ``base_us * 2**tries``, and is at most ``cap_us``.
-    """
+    """Return a capped exponential delay with full jitter, in microseconds."""
     return rng.randint(0, min(cap_us, base_us * 2 ** min(tries, 32)))
 
 

@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 class WorkerDatabase:
-    """A worker's async interface to the database. It runs each transaction on a thread.
+    """A runner of transactions on threads, shared by the worker loops of one event loop.
 
     SQLite allows one writer, and its busy handler sleeps longer than most transactions take.
     Writers therefore queue on an asyncio lock. PostgreSQL needs no such lock.
@@ -72,10 +72,9 @@ class WorkerDatabase:
             )
 
     async def transact_by_key(self, work: Callable[[AppConnection], T]) -> T:
-        """Run and commit ``work``, a transaction that looks rows up by key, and return its result.
+        """Run a durable transaction in which PostgreSQL uses indexes, even for tables that seem small.
 
-        PostgreSQL is told to use indexes even for tables that seem small. ``work`` may run on an
-        event loop, so it must not block or use another connection.
+        ``work`` may run on an event loop, so it must not block or use another connection.
         """
 
         def configured(db: AppConnection) -> T:
@@ -88,9 +87,8 @@ class WorkerDatabase:
         )
 
     async def query(self, work: Callable[[AppConnection], T], *, in_place: bool = False) -> T:
-        """Call ``work`` with a connection whose statements need not be atomic, and return its result.
+        """Run statements that need no common transaction. On SQLite they must not write.
 
-        On PostgreSQL each statement commits by itself. On SQLite the statements must not write.
         With ``in_place``, ``work`` may run on an event loop, so it must not block.
 
         Raises:
@@ -127,19 +125,19 @@ HEARTBEAT_GAP_MAX_US: Final = 60_000_000
 
 
 def ingest_us() -> ColumnElement[int]:
-    """Return an SQL expression for the total time during which events could be received.
+    """Return an SQL expression for the ingest clock, in microseconds.
 
-    The value is in microseconds. Unlike the wall clock, it stands still during downtime.
+    That clock advances only while some process is able to receive events.
     """
     ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)
 
 
 def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
-    """Record a heartbeat, adding the time since the last one to the stored total uptime.
+    """Record a heartbeat, which advances the clock that measures the receivers' uptime.
 
-    Every process that can receive events calls this regularly. A gap longer than ``gap_max_us``
-    counts as downtime and is not added.
+    A gap longer than ``gap_max_us`` does not advance it. Every process that can receive events
+    calls this regularly.
     """
     at = db.now
     statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)

@@ -76,11 +76,7 @@ def run_on(loop: asyncio.AbstractEventLoop, function: Callable[[], R]) -> R:
 
 
 class BridgedConnection:
-    """A blocking DBAPI connection that wraps a connection of an async driver such as asyncpg.
-
-    Each call runs on an event loop while the calling thread waits. Only one thread may use it at a
-    time.
-    """
+    """A DBAPI connection for one thread at a time, whose I/O runs on an event loop."""
 
     __slots__ = ("_adapted", "_dialect", "_has_executed", "_is_in_place", "is_closed", "loop")
 
@@ -98,10 +94,10 @@ class BridgedConnection:
         return self._adapted
 
     def call(self, function: Callable[..., R], *args: Any, **kwargs: Any) -> R:
-        """Call a function on the connection's event loop, wait for it, and return its result.
+        """Run a function on the connection's loop.
 
         Raises:
-            OperationalError: The connection failed. This is the driver's own exception class.
+            OperationalError: The driver's class. Unlike a DBAPI driver, asyncpg raises ``OSError``.
         """
         try:
             if self.is_closed:
@@ -142,7 +138,7 @@ class BridgedConnection:
             self.call(setattr, self._adapted, name, value)
 
     def cursor(self, *args: Any, **kwargs: Any) -> _BufferedCursor | _ServerSideCursor:
-        """Return a cursor that buffers all rows, or a server-side cursor if given arguments."""
+        """Return a cursor. The dialects pass arguments only to ask for a server-side one."""
         self._has_executed = True
         if args or kwargs:
             return _ServerSideCursor(self, self.call(self._adapted.cursor, *args, **kwargs))
@@ -188,11 +184,7 @@ class BridgedConnection:
 
 
 def run_in_place(conn: Connection, function: Callable[[], R]) -> R:
-    """Call a function that only runs statements on ``conn``, and return its result.
-
-    With an async driver, the whole function may run on the driver's event loop, which saves two
-    thread switches per statement. It must therefore not block.
-    """
+    """Call a function that only runs statements on ``conn``. See ``BridgedConnection.run_in_place``."""
     driver: object = conn.connection.dbapi_connection
     return driver.run_in_place(function) if isinstance(driver, BridgedConnection) else function()
 

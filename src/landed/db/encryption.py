@@ -46,10 +46,7 @@ BATCH: Final = 200
 
 
 def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
-    """Return how many stored values are encrypted with each key. This scans every row.
-
-    Unencrypted values are counted under ``"no key"``.
-    """
+    """Count the stored payloads and payload texts by encryption key. This scans every row."""
     found: Counter[str] = Counter()
     for table, columns in _columns(metadata):
         for column in columns:
@@ -124,11 +121,7 @@ def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]
 
 
 def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
-    """Return two SQL expressions for checking whether a value uses the newest encryption key.
-
-    The first is the prefix of the stored value, which identifies its key. The second is the prefix
-    that the newest key produces.
-    """
+    """Return the prefix that identifies a stored value's encryption key, and the newest key's prefix."""
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
         part = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)

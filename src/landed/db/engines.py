@@ -75,11 +75,7 @@ def connect_arguments(engine: Engine) -> tuple[list[Any], dict[str, Any]] | None
 
 
 def use_running_loop(engine: Engine | AsyncEngine) -> None:
-    """Remember the running event loop as the one on which the application uses this engine.
-
-    Landed opens connections there if connecting runs application code. A loop that was remembered
-    earlier is kept while it is still running.
-    """
+    """Record the running event loop as the application's, unless the recorded one is still running."""
     source, loop = sync_engine_of(engine), running_loop()
     recorded = _APPLICATION_LOOPS.get(source)
     if loop is not None and (recorded is None or not recorded.is_running()):
@@ -87,10 +83,7 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
 
 
 def watch_engine(engine: Engine | AsyncEngine) -> None:
-    """Add Landed's event listeners to the application's engine.
-
-    They clean up connections after errors, and detect the event loop that an async engine uses.
-    """
+    """Install Landed's listeners on the application's engine: for errors, and to find its event loop."""
     source = sync_engine_of(engine)
     watch_errors(source)
     if source.dialect.is_async:
@@ -98,10 +91,7 @@ def watch_engine(engine: Engine | AsyncEngine) -> None:
 
 
 def watch_errors(engine: Engine) -> None:
-    """Add listeners that clean up connections after a failover, failed commit or cancellation.
-
-    Calling this again has no effect.
-    """
+    """Install the listeners for failovers and cancelled statements. Repeating the call has no effect."""
     discard_read_only_connections(engine)
     roll_back_failed_commits(engine)
     dialect = engine.dialect
@@ -174,7 +164,7 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
 
 
 def grow_pool(engine: Engine, connections: int) -> None:
-    """Raise the limit of Landed's connection pool to at least ``connections`` plus five spare."""
+    """Let a derived engine's pool open this many connections, and ``POOL_SIZE_MIN`` more."""
     pool = engine.pool
     if isinstance(pool, QueuePool) and pool._max_overflow >= 0:
         pool._max_overflow = max(pool._max_overflow, connections + POOL_SIZE_MIN - pool.size())
@@ -259,12 +249,11 @@ def _engine_on(pool: QueuePool, source: Engine, execution_options: dict[str, Any
 
 
 class _AsyncConnector:
-    """A factory of blocking connections that use the driver and settings of an ``AsyncEngine``.
+    """The creator of blocking connections for an ``AsyncEngine``.
 
-    Code that the application runs on connect, such as a cloud connector or a token client, may be
-    bound to the application's event loop. With such code the connections live on that loop while it
-    runs. Otherwise they live on a private loop, where a busy or blocked application cannot delay
-    them.
+    Code that the application runs on connect, such as a cloud connector or a token client, may be bound to
+    the application's event loop. With such code the connections live on that loop while it runs. Otherwise
+    they live on a private loop, where a busy or blocked application cannot delay them.
     """
 
     def __init__(self, source: Engine) -> None:
@@ -365,10 +354,7 @@ def _for_sqlite3(kwargs: dict[str, Any]) -> dict[str, Any]:
 
 
 def _enable_keepalives(driver: Any) -> None:
-    """Turn on TCP keepalives, so that an unreachable server is detected within a minute.
-
-    Stricter settings of the application are kept.
-    """
+    """Detect a vanished server within a minute. Stricter settings of the application remain."""
     # A Unix socket has no such options, and not every driver or platform exposes them.
     with suppress(AttributeError, OSError):
         holder = driver if hasattr(driver, "fileno") else driver._transport.get_extra_info("socket")
@@ -384,17 +370,14 @@ def _enable_keepalives(driver: Any) -> None:
 
 
 def _end_autocommit(conn: Connection) -> None:
-    """Turn off autocommit on a connection, so that Landed's transactions stay atomic.
-
-    This is needed if the application's engine has ``isolation_level="AUTOCOMMIT"``.
-    """
+    """Keep Landed's transactions atomic on an engine with ``isolation_level="AUTOCOMMIT"``."""
     connection: Any = conn.connection.dbapi_connection
     if connection.autocommit:
         connection.autocommit = False
 
 
 def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
-    """Make the pool replace a SQLite connection that only another thread is allowed to use."""
+    """Replace a connection that the application's ``creator`` opened with ``check_same_thread``."""
     try:
         connection.cursor().close()
     except sqlite3.ProgrammingError as e:

@@ -71,7 +71,7 @@ class TableSet(NamedTuple):
 
     @property
     def newest(self) -> int:
-        """The schema version of these tables that this release of Landed requires."""
+        """The version that this release needs."""
         return 1 + len(self.steps)
 
 
@@ -148,8 +148,7 @@ DIGEST_KEY_CHECK: Final = "digest_key_check"
 def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = True) -> None:
     """Check that the database is durable and belongs to this application. Safe to call concurrently.
 
-    The first start stores the application's name, and a hash that identifies its digest key (the
-    secret for Landed's keyed hashes). Later starts must match both.
+    The first start stores the application's name and a check value of its digest key.
 
     Raises:
         ConfigurationError: The name or the digest key differs, or the database may lose commits.
@@ -162,16 +161,12 @@ def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = Tru
 
 
 def read(conn: Connection, name: str) -> str | None:
-    """Return a named value from Landed's key-value table, or ``None`` if it is not set."""
+    """Return a metadata value, or ``None`` if it is not set."""
     return conn.execute(select(meta.c.value).where(meta.c.name == name)).scalar()
 
 
 def installation(db: AppConnection) -> str:
-    """Return the random id that was generated for this database when its tables were created.
-
-    It goes into every idempotency key, so that two installations never send a provider the same
-    key.
-    """
+    """Return the id by which recipients distinguish this database from others. It is read once."""
     if not db.context.remembered:
         db.context.remembered.append(_drawn(db.conn, INSTALLATION))
     return db.context.remembered[0]
@@ -188,7 +183,7 @@ def digest_key(engine: Engine) -> bytes:
 
 
 def read_digest_key(conn: Connection) -> bytes:
-    """Return the secret for Landed's keyed hashes, using a transaction that is already open."""
+    """Call ``digest_key`` in a transaction that is already open."""
     found = read(conn, DIGEST_KEY)
     if found is None:
         raise ConfigurationError(
@@ -199,9 +194,9 @@ def read_digest_key(conn: Connection) -> bytes:
 
 
 def export_digest_key(conn: Connection) -> str | None:
-    """Remove the secret for Landed's keyed hashes from the database, and return it.
+    """Delete the digest key and return it, or return ``None`` if it was already exported.
 
-    The application must supply it from then on. Return ``None`` if it was already removed.
+    The application must supply the key from then on.
     """
     found = read(conn, DIGEST_KEY)
     conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY))
@@ -215,7 +210,7 @@ def _drawn(conn: Connection, name: str) -> str:
 
 
 def has_digest_key(db: AppConnection) -> bool:
-    """Return whether this process has the hash secret (digest key) that the database expects."""
+    """Return whether this process has the same digest key as the application."""
     return read(db.conn, DIGEST_KEY_CHECK) in (None, _digest_key_check(db))
 
 
@@ -224,7 +219,7 @@ def _digest_key_check(db: AppConnection) -> str:
 
 
 def write(conn: Connection, name: str, value: str) -> None:
-    """Set a named value in Landed's key-value table, replacing any previous one."""
+    """Set a metadata value, replacing any previous one."""
     conn.execute(
         insert_into(conn, meta)
         .values(name=name, value=value)
@@ -233,7 +228,7 @@ def write(conn: Connection, name: str, value: str) -> None:
 
 
 def write_if_absent(conn: Connection, name: str, value: str) -> str:
-    """Set a named value in Landed's key-value table if it is missing, and return the stored value."""
+    """Set a metadata value unless it is already set, and return the stored value."""
     conn.execute(insert_into(conn, meta).values(name=name, value=value).on_conflict_do_nothing())
     stands = read(conn, name)
     assert stands is not None, "the row was inserted or already existed"
@@ -246,7 +241,7 @@ def _check(db: AppConnection) -> None:
 
 
 def check_application(db: AppConnection) -> None:
-    """Raise unless the database's schema version, application name and hash secret all match."""
+    """Check the version of the tables, the application's name and its digest key."""
     check_version(db.conn)
     name = write_if_absent(db.conn, APP_NAME, db.context.name)
     if name != db.context.name:
@@ -273,10 +268,10 @@ NEWEST: Final = "newest_us"
 
 
 def keep(db: AppConnection) -> None:
-    """Store the current time, so that a restarted process can tell if the clock was set back.
+    """Store the current time. Each worker calls this every few seconds, as a heartbeat.
 
-    Each worker calls this every few seconds. After a crash, the stored time may be behind by that
-    much.
+    Attempts have no time-ordered id, and scanning them at startup would be too slow. After a crash,
+    the stored time may therefore be behind by the interval between two calls.
     """
     now_us = db.now_us()
     write(db.conn, NEWEST, str(max(now_us, _marked(db.conn))))

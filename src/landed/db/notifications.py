@@ -28,10 +28,10 @@ _DRIVERS: Final = ("psycopg", "psycopg2", "asyncpg")
 
 
 class Notifier:
-    """A background thread that wakes other processes' workers with ``NOTIFY`` after a commit.
+    """A sender of PostgreSQL notifications, which runs on a background thread after each commit.
 
-    A ``NOTIFY`` inside the application's transaction would hold a server-wide lock until the commit
-    is on disk, and so serialize all transactions that enqueue tasks.
+    A ``NOTIFY`` inside the application's transaction would hold a server-wide lock until the commit is on
+    disk, and so serialize all transactions that enqueue tasks.
     """
 
     def __init__(self, engine: Engine) -> None:
@@ -47,14 +47,11 @@ class Notifier:
 
     @property
     def sender(self) -> str:
-        """The id that this process sends with each notification, so that it can ignore its own."""
+        """The payload of this process's notifications, by which its listener ignores them."""
         return f"{self._name}/{os.getpid()}"
 
     def notify(self) -> None:
-        """Ask the background thread to send a ``NOTIFY`` that wakes other processes' workers.
-
-        This does not block, and may be called from any thread.
-        """
+        """Request a notification. Does not block, and may be called from any thread."""
         if self._pid != os.getpid():  # the thread did not survive a fork
             self._reset()
         with self._changed:
@@ -124,11 +121,10 @@ def _execute(connection: Any, statement: str) -> Any:
 
 @contextmanager
 def listen(engine: Engine, on_notification: Callable[[str], None]) -> Iterator[None]:
-    """Listen for PostgreSQL notifications while the ``with`` block runs.
+    """Call a function with the payload of each notification within the block, from another thread.
 
-    A background thread passes each payload to ``on_notification``. It also passes an empty payload
-    whenever listening begins, since earlier notifications are lost. The listener uses one
-    connection in addition to the pool's, and replaces it if it fails.
+    It is also called, with an empty payload, whenever listening begins, since notifications before that are
+    lost. The listener uses one connection in addition to the pool's, and replaces it if it fails.
     """
     if engine.dialect.driver not in _DRIVERS:
         yield

@@ -101,10 +101,9 @@ _DEFERRED: Final = "landed.soon"
 
 
 def within(db: Any, work: Callable[[Session], T]) -> Any:
-    """Call ``work`` with the synchronous session behind ``db``, and return its result.
+    """Run ``work`` in a session and return its result.
 
-    For an ``AsyncSession``, return an awaitable instead. ``work`` then runs when that is awaited,
-    or at the next commit.
+    For an ``AsyncSession``, return an awaitable.
     """
     if isinstance(db, scoped_session | async_scoped_session):
         db = db()
@@ -137,7 +136,7 @@ class DeferredEnqueue(Awaitable[T]):
         return self._db.run_sync(self.do).__await__()
 
     def do(self, session: Session) -> T:
-        """Run this write now, after any earlier ones that were not awaited, and return its result."""
+        """Run the write now, and return its result."""
         # Earlier calls that were not awaited go first: messages with one key must keep their order.
         for earlier in takewhile(lambda other: other is not self, session.info[_DEFERRED]):
             earlier.do_at_commit(session)
@@ -155,11 +154,7 @@ class DeferredEnqueue(Awaitable[T]):
             self._done_within = _innermost(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
-        """Return whether this write is still wanted after a transaction or savepoint rolled back.
-
-        It is, if it was requested outside that transaction. If the rollback undid it, it is marked
-        to run again.
-        """
+        """Return whether the write survives a rollback. If it was undone, mark it as pending."""
         if _is_within(self._done_within, rolled_back):
             self._done_within = None
         return not _is_within(self._within, rolled_back)

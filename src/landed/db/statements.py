@@ -97,10 +97,7 @@ def sql_literals(*words: str) -> list[ColumnElement[str]]:
 
 
 class StatementParts:
-    """The bound parameters and SQL helpers that are passed to a function that builds a statement.
-
-    They hide the differences between PostgreSQL and SQLite. ``parts["name"]`` is a named parameter.
-    """
+    """The parameters and helpers from which a statement is built for one dialect."""
 
     def __init__(
         self,
@@ -176,7 +173,7 @@ class StatementParts:
 
 
 def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, ColumnElement[Any]]:
-    """Return SQL expressions, by name, that unpack rows passed to SQLite as one JSON document."""
+    """Return the expressions that read the columns encoded by ``_rows_for_sqlite``."""
     rows = func.json_each(bindparam(_ROWS, type_=TEXT)).table_valued("value")
     # OFFSET makes SQLite extract each row from the document once, instead of once per column.
     apart = literal_column("0", NUMBER)
@@ -222,7 +219,7 @@ Build = Callable[[StatementParts], Executable]
 
 
 class Prepared:
-    """An SQL statement that is built on first use, and cached for each kind of database.
+    """A statement that is built on first use and cached per dialect.
 
     Args:
         build: Builds the statement.
@@ -235,9 +232,9 @@ class Prepared:
         self._built: dict[tuple[bool, bool], Executable] = {}
 
     def execute(self, db: AppConnection | Connection, **values: Any) -> CursorResult[Any]:
-        """Execute the statement with the given parameter values, and return the result.
+        """Execute the statement.
 
-        ``db`` must be an ``AppConnection`` if the statement uses the current time.
+        A bare ``Connection`` is enough unless the statement uses ``at``.
         """
         conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
         given = _parameters(conn.dialect, values)
@@ -262,10 +259,7 @@ def _parameters(dialect: Dialect, values: Values, suffix: str = "") -> dict[str,
 
 
 def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
-    """Convert a list of UUIDs to the parameter value that the database driver expects.
-
-    For psycopg, that is a string in PostgreSQL's array syntax.
-    """
+    """Encode ids for ``among``. For psycopg, that is PostgreSQL's array syntax."""
     if not is_postgres(dialect) or dialect.driver == "asyncpg":  # asyncpg requires a list
         return ids
     return f"{{{_ENCODER.encode(ids).decode()[1:-1]}}}"

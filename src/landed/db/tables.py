@@ -296,7 +296,7 @@ DIGEST_KEY: Final = "digest_key"
 
 @event.listens_for(meta, "after_create")
 def _draw_once(_table: object, conn: Connection, **_: Any) -> None:
-    """Store this database's random id and hash secret when the ``meta`` table is created."""
+    """Generate the installation id and the digest key when the metadata table is created."""
     for name in (INSTALLATION, DIGEST_KEY):
         conn.execute(insert(meta).values(name=name, value=secrets.token_hex(32)))
 

@@ -88,10 +88,9 @@ class Payload(TypeDecorator[StoredPayload]):
 
 
 class PayloadText(TypeDecorator[str]):
-    """A string column that is encrypted if the application has an encryption key.
+    """A string column that may quote a payload, such as an error, and is encrypted like one.
 
-    It is for values that may quote a payload, such as error messages. A value that cannot be
-    decrypted is read as a placeholder.
+    A value that cannot be decrypted is read as a placeholder.
     """
 
     impl = Text
@@ -174,10 +173,7 @@ $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
-    """Arrange for the PostgreSQL function that triggers use to reject changes to be created.
-
-    It is created before the tables of ``metadata``.
-    """
+    """Create the function that PostgreSQL's triggers call before the tables are created."""
     _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 
@@ -303,12 +299,12 @@ def blob(name: str, *, nullable: bool = False) -> Column[object]:
 
 
 def payload(name: str) -> Column[object]:
-    """Return a nullable bytes column that is encrypted if the application has an encryption key."""
+    """Return a nullable ``Payload`` column."""
     return Column(name, PAYLOAD, nullable=True)
 
 
 def payload_text(name: str, *, nullable: bool = False) -> Column[object]:
-    """Return a string column that is encrypted if the application has an encryption key."""
+    """Return a ``PayloadText`` column."""
     return Column(name, PAYLOAD_TEXT, nullable=nullable)
 
 

@@ -43,7 +43,6 @@ from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.provider import Provider
 from landed.inbox.quarantine import reclassify, stored_event
 from landed.inbox.receipts import (
-    HANDLE_QUEUE,
     ConflictingReceipt,
     DuplicateReceipt,
     ReceiptResult,
@@ -58,6 +57,7 @@ from landed.inbox.releases import function_name
 from landed.worker import tasks
 from landed.worker.dispatcher import ConditionalLoop
 from landed.worker.registry import Handler, Registry
+from landed.worker.tasks import HANDLE_QUEUE
 from landed.worker.transactions import LIVE, origin_of, pause_replay
 
 # --- Sources of items

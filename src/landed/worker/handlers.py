@@ -79,7 +79,7 @@ _SETTINGS: Final = (
 _READ: Final = f"SELECT {', '.join(_SETTINGS)}"
 
 
-def _build_begin(parts: StatementParts, *timeouts: str) -> Select[Any]:
+def _build_begin(parts: StatementParts, *timeouts: str) -> Select[*tuple[Any, ...]]:
     return select(
         exists().select_from(tasks.build_mark_done(parts).cte("done")),
         *map(literal_column, _SETTINGS),
@@ -132,7 +132,7 @@ class HandlerTransaction:
         else:
             ms = str(max(1, int(timeout_s * 1000)))
             result = _BEGIN.execute(db, ms=ms, **tasks.done_values(row))
-        is_marked, role, search_path, *_ = result.one()
+        is_marked, role, search_path = tuple(result.one())[:3]
         self._initial = {"role": role, "search_path": search_path}
         return bool(is_marked)
 

@@ -62,7 +62,7 @@ def test_replicas_that_start_together_all_become_ready(empty_url):
 
 _START = """
 import sys
-from landed.db import migrations as metadata as meta
+from landed.db import migrations as meta
 from landed.db.connection import AppContext, open_engine
 sys.stdout.write("ready\\n"); sys.stdout.flush()
 sys.stdin.readline()

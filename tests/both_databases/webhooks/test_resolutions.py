@@ -262,8 +262,8 @@ def test_every_incident_kind_is_covered() -> None:
     assert states == {name for name in {*MADE, *ENDS_BY_ITSELF, *OVER} if name in states}
     assert {*ENDS_BY_ITSELF, *OVER} <= states
     assert not (ENDS_BY_ITSELF | OVER) & set(MADE)
-    # A device's queue is no table here: tests of the page have it.
-    assert {kind for kind, _ in MADE.values()} == set(KINDS) - {"device"}
+    # The dashboard's tests cover device queues, and test_inbox.py covers broker outages.
+    assert {kind for kind, _ in MADE.values()} == set(KINDS) - {"device", "broker_unavailable"}
     for kind in KINDS.values():
         assert len({RESOLUTIONS[way.action] for way in kind.actions}) == len(kind.actions)
     assert {reason.value for reason in QuarantineReason} <= set(KIND_OF)

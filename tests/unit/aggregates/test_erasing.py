@@ -55,7 +55,7 @@ def test_erasing_an_aggregate_permanently_removes_its_snapshots_and_responses(
     asyncio.run(in_new_process(9, "bob", "bob@example.org"))
     erase = ["erase", "customer/ann", "--log", url, "--app-name", "shop"]
     assert run(erase) == 0
-    assert "aggregate Customer/ann with 5 events, and 5 responses" in capsys.readouterr().out
+    assert "aggregate Customer/ann with 5 events and 5 stored responses" in capsys.readouterr().out
     assert asyncio.run(_everything(url)).count(PERSON.encode()) > 10
     assert run([*erase, "--yes"]) == 0
     left = asyncio.run(_everything(url))
