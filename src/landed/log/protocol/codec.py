@@ -37,7 +37,7 @@ _encode: Final = msgspec.msgpack.Encoder(uuid_format="bytes").encode
 
 
 class _Reader:
-    """A decoder for one message type, which returns plain tuples."""
+    """A MessagePack decoder for one message type, which returns the fields as plain tuples."""
 
     __slots__ = ("_fast", "_read")
 
@@ -46,7 +46,9 @@ class _Reader:
         self._read = shape.read
 
     def read(self, body: bytes) -> Any:
-        """Decode a body in any valid encoding, ignoring trailing bytes.
+        """Decode a message body into a tuple of its fields, ignoring trailing bytes.
+
+        The fast decoder is tried first, and then the slower one that accepts every valid encoding.
 
         Raises:
             MalformedBodyError: The body is invalid.
@@ -150,7 +152,11 @@ _PLAIN_WRITE: Final[Callable[[bytearray], Any]] = msgspec.msgpack.Decoder(
 
 
 def read_plain_write(body: bytearray) -> tuple[PlainWrite, Correlation] | None:
-    """Decode a write of one event in the standard encoding. Return ``None`` for any other body."""
+    """Decode the body of a single-event write, and return the write and its correlation ID.
+
+    This is a fast path. It returns ``None`` for any other body, for an unusual MessagePack
+    encoding, and for a write that disables duplicate detection.
+    """
     try:
         raw = _PLAIN_WRITE(body)
     except msgspec.DecodeError:
@@ -224,7 +230,7 @@ PROTOCOL_ERROR_BODY: Final = _encode(())
 
 
 def decode_request(operation: Operation, body: bytes) -> Decoded:
-    """Decode a request body.
+    """Decode a request body, and return the request and its correlation ID.
 
     Raises:
         MalformedBodyError: The body is invalid.
@@ -233,11 +239,11 @@ def decode_request(operation: Operation, body: bytes) -> Decoded:
 
 
 def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
-    """Encode a request body canonically.
+    """Encode a request and its correlation ID as a MessagePack body.
 
     Raises:
-        MalformedBodyError: The request has a duplicate key, or a value of the wrong type, range
-            or length.
+        MalformedBodyError: The request has a duplicate key, or a value of the wrong type, range or
+            length.
     """
     check_types(request)
     if correlation is not None and not (type(correlation) is bytes and len(correlation) == 16):
@@ -249,7 +255,11 @@ def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
 
 
 def _twin(declared: Any) -> Any:
-    """Return a copy of a struct type, because msgspec skips validation for the original type."""
+    """Return a msgspec struct type with the same fields as a named tuple type, recursively.
+
+    msgspec does not validate a value that already has the target type. Converting a request to this
+    equivalent type makes it check every field.
+    """
     if hasattr(declared, "_fields"):
         hints = get_type_hints(declared, include_extras=True).items()
         twins = [(name, _twin(hint)) for name, hint in hints]
@@ -280,7 +290,10 @@ def check_types(request: WireRequest) -> None:
 
 
 def _name_at(value: Any, path: str) -> str:
-    """Convert an index path to field names, such as ``parts[0].events[2].value``."""
+    """Convert an index path in a msgspec error to field names.
+
+    For a write, ``[1][0][1]`` becomes ``Write.parts[0].events``.
+    """
     name = type(value).__name__
     for index in map(int, re.findall(r"\[(\d+)\]", path)):
         fields_ = getattr(value, "_fields", None)
@@ -290,7 +303,7 @@ def _name_at(value: Any, path: str) -> str:
 
 
 def decode_response(operation: Operation, body: bytes) -> tuple[WireResponse, Correlation]:
-    """Decode the body of a success response.
+    """Decode the body of a success response, and return the response and its correlation ID.
 
     Raises:
         MalformedBodyError: The body is invalid.
@@ -317,17 +330,17 @@ def decode_error(body: bytes) -> tuple[int, str, Correlation]:
 
 
 def encode_error(code: int, text: str, correlation: Correlation) -> bytes:
-    """Encode an ErrorResponse. ``text`` must already fit into the frame."""
+    """Encode the body of an error response. The caller must shorten ``text`` to fit a frame."""
     return _encode((correlation, code, text))
 
 
 def encode_conflict(conflict: VersionConflict, correlation: Correlation) -> bytes:
-    """Encode a ConflictResponse (protocol versions 4 and 5)."""
+    """Encode the body of a version conflict response, which exists from protocol version 4 on."""
     return _encode(packing.conflict_elements(conflict, correlation))
 
 
 def decode_conflict(body: bytes) -> tuple[VersionConflict, Correlation]:
-    """Decode a ConflictResponse.
+    """Decode a version conflict response, and return the conflict and its correlation ID.
 
     Raises:
         MalformedBodyError: The body is invalid or lists no conflicts.
@@ -336,7 +349,7 @@ def decode_conflict(body: bytes) -> tuple[VersionConflict, Correlation]:
 
 
 def check_protocol_error(body: bytes) -> None:
-    """Validate the empty body of a ProtocolErrorResponse.
+    """Check that the body of a server's "request not understood" response is an empty array.
 
     Raises:
         MalformedBodyError: The body is invalid.

@@ -155,8 +155,8 @@ JUMP_ALLOWED_BY: Final = (
 def number_of(fields: Fields, name: str) -> int | None:
     """Return an unsigned 64-bit field of an error response, or ``None`` if missing or invalid.
 
-    A missing field must not become 0, because the two lead to different retry actions. See rule A3
-    in docs/rules.
+    A missing field must not become 0, because a client would take that for a real version or
+    sequence number when it decides how to retry. See rule A3 in docs/rules.
     """
     value = fields.get(name)
     if isinstance(value, int) and not isinstance(value, bool) and 0 <= value <= U64_MAX:
@@ -171,7 +171,9 @@ def text_of(fields: Fields, name: str) -> str | None:
 
 
 def failure_of(operation: Operation, response: WireResponse) -> Failure:
-    """Convert a rejection to an error code and detail fields, omitting unknown values.
+    """Convert a rejection, such as ``VersionConflict``, to its error code and detail fields.
+
+    Fields without a value are omitted.
 
     Raises:
         TypeError: The response is not a valid rejection of this operation.
@@ -227,7 +229,7 @@ def _room(failure: Failure, body_max: int, *, has_correlation: bool) -> int:
 
 
 def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
-    """Return an error frame's message as compact JSON, truncated to fit.
+    """Return the message text of an error response: its detail fields as JSON, cut to fit.
 
     There is no whitespace, because the published Rust client searches for the exact bytes
     ``"leader_address":"``. Free text is truncated first, and then whole fields are dropped. The
@@ -265,9 +267,10 @@ def _shorten(fields: dict[str, object], excess: int) -> None:
 
 
 def failure_from(code: int, text: str) -> Failure:
-    """Parse an error frame's message. The code is kept even if it is not JSON.
+    """Build a ``Failure`` from the code and message text of an error response.
 
-    See rule A4 in docs/rules.
+    A JSON object is parsed into ``fields``, and any other message is kept in ``text``. See rule A4
+    in docs/rules.
     """
     try:
         fields = msgspec.json.decode(text)
@@ -282,7 +285,7 @@ def failure_from(code: int, text: str) -> Failure:
 
 
 class CodeClass(Enum):
-    """The outcome of a request, as implied by its error code."""
+    """A category of error codes, by whether the request took effect and can be retried."""
 
     NOT_APPLIED = "not applied; the same request would fail again"
     RETRY = "not applied, transient; retry later or on another node"
@@ -296,7 +299,7 @@ _MakeError = Callable[["Code", Failure, AggregateKey | None], LandedError]
 
 
 class Code(NamedTuple):
-    """The definition of one error code."""
+    """One protocol error code, with its name, meaning, detail fields and exception factory."""
 
     code: int
     symbol: str

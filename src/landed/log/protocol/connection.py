@@ -200,7 +200,7 @@ _IDENTIFY_FIRST: Final = {Operation.IDENTIFY: ConnectionState.OPEN}
 
 
 class Received(NamedTuple):
-    """A decoded request."""
+    """A request that the server has decoded, with its correlation ID and size."""
 
     request: WireRequest
     correlation: bytes | None
@@ -225,7 +225,8 @@ class ReceivedPlain(Struct, frozen=True, gc=False):
 class ProtocolViolation(NamedTuple):
     """The result of receiving invalid data from a client, which ends the connection.
 
-    The server responds to earlier requests, sends ``farewell``, drains the input and closes.
+    The server responds to earlier requests and sends the error frame in ``farewell``, if any. It
+    then discards the remaining input and closes.
     """
 
     reason: str
@@ -243,7 +244,7 @@ class ProtocolViolation(NamedTuple):
 
 
 class ServerConnection:
-    """The server's side of one connection."""
+    """A server's decoder of requests and encoder of responses for one connection, without I/O."""
 
     __slots__ = ("_buffer", "_limits", "_next", "_state", "_version", "_violation", "request_max")
 
@@ -306,7 +307,10 @@ class ServerConnection:
         return found
 
     def next_request(self) -> Received | Literal[NeedData.NEED_DATA] | ProtocolViolation:
-        """Return the next request. After a protocol violation, always return that violation."""
+        """Decode and return the next buffered request, or ``NEED_DATA`` if it is incomplete.
+
+        Invalid data yields a ``ProtocolViolation``, which every later call returns too.
+        """
         if self._violation is not None:
             return self._violation
         header = self._buffer.header()
@@ -349,7 +353,7 @@ class ServerConnection:
     def response(
         self, received: Received | ReceivedPlain, response: WireResponse | Failure
     ) -> bytes:
-        """Return the response frame for a request. Responses must be sent in request order."""
+        """Encode a response as the bytes to send. Responses must be sent in request order."""
         correlation, operation, version = received.correlation, received.operation, received.version
         if type(received) is ReceivedPlain and type(response) is Appended:
             encoded = codec.encode_appended((correlation, response.versions[0]))
@@ -420,7 +424,7 @@ def _error_frame(failure: Failure, correlation: bytes | None, version: ProtocolV
 
 
 class ResponseReceived(NamedTuple):
-    """A decoded response."""
+    """A response that the client has decoded, with the correlation ID of its request."""
 
     response: WireResponse | Failure | NotUnderstood
     correlation: bytes | None
@@ -431,7 +435,7 @@ class ResponseReceived(NamedTuple):
 
 
 class ClientConnection:
-    """The client's side of one connection."""
+    """A client's encoder of requests and decoder of responses for one connection, without I/O."""
 
     __slots__ = ("_buffer", "_decompress", "_flaw", "_limits", "_next", "_state", "_version")
 
@@ -455,7 +459,7 @@ class ClientConnection:
         return len(self._buffer) > 0
 
     def request(self, request: WireRequest, correlation: bytes | None) -> bytes:
-        """Return the frame for a request.
+        """Encode a request as the bytes to send, including the frame header.
 
         Raises:
             RequestTooLargeError: The request exceeds a protocol limit or ``max_request_size``.
@@ -495,7 +499,9 @@ class ClientConnection:
             self._buffer.receive(data)
 
     def next_response(self, operation: Operation) -> ResponseReceived | Literal[NeedData.NEED_DATA]:
-        """Return the next response, which must be for ``operation``.
+        """Decode and return the next buffered response, or ``NEED_DATA`` if it is incomplete.
+
+        ``operation`` is the type of the oldest request that still awaits its response.
 
         Raises:
             RemoteProtocolError: The response is invalid, so a write's outcome is unknown. Close the

@@ -38,7 +38,10 @@ _TRUE: Final = 0xC3
 
 
 class MalformedBodyError(ValueError):
-    """A body does not match its message type. Connections convert this to a protocol error."""
+    """A message body does not have the fields or types that its message type requires.
+
+    Connections convert this to a protocol error.
+    """
 
 
 class Cursor:
@@ -52,7 +55,7 @@ class Cursor:
         self._values = 0
 
     def is_nil(self) -> bool:
-        """Consume a nil if one is next, and return whether it was."""
+        """Return whether the next value is a MessagePack nil, and skip it if so."""
         if self._peek() != _NIL:
             return False
         self._pos += 1
@@ -83,7 +86,7 @@ class Cursor:
         raise self._unexpected("a non-negative integer")
 
     def id_bytes(self) -> bytes:
-        """Read a 128-bit number: 16 bytes as bin8, or an integer."""
+        """Read a 128-bit ID, encoded as binary data or as an integer, and return its 16 bytes."""
         if self._peek() != 0xC4:
             return self.integer().to_bytes(16, "big")
         data = self._sized(_BIN[0xC4])
@@ -96,7 +99,7 @@ class Cursor:
         return UUID(bytes=self.id_bytes())
 
     def payload(self) -> bytes:
-        """Read bytes: bin, str, or an array of integers."""
+        """Read a byte string, encoded as MessagePack binary, a string or an array of integers."""
         byte = self._peek()
         if byte in _BIN:
             return self._sized(_BIN[byte])
@@ -145,7 +148,10 @@ class Cursor:
         raise self._unexpected("a map")
 
     def _counted(self, count: int, *, bytes_each: int) -> int:
-        """Reject an element count that exceeds the remaining bytes or ``VALUES_MAX``."""
+        """Return the declared length of an array or map after checking that it is plausible.
+
+        It must fit into the remaining bytes, and the body's total must not exceed ``VALUES_MAX``.
+        """
         if count * bytes_each > len(self._data) - self._pos:
             raise MalformedBodyError(
                 f"The message declares {count} elements, more than the body holds."
@@ -201,7 +207,7 @@ class Cursor:
 
 
 class FieldType(NamedTuple):
-    """The schema of one value in a body."""
+    """The type of one field in a message body, with the information needed to decode it."""
 
     name: str
     fast: Any
@@ -246,7 +252,7 @@ BYTE_LIST: Final = FieldType("list of u8", list[U8.fast], Cursor.byte_list)  # t
 
 
 def maybe(shape: FieldType) -> FieldType:
-    """Return the schema of a nullable value."""
+    """Return a field type that accepts either ``shape`` or nil, which decodes to ``None``."""
     return FieldType(
         shape.name + "?",
         shape.fast | None,
@@ -255,7 +261,7 @@ def maybe(shape: FieldType) -> FieldType:
 
 
 def list_of(shape: FieldType) -> FieldType:
-    """Return the schema of a homogeneous array.
+    """Return the field type of an array whose elements all have the type ``shape``.
 
     msgspec decodes it as a list, because it would preallocate a tuple of the untrusted length.
     """
@@ -295,7 +301,10 @@ def map_of(key: FieldType, value: FieldType) -> FieldType:
 
 
 def struct(name: str, *fields: tuple[str, FieldType], optional_last: int = 0) -> FieldType:
-    """Return the schema of an array of fields. The last ``optional_last`` may be missing."""
+    """Return the field type of a record, which is encoded as an array of its fields in order.
+
+    The last ``optional_last`` fields may be missing, and then decode to ``None``.
+    """
     shapes = [shape for _, shape in fields]
     at_least, at_most = len(shapes) - optional_last, len(shapes)
 

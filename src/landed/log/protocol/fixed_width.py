@@ -25,7 +25,7 @@ from landed.log.protocol.messages import (
 
 
 class Body:
-    """A cursor over a body. It checks every length before allocating memory."""
+    """A sequential reader of a message body. It checks every length before allocating memory."""
 
     __slots__ = ("_at", "_data", "_elements")
 
@@ -50,7 +50,11 @@ class Body:
         return count
 
     def elements(self) -> int:
-        """Read a list's length. The total is limited, because elements are slow to decode."""
+        """Read and return the length of a list.
+
+        All lists in one message may have at most ``EVENTS_MAX`` elements in total, because elements
+        are slow to decode.
+        """
         count = self.count()
         self._elements += count
         if self._elements > EVENTS_MAX:
@@ -61,7 +65,7 @@ class Body:
 
 
 class Form(NamedTuple):
-    """The decoder and encoder of one value."""
+    """A pair of functions that decode and encode one field type in the fixed-width format."""
 
     read: Callable[[Body], Any]
     write: Callable[[bytearray, Any], None]
@@ -231,12 +235,12 @@ def encode_response(response: Any, correlation: bytes | None) -> bytes | None:
 
 
 def encode_error(code: int, text: str, correlation: bytes | None) -> bytes:
-    """Encode an ErrorResponse. ``text`` must already fit into the frame."""
+    """Encode the body of an error response. The caller must shorten ``text`` to fit a frame."""
     return _written(_ERROR, (correlation, code, text))
 
 
 def encode_conflict(conflict: VersionConflict, correlation: bytes | None) -> bytes:
-    """Encode a ConflictResponse."""
+    """Encode the body of a version conflict response, which lists each conflicting aggregate."""
     return _written(_CONFLICTS, packing.conflict_elements(conflict, correlation))
 
 

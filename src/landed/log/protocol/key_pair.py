@@ -66,7 +66,7 @@ class KeyPair:
         return client_id_of(self.public)
 
     def proof(self, now_ms: int) -> Identify:
-        """Return an ``Identify`` request with a signature of the given time."""
+        """Return a handshake request that proves ownership of the key by signing the time."""
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
         from cryptography.hazmat.primitives.asymmetric import padding  # noqa: PLC0415
 
@@ -83,7 +83,11 @@ def client_id_of(public: bytes) -> ClientId:
 
 
 def verify_proof(identify: Identify, now_ms: int) -> bytes | Failure:
-    """Verify an RSA proof. Return the DER-encoded public key, or a ``Failure``."""
+    """Verify the RSA signature and the signed timestamp in a client's handshake.
+
+    Return the client's DER-encoded public key, or an error response if the signature is invalid or
+    the timestamp is too far from ``now_ms``.
+    """
     if import_optional("cryptography") is None:
         return Failure(WRONG_SIGNATURE, {"detail": install_hint("cryptography")})
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415

@@ -45,7 +45,8 @@ EXTENSIONS = frozenset({Operation.FEED, Operation.PROBE})
 class Identify(NamedTuple):
     """The authentication request. If sent, it must be a connection's first message.
 
-    A node without API keys ignores ``api_key``. An incomplete RSA proof is ignored.
+    A server without API keys ignores ``api_key``. The RSA signature is ignored unless
+    ``public_key``, ``nonce`` and ``signature`` are all set.
     """
 
     public_key: str | None = None
@@ -76,7 +77,7 @@ class AccessLevel(IntEnum):
 
 
 class Identified(NamedTuple):
-    """Response to a successful ``Identify``."""
+    """Response to a successful authentication, with the client's ID and access level."""
 
     client_id: ClientId | None = None
     """The verified client ID. ``None`` without an RSA proof."""
@@ -88,11 +89,11 @@ class Identified(NamedTuple):
 
 
 class Probe(NamedTuple):
-    """Request for the log's identity and position (a Landed extension)."""
+    """Request for the log's ID, restore counter and position. Only Landed servers support it."""
 
 
 class ProbedLog(NamedTuple):
-    """Response to ``Probe``: the log's identity and feed position."""
+    """Response to ``Probe``: the log's ID, restore counter and the position of its newest change."""
 
     log_id: UUID
     restore_epoch: int
@@ -141,7 +142,7 @@ class ListedTypes(NamedTuple):
 
 
 class ListedAggregate(NamedTuple):
-    """One row of an aggregate listing."""
+    """One aggregate in a listing: its key, deletion status, version range and last change time."""
 
     key: AggregateKey
     is_deleted: bool
@@ -151,7 +152,7 @@ class ListedAggregate(NamedTuple):
 
 
 class ListedAggregates(NamedTuple):
-    """A page of aggregates."""
+    """One page of the response to ``ListAggregates``. The last page has no cursor."""
 
     rows: tuple[ListedAggregate, ...]
     next_cursor: int | None
@@ -195,7 +196,10 @@ class Change(NamedTuple):
 
 
 class Changes(NamedTuple):
-    """A batch of watch notifications. An empty batch is a keep-alive."""
+    """The changes that a server sends to a subscribed client in one message.
+
+    A message without changes is a keep-alive.
+    """
 
     changes: tuple[Change, ...]
 
@@ -214,10 +218,10 @@ class Failure(NamedTuple):
 
 
 class NotUnderstood(NamedTuple):
-    """A ProtocolError response: the node could not decode the request.
+    """A response that means that the server could not decode the request.
 
-    The node did nothing and closes the connection. In response to ``FeedRead`` or ``Probe``, it
-    means that the node lacks the extension.
+    The server did nothing and closes the connection. In response to ``FeedRead`` or ``Probe``, it
+    means that the server does not support these Landed-only requests.
     """
 
 
@@ -245,7 +249,7 @@ _OPERATIONS: Mapping[type, Operation] = {
 
 
 def operation_of(request: WireRequest) -> Operation:
-    """Return a request's operation."""
+    """Return the message type of a request, such as ``Operation.WRITE`` for a ``Write``."""
     return _OPERATIONS[type(request)]
 
 
@@ -296,7 +300,7 @@ RESPONSES_VARIABLE: Final = frozenset({2, 8, 9, 10, 11, 13, 14, 16, 1000})
 
 
 class Header(NamedTuple):
-    """A frame header."""
+    """The 17-byte header before each message: protocol version, type, lengths and compression."""
 
     version: int
     type: int
@@ -307,9 +311,9 @@ class Header(NamedTuple):
     compression: int
 
     def flaw(self, *, body_max: int, may_compress: bool = False) -> str | None:
-        """Return a description of an invalid length or compression field, or ``None``.
+        """Return what is wrong with the header's lengths or compression, or ``None`` if valid.
 
-        Compression is allowed only after the node has sent its dictionary.
+        Pass ``may_compress`` only after the server has sent its compression dictionary.
         """
         if self.compression not in {_PLAIN, _COMPRESSED}:
             return f"unknown compression {self.compression}"
@@ -389,7 +393,7 @@ class FrameBuffer:
         return self._data
 
     def clear(self) -> None:
-        """Discard all bytes. The frame boundaries are lost."""
+        """Discard all buffered bytes, including any partly received frame."""
         self._data.clear()
         self._start = 0
 

@@ -136,7 +136,10 @@ def watch_request(raw: Any) -> Decoded:
 
 
 def listed_aggregates(_correlation: Correlation, rows: Any, cursor: int | None) -> ListedAggregates:
-    """Convert a decoded aggregate listing, keeping only the versions and last timestamps."""
+    """Convert the decoded fields of a ListAggregatesResponse message to ``ListedAggregates``.
+
+    Of each aggregate's statistics, only the version range and the last change time are kept.
+    """
     found = [
         ListedAggregate(_key((org, kind, id_)), is_deleted, numbers[3], numbers[4], numbers[8])
         for is_deleted, org, kind, id_, *numbers in rows
@@ -282,7 +285,10 @@ def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, 
 
 
 def conflict_elements(conflict: VersionConflict, correlation: Correlation) -> tuple[Any, ...]:
-    """Return the elements of a ConflictResponse, with the conflicts sorted by key."""
+    """Return the fields of a version conflict response in the order in which they are encoded.
+
+    These are the correlation ID and a sorted list of ``(key, expected, actual)``.
+    """
     key, expected, actual, others = conflict
     assert key is not None  # the key is None only on a client
     found = [(_ids(key), expected, actual), *[(_ids(key), *rest) for key, *rest in others]]

@@ -60,7 +60,10 @@ START_WALL_MS: Final = 1_700_000_000_000
 
 
 class HostClock:
-    """The wall clock and the monotonic clock of one host. Only the wall clock can be adjusted."""
+    """The wall clock and monotonic clock of a simulated machine.
+
+    Only the wall clock can be adjusted.
+    """
 
     __slots__ = ("_now", "_offset_ms")
 
@@ -85,7 +88,7 @@ class HostClock:
 
 
 class SimTask(asyncio.Task[Any]):
-    """A task with a deterministic hash.
+    """A task whose hash is its creation number, so that simulated runs are repeatable.
 
     ``TaskGroup`` stores its tasks in a set and cancels them in the order of that set.
     """
@@ -289,11 +292,14 @@ class SimLoop(base_events.BaseEventLoop):
         return self._now
 
     def stream(self, name: str) -> Random:
-        """Return a random generator derived from the simulation's seed and ``name``."""
+        """Return a new random generator that is seeded from the simulation's seed and ``name``.
+
+        Each name gives its own repeatable sequence, unaffected by draws from the others.
+        """
         return Random(f"{self.seed}/{name}")  # noqa: S311  # repeatable on purpose
 
     def clock(self, host: str | None = None) -> HostClock:
-        """Return the clocks of ``host``, or of the current host."""
+        """Return the simulated clock of the machine named ``host``, by default the current one."""
         return self._clocks.setdefault(host or this_host(), HostClock(self.time))
 
     def calm(self) -> None:
@@ -438,7 +444,7 @@ class SimLoop(base_events.BaseEventLoop):
         start_serving: bool = True,
         **_options: object,
     ) -> SimServer:
-        """Listen on a port of the current host."""
+        """Create and return a server that listens on a port of the simulated network."""
         _refuse_unknown(ssl, sock)
         server = self.network.listen(protocol_factory, host, port)
         if start_serving:
@@ -464,7 +470,7 @@ class SimLoop(base_events.BaseEventLoop):
     async def getaddrinfo(  # type: ignore[override]
         self, host: str | None, port: int | str | None, **_options: object
     ) -> list[tuple[int, int, int, str, tuple[str, int]]]:
-        """Resolve a host name to itself."""
+        """Return the host name unchanged as its address, because the simulation has no DNS."""
         address = (host or "127.0.0.1", int(port or 0))
         return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", address)]
 
@@ -498,7 +504,7 @@ class SimLoop(base_events.BaseEventLoop):
     # --- the end of a run -----------------------------------------------------------------------
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
-        """Record an unretrieved exception, which makes the simulation fail."""
+        """Record an exception that no code handled, so that the run fails when it ends."""
         error = context.get("exception")
         self.unhandled.append(f"{context.get('message')}: {error!r}")
 

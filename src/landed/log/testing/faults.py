@@ -112,7 +112,11 @@ flush.
 
 
 class DuplicatedWrites:
-    """Simulated client resends and network duplicates for the writes of one replica."""
+    """A fault injector that sends some writes twice, to test that writers are idempotent.
+
+    It imitates a client library that resends after a lost response, and a proxy that delivers a
+    late duplicate.
+    """
 
     def __init__(self, rng: Random, *, resend: float, copy: float, timeout_s: float) -> None:
         self._resend_rate = resend
@@ -125,10 +129,12 @@ class DuplicatedWrites:
     async def write(
         self, log: Log, write: Write, *, timeout_s: float | None, again: Again
     ) -> Appended:
-        """Send a write, and possibly a duplicate. Call ``again`` before each duplicate.
+        """Send a write to the log and return the result, sometimes sending a duplicate too.
+
+        The callback ``again`` receives the cause of each duplicate just before it is sent.
 
         Raises:
-            LandedError: The write failed. After a resend, this is the second attempt's error.
+            LandedError: The write failed. After a resend, this may be the second attempt's error.
         """
         try:
             landed = await self._send(log, write, timeout_s, again)

@@ -29,7 +29,10 @@ def connection_error(code: int) -> OSError:
 
 
 class SimSocket:
-    """The result of ``get_extra_info("socket")``. It reports addresses and ignores options."""
+    """A stand-in for the socket of a simulated connection, as returned by ``get_extra_info``.
+
+    It reports addresses and ignores socket options.
+    """
 
     family = socket.AF_INET
     type = socket.SOCK_STREAM
@@ -73,7 +76,7 @@ _HIGH_WATER: Final = 64 * 1024
 
 
 class NetworkPath(Protocol):
-    """The operations that a transport needs from the network."""
+    """The methods that a simulated connection calls to get its delays and faults from the network."""
 
     loop: asyncio.AbstractEventLoop
 
@@ -84,13 +87,13 @@ class NetworkPath(Protocol):
         """Decide whether the next TCP segment is delivered together with the previous one."""
 
     def meddle(self, sender: SimTransport, data: bytes, /) -> bool:
-        """Decide at random whether to inject a network fault for this TCP segment.
+        """Decide at random whether to lose, cut short or split this TCP segment.
 
-        Return ``True`` if the fault has taken over the segment, so the caller must not send it.
+        Return ``True`` if a fault was injected. The caller must then not send the segment itself.
         """
 
     def landed(self, sender: SimTransport, count: int, /, *, is_end: bool, sent_at: float) -> None:
-        """Report that a TCP segment has reached its destination."""
+        """Emit a ``net.landed`` event for a TCP segment that has reached its destination."""
 
     def reset_later(self, end: SimTransport, /) -> None:
         """Notify a transport, after a delay, that its connection was reset."""
@@ -152,7 +155,7 @@ class SimTransport(asyncio.Transport):
     # --- end ----------------------------------------------------------------------------------
 
     def start(self, protocol: asyncio.BaseProtocol) -> None:
-        """Attach a protocol, and schedule ``connection_made`` followed by any received data."""
+        """Attach an asyncio protocol, and schedule ``connection_made`` and any received data."""
         self.set_protocol(protocol)
         self._soon(self._make)
         if self._lost:
@@ -227,7 +230,7 @@ class SimTransport(asyncio.Transport):
     # --- writing ------------------------------------------------------------------------------
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
-        """Send bytes, or buffer them while the window is full."""
+        """Send bytes, and buffer those that exceed the simulated TCP window."""
         if not isinstance(data, (bytes, bytearray, memoryview)):
             raise TypeError(f"data must be bytes-like, not {type(data).__name__!r}")
         if self._is_end_asked:
@@ -292,7 +295,10 @@ class SimTransport(asyncio.Transport):
         self.fly(data, is_end=is_end, error=error)
 
     def fly(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
-        """Schedule the delivery of a segment, after its delay and after all earlier segments."""
+        """Schedule the delivery of a TCP segment to the peer, with a random network delay.
+
+        It never overtakes an earlier segment.
+        """
         due = max(self._last_due, self._medium.arrival())
         if data and self._flight and self._medium.merges():
             last = self._flight[-1]
@@ -444,7 +450,7 @@ Factory = Callable[[], asyncio.BaseProtocol]
 
 @contextmanager
 def on_host(name: str) -> Iterator[None]:
-    """Run the block, and every task started in it, on the named host."""
+    """Run the block, and every task started in it, on the simulated machine called ``name``."""
     token = HERE.set(name)
     try:
         yield
@@ -453,12 +459,15 @@ def on_host(name: str) -> Iterator[None]:
 
 
 def this_host() -> str:
-    """Return the current host's name, which is 127.0.0.1 outside ``on_host``."""
+    """Return the name of the simulated machine that is running the calling code.
+
+    Outside an ``on_host`` block, this is ``127.0.0.1``.
+    """
     return HERE.get()
 
 
 class SimServer(asyncio.AbstractServer):
-    """A listening port."""
+    """A server that listens on a port of the simulated network, like ``asyncio.Server``."""
 
     def __init__(self, network: Network, factory: Factory, address: HostAndPort) -> None:
         self._network = network
@@ -656,7 +665,10 @@ class Network:
             self._servers[address].close()
 
     def light(self, host: str) -> None:
-        """Simulate a restart of a host, which resets its former connections."""
+        """Make a host reachable again after a silent crash simulated by ``cut_off``.
+
+        Peers that still hold a connection from before the crash receive a reset.
+        """
         if host in self._dark:
             self._dark.discard(host)
             for end in list(self.ends):
@@ -682,16 +694,17 @@ class Network:
         return self.faults.merge > 0 and self._rng.random() < self.faults.merge
 
     def landed(self, sender: SimTransport, count: int, *, is_end: bool, sent_at: float) -> None:
-        """Report that a TCP segment has reached its destination."""
+        """Emit a ``net.landed`` event for a TCP segment that has reached its destination."""
         if self.tells_arrivals:
             self._tell(
                 "net.landed", sender.here, sender.there, bytes=count, is_end=is_end, sent_at=sent_at
             )
 
     def meddle(self, sender: SimTransport, data: bytes) -> bool:
-        """Decide at random whether to inject a network fault for this TCP segment.
+        """Decide at random whether to lose, cut short or split this TCP segment.
 
-        Return ``True`` if the fault has taken over the segment, so the caller must not send it.
+        Its response may be lost instead. Return ``True`` if a fault was injected. The caller must
+        then not send the segment itself.
         """
         faults, rng = self.faults, self._rng
         if sender.is_dialler:
