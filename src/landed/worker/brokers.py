@@ -21,25 +21,36 @@ _FORGOTTEN_US: Final = 86_400_000_000
 
 
 class Status(NamedTuple):
-    """The result of the latest use of a broker."""
+    """The health of a message broker connection at its latest use.
+
+    ``error`` is ``None`` if it worked. ``lag`` is the number of messages waiting at the broker, if
+    known.
+    """
 
     error: str | None = None
     lag: int | None = None
 
 
 def format_error(error: BaseException) -> str:
-    """Describe a client's exception for an operator."""
+    """Format a broker client's exception as ``Type: message``, for display to an operator."""
     default = "the broker did not respond" if isinstance(error, TimeoutError) else "no details"
     return f"{type(error).__name__}: {str(error) or default}"
 
 
 def inbox_queue(name: str) -> str:
-    """Return an inbox's name in ``landed worker --queues``, incidents and metrics."""
+    """Return ``inbox:NAME``, the queue name of an inbox (a message broker consumer).
+
+    This name is used in ``landed worker --queues``, incidents and metrics.
+    """
     return _INBOX + name
 
 
 def record(db: AppConnection, queue: str, status: Status) -> None:
-    """Store a status. Open an incident if no worker has succeeded for a while, and close it on success."""
+    """Store whether a broker connection works, and how many messages wait at the broker.
+
+    Open an incident if it has been failing for ``INCIDENT_AFTER_S``, and close the incident on
+    success.
+    """
     is_failing = status.error is not None
     if not is_failing and not queue.startswith(_INBOX) and not _exists(db.conn, queue):
         return  # an outbox has a row only after an outage
@@ -70,7 +81,10 @@ def _exists(conn: Connection, queue: str) -> bool:
 
 
 def acquire(queue: str, owner: str, db: AppConnection) -> bool:
-    """Take or renew the lease to read an inbox. Return ``False`` if another worker holds it."""
+    """Take or renew the exclusive right to read a broker inbox, for ``LEASE_S`` seconds.
+
+    Return ``False`` if another worker holds it.
+    """
     lease = {"lease_owner": owner, "lease_until": db.now + int(LEASE_S * 1_000_000)}
     is_free = or_(brokers.c.lease_owner == owner, func.coalesce(brokers.c.lease_until, 0) < db.now)
     acquired = db.conn.execute(
@@ -83,7 +97,7 @@ def acquire(queue: str, owner: str, db: AppConnection) -> bool:
 
 
 def release(queue: str, owner: str, db: AppConnection) -> None:
-    """End a lease, if ``owner`` holds it."""
+    """Give up the exclusive right to read a broker inbox, if the worker ``owner`` holds it."""
     is_held = (brokers.c.queue == queue, brokers.c.lease_owner == owner)
     db.conn.execute(update(brokers).where(*is_held).values(lease_owner=None, lease_until=None))
 

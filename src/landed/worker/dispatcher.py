@@ -40,7 +40,10 @@ _SLOW_CLAIM_S: Final = 0.1
 
 
 class ConditionalLoop(ABC):
-    """A loop that is idle unless an SQL condition holds. One statement checks the conditions of all loops."""
+    """A background loop that stays idle until an SQL condition says that it has work.
+
+    The worker checks the conditions of all such loops in one query.
+    """
 
     name: str
     ignores_wakeups = True
@@ -49,7 +52,7 @@ class ConditionalLoop(ABC):
 
     @abstractmethod
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return a cheap expression that is true whenever ``run_once`` may have work."""
+        """Return a cheap SQL expression that is true whenever ``run_once`` may have work."""
 
     @abstractmethod
     async def run_once(self) -> int:
@@ -57,13 +60,13 @@ class ConditionalLoop(ABC):
 
 
 class QueueRunner(ABC, Generic[T]):
-    """Runs the tasks of one queue.
+    """The base class for the part of a worker that loads and runs the tasks of one queue.
 
     Args:
-        name: The queue.
+        name: The queue's name.
         database: The worker's database.
         owner: Identifies the worker in leases.
-        lease_s: The length of a lease. It is renewed while the task runs.
+        lease_s: How long a claimed task is reserved for this worker. Renewed while the task runs.
         on_event: Receives failures.
     """
 
@@ -100,24 +103,24 @@ class QueueRunner(ABC, Generic[T]):
 
     @abstractmethod
     async def load(self, claims: Sequence[Claim]) -> Sequence[T]:
-        """Load the data for claimed tasks, and return the items to run.
+        """Read the data of the tasks that this worker has claimed, and return items for ``work``.
 
-        A claimed task that gets no item must be finished, requeued or released.
+        An implementation must finish, requeue or release each task for which it returns no item.
         """
 
     @abstractmethod
     async def work(self, item: T) -> None:
-        """Run one item. If this raises, its tasks are claimed again."""
+        """Execute one item that ``load`` returned. If this raises, its tasks are retried later."""
 
     @abstractmethod
     def claims_of(self, item: T) -> Sequence[Claim]:
         """Return the queue leases of the tasks in a work item."""
 
     def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
-        """Return the claimed tasks to load now.
+        """Select which of the claimed tasks to run now. The others go back to the queue.
 
-        The others go back to the queue. By default a task whose lease has expired runs alone, since
-        it may kill the process.
+        By default, a task that an earlier worker claimed and never finished runs alone, because it
+        may have crashed that worker.
         """
         kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
         self._is_isolated = bool(claims) and not kept and not self.held
@@ -135,13 +138,16 @@ class QueueRunner(ABC, Generic[T]):
         return None
 
     def extra_loops(self) -> Sequence[Loop]:
-        """Return loops that must run whenever this queue is served."""
+        """Return additional background loops that a worker must run while it serves this queue."""
         return ()
 
     # --- Running without a dispatcher, for ``--once`` and for tests -------------------------------
 
     async def take(self, limit: int | None = None) -> Sequence[T]:
-        """Claim and load as many tasks as the capacity and ``limit`` allow."""
+        """Claim due tasks from the queue, and return them loaded and ready for ``work``.
+
+        No more are claimed than the free capacity and ``limit`` allow.
+        """
         request = self._request()
         if request is None:
             return ()
@@ -159,7 +165,10 @@ class QueueRunner(ABC, Generic[T]):
         return sum(len(self.claims_of(item)) for item in items)
 
     def abandon(self, claims: Iterable[Claim]) -> None:
-        """End the leases of tasks whose outcome could not be stored, as soon as the database is back."""
+        """Mark claimed tasks whose outcome could not be stored, so that they are retried early.
+
+        Their leases are ended as soon as the database is reachable again.
+        """
         self._abandoned += claims
 
     # --- Internals, shared with the dispatcher ----------------------------------------------------
@@ -265,14 +274,17 @@ async def _claim(database: WorkerDatabase, requests: queue.ClaimRequests, owner:
 
 
 class Dispatcher:
-    """Runs the queues and loops of one worker until it stops.
+    """A worker's main loop, which claims due tasks and hands them to each queue's runner.
+
+    It also runs the worker's background loops, until the worker stops.
 
     Args:
         loops: The queue runners, which share one database, and the other loops.
         database: The database on which the conditions of loops are checked.
         worker_run: The running worker.
         on_event: Receives failures.
-        notify_remote: Wakes the workers of other processes, for which a task may have enqueued work.
+        notify_remote: Wakes the workers of other processes, for which a task may have enqueued
+            work.
     """
 
     def __init__(
@@ -350,7 +362,10 @@ class Dispatcher:
                 await asyncio.wait(self._batches, timeout=self._run.grace_s)
 
     async def _cancel_batches(self) -> None:
-        """Cancel what is still running. An effect's attempt stays open, and its outcome becomes unknown."""
+        """Cancel the tasks that are still running at shutdown.
+
+        An interrupted external call (effect) is later treated as having an unknown outcome.
+        """
         for runner in self._runners:
             if runner.held:
                 self._on_event(

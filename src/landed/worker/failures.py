@@ -44,7 +44,7 @@ _LIBRARY_FOLDERS: Final = tuple(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HandlingSettings:
-    """The worker's defaults for functions that set no limits of their own."""
+    """The default concurrency, retry and timeout settings for handlers and jobs."""
 
     concurrency: int = 8
     """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
@@ -72,7 +72,7 @@ class Call(Struct, frozen=True, kw_only=True):
 
 
 class LoadedTask(Struct, frozen=True):
-    """A claimed task with everything that is needed to run it."""
+    """A task that this worker has claimed, with its database row, handler and argument."""
 
     claim: queue.Claim
     row: tasks.OutboxRow
@@ -82,7 +82,7 @@ class LoadedTask(Struct, frozen=True):
     """On the monotonic clock."""
 
     def traced(self) -> AbstractContextManager[SpanUpdater]:
-        """Return the span of one call of the function."""
+        """Return a context manager that records the handler's call as a tracing span."""
         return span("landed.handle", handler=self.handler.name, **self.call.span)
 
 
@@ -135,9 +135,9 @@ def _is_application(frame: FrameType) -> bool:
 
 
 class FailureRecorder:
-    """A recorder of task failures, which schedules a retry or leaves the task to an operator.
+    """A recorder that stores a task's failure, then schedules a retry or opens an incident.
 
-    Its methods return the outcome, for metrics.
+    Most methods return a label for metrics, such as ``"failed"`` or ``"deferred"``.
     """
 
     def __init__(
@@ -156,9 +156,9 @@ class FailureRecorder:
         self._abandon = abandon
 
     def keeps_crashing(self, task: LoadedTask) -> bool:
-        """Return whether this task has crashed so many workers that it must not run again.
+        """Return whether a task's last worker died and the task has no attempts left.
 
-        A low ``retries`` does not count here: a worker may die for another reason, or before the task starts.
+        A low ``retries`` setting is ignored here, because a worker may die for an unrelated reason.
         """
         attempts_max = max(self._attempts_max(task), self._settings.tries_max)
         return task.claim.expired_leases > 0 and task.row.attempts >= attempts_max

@@ -35,7 +35,7 @@ from landed._internal.json_values import accepts_field_names, is_model, to_plain
 
 
 class Encoded(NamedTuple):
-    """An argument as it is stored."""
+    """A job's or effect's argument, converted to JSON-compatible values for storage."""
 
     value: Json
     unset: Json = None
@@ -43,7 +43,10 @@ class Encoded(NamedTuple):
 
 
 class Codec:
-    """The converter for one parameter: Pydantic if its annotation mentions Pydantic, otherwise msgspec."""
+    """A converter between one parameter's Python values and their stored JSON form.
+
+    It uses Pydantic if the parameter's annotation involves Pydantic types, and otherwise msgspec.
+    """
 
     def __init__(self, annotation: Any) -> None:
         self._annotation = annotation
@@ -145,7 +148,10 @@ def describe(error: Exception) -> str:
 
 
 def is_same(passed: Any, restored: Any) -> bool:
-    """Compare by value, also for classes without ``__eq__``. A plain tuple may arrive as a list."""
+    """Return whether an argument still has the same value after a round trip through JSON.
+
+    Models and dataclasses are compared field by field. A plain tuple may come back as a list.
+    """
     fields = _fields(passed)
     if fields is not None:
         return type(restored) is type(passed) and is_same(fields, _fields(restored))
@@ -184,7 +190,7 @@ def _fields(value: Any) -> Mapping[str, Any] | None:
 
 
 def _models(value: Any) -> Iterator[Any]:
-    """Yield the Pydantic models in a value, in an order that survives storage."""
+    """Yield the Pydantic models nested in a value, in the same order before and after storage."""
     if is_model(value):
         yield value
     inner = _fields(value) or value
@@ -241,7 +247,10 @@ class LimitOptions(TypedDict, total=False):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """Validated :class:`LimitOptions`. ``None`` means that the worker's default applies."""
+    """The validated retry, backoff, timeout and concurrency settings of one function.
+
+    ``None`` means that the worker's default applies.
+    """
 
     retries: int | None = None
     backoff_s: float | None = None
@@ -329,7 +338,11 @@ class FunctionSpec:
     """The class that the session parameter is annotated with."""
 
     def call(self, session: object, *first: Any, **given: Any) -> Any:
-        """Call the function. ``first`` holds its leading arguments, not counting the session."""
+        """Call the application's function and return its result.
+
+        ``session`` is passed to its session parameter, if it has one. ``first`` fills the other
+        parameters in order, and ``given`` fills them by name.
+        """
         names = (parameter.name for parameter in self.parameters)
         arguments = {**dict(zip(names, first, strict=False)), **given}
         if self.session is not None:
@@ -343,7 +356,12 @@ def inspect_function(
     name: str | None = None,
     limits: Mapping[str, object] | None = None,
 ) -> FunctionSpec:
-    """Inspect a function's signature, and validate the ``**limits`` of its decorator."""
+    """Return a ``FunctionSpec`` with a function's parameters and validated ``limits``.
+
+    Raises:
+        ConfigurationError: The function is a generator, it is async and its session is not (or the
+            reverse), or a limit is invalid.
+    """
     hints = typing.get_type_hints(function)
     parameters = [
         p.replace(annotation=hints.get(p.name, Any))
@@ -387,7 +405,7 @@ def uses_parameter(function: Callable[..., Any], name: str) -> bool:
 
 
 class Arguments:
-    """Converts a task's arguments to a stored document and back, and derives its key.
+    """A serializer for a job's or effect's arguments, which also builds its deduplication key.
 
     Args:
         name: The function's name, for error messages.
@@ -441,7 +459,11 @@ class Arguments:
         return [name for _, name, _, _ in Formatter().parse(template) if name]
 
     def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
-        """Return a function that fills in a template from a document that ``encode`` has returned."""
+        """Return a function that fills in a template such as ``"{order}"`` from stored arguments.
+
+        That function takes the JSON document from ``encode``. ``option`` names the template in
+        errors.
+        """
         names = self.parse_template(option, template)
         self._always_stored += names
 
@@ -452,10 +474,10 @@ class Arguments:
         return fill
 
     def encode(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
-        """Return the key, and the arguments as a JSON document.
+        """Return a call's deduplication key, such as ``"77"``, and its arguments as JSON.
 
         Raises:
-            TypeError: The function does not accept the arguments, or one would not arrive unchanged.
+            TypeError: The function does not accept the arguments, or storing one would change it.
         """
         try:
             bound = self._signature.bind(*args, **given).arguments
@@ -479,7 +501,7 @@ class Arguments:
         return self._key.format(**named), document
 
     def in_key(self, document: Mapping[str, Json]) -> dict[str, str]:
-        """Return the arguments from which the key is built, as strings."""
+        """Return the stored arguments that the key template uses, such as ``{"order": "77"}``."""
         return {name: str(document[name]) for name in self._in_key}
 
     def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
@@ -540,7 +562,10 @@ def _in_key(value: object) -> object:
 
 
 def session_class(annotation: Any) -> type | None:
-    """Return the session class that an annotation names, through ``Annotated``, ``NewType`` and aliases."""
+    """Return the SQLAlchemy session class in a type annotation, or ``None`` if there is none.
+
+    ``Annotated``, ``NewType``, ``Optional`` and type aliases are unwrapped.
+    """
     if isinstance(annotation, type) and issubclass(annotation, _SESSIONS):
         return annotation
     origin = typing.get_origin(annotation)

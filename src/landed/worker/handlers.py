@@ -118,9 +118,11 @@ class HandlerTransaction:
         self._initial: dict[str, str] | None = None
 
     def begin(self, timeout_s: float) -> bool:
-        """Mark the work as done. Return ``False`` if it is no longer due.
+        """Mark the task as done in the still uncommitted transaction, before the handler runs.
 
-        The mark comes first, so that a second worker waits for it instead of running the handler too.
+        Return ``False`` if it was already finished or rescheduled, so that the handler must not
+        run. Marking first makes a second worker wait for this transaction instead of running the
+        handler too.
         """
         db, row = self._db, self._task.row
         if not is_postgres(db.conn.dialect):
@@ -137,7 +139,10 @@ class HandlerTransaction:
         return bool(is_marked)
 
     def finish(self) -> None:
-        """Remove the work from the queue. This fails if the handler left the transaction unusable."""
+        """Delete the task's queue entry and close its incidents, after the handler has returned.
+
+        This fails if the handler left the transaction unusable.
+        """
         conn, task = self._db.conn, self._task
         current = self._read_settings()
         if current != self._initial and self._initial is not None:
@@ -176,7 +181,11 @@ async def run_in_session(
     timeout_s: float,
     on_event: EventCallback,
 ) -> bool:
-    """Run one async handler and commit. The result and the errors are those of ``HandlerCaller.run``."""
+    """Run an async handler in a new session, and commit its changes with the task's done mark.
+
+    Return ``False`` if the task was already finished or rescheduled. For errors, see
+    ``HandlerCaller.run``.
+    """
     handler: Any = task.handler.function
     session: AsyncSession = handler.sessions()
     is_committing = False
@@ -215,9 +224,10 @@ async def run_discarded(
     sessions: async_sessionmaker[AsyncSession],
     work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],
 ) -> None:
-    """Run synchronous ``work`` in a transaction of the application's async sessions, and roll it back.
+    """Run ``work`` in a transaction that is always rolled back, for a dry run of async handlers.
 
-    ``work`` gets the connection, and a function ``(handler, tx, argument)`` that runs an async handler on it.
+    ``work`` is synchronous. It gets the connection, and a function ``(handler, tx, argument)`` that
+    runs an async handler on that connection.
     """
     session = sessions()
     outer: OuterTransaction | None = None
@@ -478,10 +488,11 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         return self._slots.request(self.held)
 
     def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
-        """Keep at most one task that repeatedly outlived its lease, since it may kill the process.
+        """Select which claimed tasks to run, with at most one suspected of crashing workers.
 
-        A task that merely ran beside it is then not interrupted again. All other tasks continue, because a job
-        may run for hours.
+        A task is suspected if its lease expired more than once in a row. Running suspects one at a
+        time keeps an innocent one from being interrupted again. Other tasks are not held back,
+        because a job may run for hours.
         """
         suspects = [claim for claim in claims if _is_suspect(claim)]
         if not suspects:
@@ -498,7 +509,10 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         return [item.claim]
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[LoadedTask]:
-        """Read the claimed tasks. Those that cannot run now are requeued, with the reason."""
+        """Load the handler and argument of each claimed task, and return the tasks that can run.
+
+        The others are requeued for later, or removed from the queue if they have already finished.
+        """
         if any(claim.expired_leases for claim in claims):
             await self.database.transact(
                 lambda db: tasks.count_expired_leases(db.conn, claims), is_durable=False
@@ -597,7 +611,10 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         )
 
     async def _attempt(self, task: LoadedTask) -> str:
-        """Run the handler and record a failure. Return the outcome, for metrics."""
+        """Run a task's handler once, and record the failure if it fails.
+
+        Return a label for metrics, such as ``"done"`` or ``"failed"``.
+        """
         if self._failures.keeps_crashing(task):
             return await self._failures.record_crashes(task)
         timeout_s = task.handler.limits.timeout_s or self._settings.limit_s

@@ -36,7 +36,10 @@ _QUIET_US: Final = 3_600_000_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewIncident:
-    """An incident to open. An event, effect or job has at most one open incident of each kind."""
+    """The details of a new incident, which is a problem that needs an operator's attention.
+
+    An event, effect or job has at most one open incident of each kind.
+    """
 
     kind: str
     subject_kind: str
@@ -52,7 +55,10 @@ class NewIncident:
 
 
 def cause_digest(*parts: str) -> str:
-    """Return an id for a common cause of incidents, such as one line of a function."""
+    """Hash strings that describe a failure's cause into an id of 12 hexadecimal digits.
+
+    Incidents with the same id, such as failures on one line of a handler, are grouped together.
+    """
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:12]
 
 
@@ -121,7 +127,10 @@ def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: 
 
 
 def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None:
-    """Assign one cause to the open incidents of these items, so that operators see them as one."""
+    """Set the same ``cause`` on the open incidents about these tasks or effects.
+
+    Operators then see and resolve them as one incident.
+    """
     for page in _pages(subject_ids):
         conn.execute(
             update(incidents).where(IS_OPEN, incidents.c.subject_id.in_(page)).values(cause=cause)
@@ -243,9 +252,9 @@ _LATER_US: Final = 60_000_000
 
 
 def wait_for_key(db: AppConnection, claim: queue.Claim, why: str) -> None:
-    """Defer a task whose payload cannot be decrypted, and open an incident.
+    """Postpone a task by a minute and open an incident, because its encryption key is missing.
 
-    It runs once the key is set.
+    The task runs once the key is configured.
     """
     if claim.kind == tasks.OUTBOX:
         tasks.record_failure(db.conn, claim.subject_id, why, attempts=0)
@@ -268,9 +277,10 @@ UNREADABLE: Final = "unreadable"
 
 
 def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
-    """Open an incident for a task that the running code cannot run.
+    """Open an incident for a task that the deployed application code cannot run.
 
-    Tasks of the same function share one incident.
+    For example, a job's stored arguments no longer match its signature. Tasks of the same function
+    share one incident.
     """
     name = os.environ.get("LANDED_RELEASE")
     open_incident(

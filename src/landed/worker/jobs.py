@@ -129,11 +129,14 @@ class Task(ABC, Generic[S]):
         return self._runtime.within(db, lambda tx: self._reschedule(tx, stored, wait))
 
     async def get(self, key: object, /) -> S | None:
-        """Return the committed state for a key, or ``None`` if the key was never enqueued."""
+        """Return the status of the job or effect with this key, or ``None`` if there is none.
+
+        Only committed data is read.
+        """
         return await self._runtime.query(partial(self._find, self._stored_key(key)))
 
     def get_sync(self, key: object, /) -> S | None:
-        """Run :meth:`get` without an event loop."""
+        """Return the status of the job or effect with this key, like :meth:`get` but blocking."""
         return self._runtime.query_sync(partial(self._find, self._stored_key(key)))
 
     def _stored_key(self, key: object) -> str:
@@ -168,7 +171,11 @@ class JobStatus:
 
 
 class Job(Task[JobStatus], Generic[P]):
-    """A function that takes a session, calls no other system, and commits once for each key."""
+    """A background function, registered with ``@landed.job``, that only changes your database.
+
+    A worker runs it in a transaction, which commits at most once for each key. It must not call
+    other systems.
+    """
 
     def __init__(
         self,
@@ -285,7 +292,10 @@ class Job(Task[JobStatus], Generic[P]):
 
 
 class JobDecorator(Protocol):
-    """The result of ``landed.job(...)``. Only a Django job takes no session."""
+    """The type of the decorator that ``landed.job(...)`` returns.
+
+    The decorated function takes a session as its first parameter, except with Django.
+    """
 
     @overload
     def __call__(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...

@@ -111,7 +111,7 @@ class Signal:
 
 
 class WorkerRun:
-    """The state that the loops of one running worker share: its signals, and whether it is stopping."""
+    """The state shared by one running worker's loops: wake-up signals and the stop flag."""
 
     def __init__(self, *, grace_s: float = GRACE_S, poll_s: float = POLL_S) -> None:
         self.grace_s = grace_s
@@ -127,7 +127,7 @@ class WorkerRun:
         return self.stopping.is_set()
 
     def create_signal(self) -> Signal:
-        """Return a new signal that ``stop`` also wakes."""
+        """Return a new ``Signal`` for a loop to wait on, which also fires when the worker stops."""
         self._signals.append(Signal())
         return self._signals[-1]
 
@@ -143,14 +143,17 @@ class WorkerRun:
         self.loops.wake_debounced()
 
     async def sleep(self, seconds: float, *, until: asyncio.Event | None = None) -> None:
-        """Sleep until the time has passed, the worker stops, or a signal's ``next`` event is set."""
+        """Sleep for ``seconds``, or until the event ``until`` is set or the worker stops.
+
+        ``until`` must be the ``next`` event of a signal from ``create_signal``.
+        """
         if not self.is_stopping:
             with suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
                     await (until or self.stopping).wait()
 
     async def wait_for(self, task: asyncio.Future[Any]) -> None:
-        """Wait for a task. Cancel it if it is still running when the grace period ends."""
+        """Wait for an asyncio task, and cancel it if it outlasts the shutdown grace period."""
         stopped = asyncio.ensure_future(self.stopping.wait())
         try:
             await asyncio.wait({task, stopped}, return_when="FIRST_COMPLETED")
@@ -178,7 +181,7 @@ class Loop(Protocol):
 
 
 class Trigger:
-    """The last known result of a worker loop's "has work" check, and a signal for when it is true."""
+    """A flag that says whether a background loop has work, and wakes the loop when it does."""
 
     def __init__(self, signal: Signal, *, interval_s: float) -> None:
         self.signal = signal
@@ -233,7 +236,7 @@ async def run_loop(
 
 
 def report_failure(on_event: EventCallback, name: str, error: BaseException) -> None:
-    """Emit the event for a failed round or task.
+    """Report an exception from a worker's loop or task to the ``on_event`` callback.
 
     Only a database error is reported with its message. Any other message may contain a payload.
     """

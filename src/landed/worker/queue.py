@@ -88,7 +88,7 @@ class Claim(Struct, frozen=True, gc=False):
 
 
 class ClaimRequest(Struct, frozen=True, kw_only=True):
-    """The number of tasks to claim from one queue."""
+    """A worker's limits on how many tasks to claim from one queue, in total and per function."""
 
     limit: int
     limits: Mapping[str, int] = {}
@@ -100,7 +100,7 @@ class ClaimRequest(Struct, frozen=True, kw_only=True):
     lease_us: int = LEASE_US
 
     def limit_of(self, task_name: str) -> int:
-        """Return the most tasks with this name that may be claimed."""
+        """Return the maximum number of tasks to claim for the function ``task_name``."""
         return min(self.limit, self.limits.get(task_name, self.default_limit))
 
 
@@ -109,7 +109,7 @@ ClaimRequests = Mapping[str, ClaimRequest]
 
 
 class Claimed(NamedTuple):
-    """The result of one attempt to lease tasks from a queue."""
+    """The tasks that a worker has just claimed, and the time until more become due."""
 
     claims: list[Claim]
     """Oldest first."""
@@ -129,7 +129,10 @@ def put(db: AppConnection, entries: Sequence[QueueEntry]) -> None:
 
 
 def put_step(db: AppConnection, entries: Sequence[QueueEntry]) -> Step:
-    """Build the write of ``put``, so that it can be combined with other writes in one statement."""
+    """Return the ``INSERT`` of these queue entries without executing it.
+
+    ``run_steps`` can then combine it with other writes in one statement.
+    """
     rows = [
         {
             "work_id": db.new_id(),
@@ -262,7 +265,10 @@ def peek(db: AppConnection, requests: ClaimRequests) -> tuple[bool, float | None
 
 
 def task_names(db: AppConnection) -> list[tuple[str, str]]:
-    """Return each queue and task name that has entries. The cost does not grow with their number."""
+    """Return the distinct ``(queue, task name)`` pairs in the queue table.
+
+    The query's cost does not grow with the number of entries.
+    """
     return [(row.queue, row.task_name) for row in _NAMES.execute(db)]
 
 
@@ -380,7 +386,10 @@ def finish(conn: Connection, claims: Sequence[Claim]) -> int:
 
 
 def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
-    """Make leases end ``lease_us`` from now. Return how many were changed."""
+    """Set the leases on these claimed tasks to expire ``lease_us`` microseconds from now.
+
+    Return the number of leases that were updated.
+    """
     return _RENEW.execute(db, lease_us=lease_us, **_held(claims)).rowcount if claims else 0
 
 
@@ -512,7 +521,10 @@ def drop_all(conn: Connection, *, kind: str, subject_ids: Collection[UUID]) -> N
 
 
 def drop_step(*, kind: str, subject_ids: Collection[UUID]) -> Step:
-    """Build the write of ``drop_all``, so that it can be combined with other writes in one statement."""
+    """Return the ``DELETE`` of these tasks' or effects' queue entries without executing it.
+
+    ``run_steps`` can then combine it with other writes in one statement.
+    """
     return Step(_DROP, [{"kind": kind, "subjects": list(subject_ids)}] if subject_ids else [])
 
 
@@ -548,7 +560,10 @@ class Rebuilt(NamedTuple):
 
 
 def replace_all(db: AppConnection, entries: Sequence[QueueEntry]) -> Rebuilt:
-    """Make the queue contain exactly these entries. Correct ones keep their leases and due times."""
+    """Make the queue table contain exactly these entries, and return the counts of changes.
+
+    Entries that are already correct keep their leases and due times.
+    """
     stop_claims(db.conn)
     wanted = {(entry.kind, entry.subject_id): entry for entry in entries}
     stale = []

@@ -159,7 +159,10 @@ _NO_LIMITS: Final = Limits()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Handler:
-    """An event handler, job or ``done`` function. Its work is stored under ``name``."""
+    """A registered event handler, job or ``done`` callback (run when an effect finishes).
+
+    Its queued tasks refer to it by ``name``.
+    """
 
     name: str
     function: Callable[..., object]
@@ -177,18 +180,21 @@ class Handler:
 
     @property
     def destinations(self) -> list[str]:
-        """The destinations of the outbox rows that it handles."""
+        """The ``destination`` values of the tasks that this handler runs.
+
+        There is one ``handler:NAME`` for its current name and one for each former name.
+        """
         return [f"handler:{name}" for name in (self.name, *self.aliases)]
 
     @property
     def limits(self) -> Limits:
-        """The limits that ``in_transaction`` attached to the function."""
+        """The function's retry, timeout and concurrency settings. By default none is set."""
         return getattr(self.function, "limits", _NO_LIMITS)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Destination:
-    """The registry entry of an outbox."""
+    """A registered outbox: its name, the sink that publishes its messages, and its limits."""
 
     name: str
     sink: object
@@ -200,7 +206,7 @@ class Destination:
 
 @dataclass(slots=True)
 class Registry:
-    """Everything that one application has registered."""
+    """The handlers, jobs, schedules, outboxes and settings that an application has registered."""
 
     handlers: dict[str, Handler] = field(default_factory=dict)
     jobs: dict[str, Handler] = field(default_factory=dict)
@@ -228,7 +234,11 @@ class Registry:
     _sections: dict[type, Any] = field(default_factory=dict, init=False)
 
     def section(self, kind: type[S]) -> S:
-        """Return the registry's one instance of a feature's class. It is created at the first call."""
+        """Return this registry's single instance of the class ``kind``, creating it on first use.
+
+        Features such as effects and webhook sources store their own registrations in such an
+        instance.
+        """
         if kind not in self._sections:
             self._sections[kind] = kind()
         found: S = self._sections[kind]
@@ -252,7 +262,10 @@ class Registry:
         )
 
     def handler_named(self, name: str) -> Handler | None:
-        """Return the handler with this name or alias. See rule H23 in docs/rules."""
+        """Return the event handler with this current or former name, or ``None``.
+
+        See rule H23 in docs/rules.
+        """
         found = self.handlers.get(name)
         if found is not None:
             return found
@@ -268,6 +281,6 @@ class Registry:
         return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers.values()]
 
     def freeze(self) -> None:
-        """Validate the entries, once all are registered."""
+        """Run the ``on_freeze`` checks, which validate the registrations once all are complete."""
         for check in self.on_freeze:
             check()

@@ -179,7 +179,7 @@ class Runtime:
 
     @cached_property
     def app_context(self) -> AppContext:
-        """The application's name, digest key and clock."""
+        """The application's name, its clock, and the secret key with which payloads are hashed."""
         key = load_digest_key(None) or migrations.digest_key(self.engine)
         return AppContext(self.name, key, self.clock)
 
@@ -209,7 +209,10 @@ class Runtime:
             raise ConfigurationError("\n".join([*missing, hint]))
 
     def open(self, *, auto_migrate: bool) -> None:
-        """Validate the registrations and the database, without recording this version as deployed.
+        """Validate the registrations and the database, and migrate it if ``auto_migrate`` is set.
+
+        Unlike ``prepare``, this does not record the running version as deployed, so CLI commands
+        can use it.
 
         Raises:
             ConfigurationError: A registration cannot work. Or the database belongs to another
@@ -239,11 +242,14 @@ class Runtime:
 
     @property
     def is_prepared(self) -> bool:
-        """Whether ``prepare`` has nothing left to do."""
+        """Whether startup (``prepare``) has completed, or a test harness has replaced it."""
         return self._is_prepared or self.borrowed is not None
 
     def prepare(self) -> None:
-        """Call ``open``, then the ``on_prepare`` callbacks. Does nothing the second time."""
+        """Start up: validate and migrate the database, then run the ``on_prepare`` callbacks.
+
+        Migrations are applied only if ``auto_migrate`` is set. Later calls do nothing.
+        """
         if self.is_prepared:
             return
         if in_greenlet():
@@ -266,13 +272,19 @@ class Runtime:
             close_engine(self.engine)
 
     def reopen(self) -> None:
-        """Close the pool, so that the next use opens and prepares the sessions' current database."""
+        """Close the pool and reset startup, so that the next use connects again.
+
+        It then uses the database that the sessionmaker is bound to at that time.
+        """
         self.close()
         self._reset()
 
     @contextmanager
     def borrow(self, database: WorkerDatabase) -> Iterator[None]:
-        """Run on a test's connection within the block, with a new registry that the test may patch."""
+        """Use a test's database connection instead of Landed's own pool within the block.
+
+        The registry is rebuilt on entry and discarded on exit, so the test may patch it.
+        """
         self._reset()
         self.borrowed, self.app_context = database, database.context
         try:
@@ -310,7 +322,11 @@ class Runtime:
         return in_transaction(function, self.sessions, call)
 
     def application_context(self) -> AbstractContextManager[object]:
-        """Return the context for a synchronous effect, sink or incident hook, which has its own thread."""
+        """Return a context manager to enter around application code that runs on its own thread.
+
+        That is a synchronous effect, sink or incident hook. By default it does nothing. Framework
+        integrations override it.
+        """
         return nullcontext()
 
     def call_in_context(self, function: Callable[..., R], *args: Any) -> R:
@@ -319,20 +335,33 @@ class Runtime:
             return function(*args)
 
     def after_async_call(self) -> None:
-        """Release the resources that an async effect has left open. This must not block."""
+        """Clean up after an async effect has run. By default this does nothing.
+
+        Framework integrations override it to release resources. It must not block.
+        """
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
-        """Return the session among the positional arguments of ``name``, and the other arguments."""
+        """Split the arguments of a call such as ``job.later(db, 7)`` into ``(db, (7,))``.
+
+        Raise ``TypeError`` if the first is not a session. ``name`` identifies the call in that
+        error.
+        """
         if not args or not hasattr(args[0], "flush"):
             raise TypeError(f"{name} takes the session as its first argument: {name}(db, …).")
         return args[0], args[1:]
 
     def within(self, db: Any, work: Callable[[Tx], R]) -> Any:
-        """Run ``work`` in the application's transaction. With an ``AsyncSession``, return an awaitable."""
+        """Call ``work`` in the transaction of the application's session ``db``; return its result.
+
+        With an ``AsyncSession``, return an awaitable.
+        """
         return within(db, lambda session: work(self.join(session)))
 
     def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
-        """Return whether this thread has a transaction that ``within`` joins without a session."""
+        """Return whether this thread is in a transaction that needs no session, as with Django.
+
+        This is always ``False`` with SQLAlchemy.
+        """
         del include_tests
         return False
 
@@ -362,7 +391,10 @@ class Runtime:
             self.notify()
 
     def join(self, session: Session) -> Tx:
-        """Return the transaction of one of the application's sessions, and begin it if necessary."""
+        """Return a ``Tx`` for enqueuing work in the transaction of an application's session.
+
+        The transaction is begun if necessary. Workers are woken after it commits.
+        """
         found = attached_tx(session)
         if found is not None:
             session.connection()  # otherwise the session's rollback would not cover the write
@@ -399,13 +431,13 @@ class Runtime:
         return result
 
     async def query(self, work: Callable[[AppConnection], R]) -> R:
-        """Read committed data in a new transaction."""
+        """Call ``work`` with a connection in a new read transaction, and return its result."""
         if self.borrowed is not None:
             return await self.borrowed.read(lambda conn: work(self.app_context.on(conn)))
         return await self.off_loop(partial(self.query_sync, work))
 
     def query_sync(self, work: Callable[[AppConnection], R]) -> R:
-        """Run ``query`` without an event loop."""
+        """Call ``work`` in a new read transaction and return its result, blocking this thread."""
         self.prepare()
         run = self.borrowed.transact_blocking if self.borrowed else partial(read, self.engine)
         return run(lambda conn: work(self.app_context.on(conn)))

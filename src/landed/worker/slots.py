@@ -57,7 +57,7 @@ class Slots:
         self._is_closed = False
 
     def count_for(self, handlers: Iterable[Handler]) -> int:
-        """Return the most tasks of these handlers that can run at once."""
+        """Return the maximum number of tasks that these handlers together can run at once."""
         functions = {self._functions[id(handler.limits)] for handler in handlers}
         limits = [function.concurrency for function in functions]
         total = sum(filter(None, limits)) + self._concurrency * (None in limits)

@@ -39,7 +39,10 @@ HANDLE_QUEUE: Final = task_queue.HANDLE_QUEUE
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutboxMessage:
-    """A task to store. Every attempt gets the same ``message_id``, body and headers."""
+    """A new task for the outbox table: a job, a handler call or a message to publish.
+
+    Every attempt gets the same ``message_id``, body and headers.
+    """
 
     kind: str
     """``handle``, ``event``, ``settled``, ``alert`` or ``job``."""
@@ -59,7 +62,7 @@ class OutboxMessage:
 
 
 class OutboxRow(Struct, frozen=True, gc=False):
-    """A stored task."""
+    """A row of the outbox table: a job, handler call or message, with its state and attempts."""
 
     outbox_id: UUID
     kind: str
@@ -148,7 +151,10 @@ def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
 
 
 def rows_in(claims: Sequence[task_queue.Claim]) -> list[OutboxRow] | None:
-    """Return the tasks whose rows were read when they were claimed, or ``None`` if any is missing."""
+    """Return the outbox rows that the claim query already fetched for these tasks.
+
+    Return ``None`` if any is missing or may be outdated. The caller must then query them.
+    """
     # Counting an expired lease changes the row.
     if any(claim.task is None or claim.expired_leases for claim in claims):
         return None
@@ -193,9 +199,10 @@ _ROWS: Final = Prepared(
 
 
 def next_seq(db: AppConnection, *, domain: str, key: str) -> int:
-    """Return the next sequence number of an order key, and lock the key until the commit.
+    """Return the next sequence number for tasks that must run in order under ``key``.
 
-    The numbers of one key therefore have no gaps and follow the order of commits.
+    ``domain`` is the key's namespace. The key stays locked until the commit, so its numbers have no
+    gaps and follow the order of commits.
     """
     return next_seqs(db, {(domain, key): 1})[domain, key]
 
@@ -203,9 +210,10 @@ def next_seq(db: AppConnection, *, domain: str, key: str) -> int:
 def next_seqs(
     db: AppConnection, counts: Mapping[tuple[str, str], int]
 ) -> dict[tuple[str, str], int]:
-    """Reserve consecutive numbers for several order keys, and return the first of each.
+    """Reserve consecutive sequence numbers for several keys, and return the first of each.
 
-    ``counts`` has the number to reserve, at least 1, by (domain, key).
+    ``counts`` maps each ``(domain, key)`` to how many numbers it needs, at least 1. See
+    ``next_seq``.
     """
     wanted = [
         {"order_domain": domain, "order_key": key, "last_seq": count}
@@ -227,7 +235,7 @@ _RESERVE: Final = Each(_build_reserve, order_domain=TEXT, order_key=TEXT, last_s
 
 
 def queue_of(kind: str, destination: str) -> str:
-    """Return the queue for a task of this kind and destination."""
+    """Return the name of a task's queue: ``publish:DESTINATION``, ``alert`` or ``handle``."""
     match kind:
         case "event":
             return f"publish:{destination}"
@@ -243,9 +251,9 @@ def group_of(message: OutboxMessage | OutboxRow) -> str | None:
 
 
 def group_key(destination: str, domain: str | None, key: str | None) -> str | None:
-    """Return the id under which the queue runs the tasks of one order key in sequence.
+    """Return the id of a group of tasks that run one at a time, or ``None`` without a ``key``.
 
-    All handlers share one id, and other destinations have their own.
+    It is ``DOMAIN/KEY`` for all handlers, and ``DESTINATION/DOMAIN/KEY`` for an outbox's messages.
     """
     if key is None:
         return None
@@ -255,7 +263,7 @@ def group_key(destination: str, domain: str | None, key: str | None) -> str | No
 
 
 def handler_group(domain: str | None, key: str) -> str:
-    """Return the id under which the queue runs the event handlers of one order key in sequence."""
+    """Return ``DOMAIN/KEY``, the id of a group of handler tasks that run one at a time in order."""
     return f"{domain}/{key}"
 
 
@@ -273,12 +281,12 @@ def mark_done(db: AppConnection, row: OutboxRow) -> bool:
 
 
 def done_values(row: OutboxRow) -> dict[str, Any]:
-    """Return the values of ``MARK_DONE`` for a task."""
+    """Return the bind parameters for ``MARK_DONE``, the ``UPDATE`` that marks a task as done."""
     return {"ids": [row.outbox_id], "not_before": row.not_before}
 
 
 def build_mark_done(parts: StatementParts) -> Update:
-    """Build the statement of ``mark_done``, so that a caller can combine it with another."""
+    """Build the ``UPDATE`` that marks a task as done, for use alone or in a larger statement."""
     return (
         update(outbox)
         .where(
@@ -455,20 +463,24 @@ class Subscription(NamedTuple):
 
 
 def event_topic(source: str, type: str, version: str | None = None) -> str:
-    """Return the subscription topic for an event type, in one schema version or in all."""
+    """Return the name under which handlers subscribe to an event type.
+
+    An example is ``event/stripe/charge.refunded``. ``@VERSION`` is appended if a version is given.
+    """
     return f"event/{source}/{type}" + ("" if version is None else f"@{version}")
 
 
 def effect_topic(effect_type: str) -> str:
-    """Return the topic to which an effect's ``done`` functions subscribe."""
+    """Return ``effect/TYPE``, the name under which callbacks subscribe to an effect's result."""
     return f"effect/{effect_type}"
 
 
 def register(conn: Connection, declared: Iterable[Subscription]) -> None:
-    """Store the subscriptions of this process, in addition to those of other releases.
+    """Store which handlers this process has, so that every process enqueues tasks for them.
 
-    A function and its former names share a lineage. Work is enqueued once per lineage, so a renamed handler does not
-    run in both the old and the new release.
+    Subscriptions of other deployed versions are retained. A function and its former names count as
+    one subscriber (a lineage), so a renamed handler does not run in both the old and the new
+    version.
     """
     lineages = dict(conn.execute(select(subscriptions.c.function, subscriptions.c.lineage)).all())
     rows = []
@@ -501,7 +513,10 @@ def remove(conn: Connection, name: str | None = None) -> list[str]:
 
 
 def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
-    """Return the registered handlers of a source without schema versions, by event type."""
+    """Return the names of the handlers subscribed to a webhook source, by event type.
+
+    This is meant for sources whose events have no schema version.
+    """
     prefix = event_topic(source, "")
     query = select(subscriptions).where(subscriptions.c.topic.startswith(prefix, autoescape=True))
     found: dict[str, list[str]] = {}
@@ -511,7 +526,7 @@ def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
 
 
 class Subscribers:
-    """The registered handlers of some topics, read in one statement."""
+    """The handlers that any deployed version has subscribed to the given events or effects."""
 
     def __init__(self, conn: Connection, topics: Collection[str]) -> None:
         self._lineages: dict[str, dict[str, str]] = {}
@@ -521,7 +536,11 @@ class Subscribers:
                 self._lineages.setdefault(row.topic, {})[row.handler] = row.lineage
 
     def including(self, local: Sequence[str], *topics: str) -> tuple[str, ...]:
-        """Return this process's handlers, then those that only other deployed versions have registered."""
+        """Return the names of all handlers to enqueue tasks for: ``local``, then any others.
+
+        ``local`` lists this process's handlers. The others are subscribed to ``topics`` only by
+        other deployed versions. A renamed handler appears once.
+        """
         lineages = {
             handler: lineage
             for topic in topics

@@ -36,12 +36,12 @@ LIVE: Final = "live"
 
 
 def origin_of(kind: str, replay_id: UUID) -> str:
-    """Return the ``origin`` value that marks rows as created by a replay."""
+    """Return ``KIND:REPLAY_ID``, the ``origin`` column's value in rows that a replay creates."""
     return f"{kind}:{replay_id}"
 
 
 def replay_id_of(origin: str) -> UUID | None:
-    """Return the replay that an origin names, or ``None`` for live traffic."""
+    """Return the replay id in an ``origin`` such as ``backfill:<id>``, or ``None`` for ``live``."""
     _, colon, run = origin.partition(":")
     return UUID(run) if colon else None
 
@@ -57,7 +57,9 @@ def pause_replay(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
 
 
 def count_effect(conn: Connection, origin: str) -> None:
-    """Count a new effect against its replay's limit, in the transaction that creates it.
+    """Count a new effect against the ``--max-effects`` limit of the replay that caused it.
+
+    Call this in the transaction that creates the effect. It does nothing if ``origin`` is ``live``.
 
     Raises:
         CeilingReachedError: The limit is reached. The caller's transaction must roll back.
@@ -92,7 +94,10 @@ class Cause(Struct, frozen=True, kw_only=True):
 
 
 class Tx:
-    """A transaction in progress, with the cause of the work that is enqueued in it."""
+    """An open database transaction in which jobs and effects can be enqueued.
+
+    ``cause`` records what triggered them, such as the webhook event that is being handled.
+    """
 
     def __init__(
         self,
@@ -109,7 +114,7 @@ class Tx:
         self.event = event
 
     def run(self, work: Callable[[], R]) -> R:
-        """Run Landed's own statements.
+        """Call ``work``, which executes Landed's SQL in this transaction, and return its result.
 
         A deadlock or serialization failure raises ``RetryTransactionError``.
         """
@@ -219,7 +224,11 @@ def commit_session(session: Session, conn: Connection) -> None:
 
 
 def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
-    """Make a session use ``conn`` for its ``own`` engine, even if its class ignores ``bind``."""
+    """Make a session run all statements on ``conn``, even if its class overrides ``get_bind``.
+
+    ``own`` is the session's usual engine. A statement for any other engine raises
+    ``ConfigurationError``.
+    """
     chosen = session.get_bind
 
     def get_bind(*given: Any, **named: Any) -> Connection:
@@ -249,26 +258,29 @@ def in_managed_transaction() -> Iterator[None]:
 
 
 def attach_tx(session: Session, tx: Tx) -> None:
-    """Attach a handler's transaction to its session, so that enqueued tasks record their cause."""
+    """Store a handler's ``Tx`` on its session, where ``attached_tx`` finds it.
+
+    Jobs and effects that are enqueued through the session then record what triggered them.
+    """
     session.info[_TX] = tx
 
 
 def attached_tx(session: Session) -> Tx | None:
-    """Return the transaction of a handler's session, or ``None`` for any other session."""
+    """Return the ``Tx`` that ``attach_tx`` stored on a handler's session, or else ``None``."""
     found = session.info.get(_TX)
     return found if isinstance(found, Tx) else None
 
 
 @dataclass(frozen=True)
 class AsyncHandler:
-    """An async function of a session and an argument, with its session factory and limits."""
+    """An ``async def`` handler or job, with the session factory and limits for running it."""
 
     function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
     sessions: async_sessionmaker[AsyncSession]
     limits: Limits
 
     def __call__(self, *_: object) -> None:
-        """Fail, because ``run_in_session`` calls ``function`` instead."""
+        """Raise ``AssertionError``, because async handlers must be run with ``run_in_session``."""
         raise AssertionError("An async handler cannot be called directly. Use run_in_session.")
 
 
@@ -311,7 +323,10 @@ class _SyncHandler:
 
 
 def check_finished(returned: object) -> None:
-    """Raise if a function returned its work instead of doing it, so that it is not marked as done."""
+    """Raise ``TypeError`` if a handler returned an awaitable or a generator.
+
+    Its code has not run in that case, so the task must not be marked as done.
+    """
     if inspect.iscoroutine(returned):
         returned.close()
     if (
