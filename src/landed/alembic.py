@@ -36,7 +36,7 @@ def include_name(name: str | None, type_: str, parent_names: Mapping[str, Any]) 
 
 
 def setup(plugin: Any) -> None:
-    """Register the filter. Alembic calls this function with its ``Plugin``."""
+    """Make Alembic's autogenerate ignore Landed's tables. Alembic calls this to load the plugin."""
     from alembic.util import DispatchPriority  # noqa: PLC0415  # new in Alembic 1.18
 
     plugin.add_autogenerate_comparator(

@@ -330,16 +330,17 @@ class Landed(Registrations):
         prefix: str = "/idempotency-keys",
         caller: Callable[..., object] | str | None = None,
     ) -> APIRouter:
-        """Create FastAPI routes that let clients resolve the unknown outcome of an idempotent request.
+        """Create FastAPI routes that let a client check whether its request was executed.
 
-        ``GET PREFIX/KEY`` returns the key's state, and ``POST PREFIX/KEY/tombstone`` makes sure that an unused
-        key never runs. ``/.well-known/landed-recipient`` publishes ``capabilities``. The routes cover
-        functions that store their keys in the application's own database.
+        ``GET PREFIX/KEY`` returns the state of an idempotency key, and
+        ``POST PREFIX/KEY/tombstone`` blocks an unused key. ``/.well-known/landed-recipient``
+        publishes ``capabilities``. The routes cover functions that store their keys in the
+        application's own database.
 
         Args:
             capabilities: What the service guarantees to its clients.
             prefix: The path of the key routes.
-            caller: Overrides the application's ``caller``. It must match that of the idempotent routes.
+            caller: Overrides the application's ``caller``. It must match the idempotent routes'.
         """
         from landed.fastapi.setup import key_router
 
@@ -407,7 +408,10 @@ class Landed(Registrations):
         caller: object = None,
         **arguments: Any,
     ) -> R:
-        """Call a function like ``run``, from code without an event loop."""
+        """Call a function once per key and return its result.
+
+        This is the blocking form of ``run``.
+        """
         once = self._once_of(function)
         if once.is_async and not once.writes_events:
             raise ConfigurationError(
@@ -489,7 +493,7 @@ class Landed(Registrations):
         return await self._aggregates().run(lambda store: store.history(kind, str(id)))
 
     def get_sync(self, kind: type[A], id: object) -> A:
-        """Load an aggregate like ``get``, from code without an event loop."""
+        """Load the current state of an aggregate. This is the blocking form of ``get``."""
         return self._aggregates().run_sync(lambda store: store.get(kind, str(id)))
 
     async def close(self) -> None:
@@ -595,11 +599,14 @@ class Landed(Registrations):
         concurrency: int | None = None,
         grace_s: float = GRACE_S,
     ) -> Worker:
-        """Create a worker to ``run`` and ``stop`` yourself, after ``start``. ``lifespan`` runs one for you.
+        """Create a worker, which runs event handlers, jobs and effects in the background.
+
+        Call ``start`` first, and then the worker's ``run`` and ``stop``. ``lifespan`` does all of
+        this for you.
 
         Args:
             queues: The queues to run, as in ``landed worker --queues``. Defaults to all.
-            concurrency: The slots that handlers and jobs share. Also caps the attempts per API.
+            concurrency: How many handlers and jobs run at once. Also caps the calls per API.
             grace_s: Seconds that running work may take after ``stop``.
         """
         return create_worker(self.runtime, queues=queues, concurrency=concurrency, grace_s=grace_s)
@@ -666,7 +673,7 @@ class Landed(Registrations):
 
     @cached_property
     def runtime(self) -> Runtime:
-        """The registry and connection pool behind webhooks, jobs, effects and outboxes. Internal."""
+        """The internal object that holds the registered background work and its connection pool."""
         sessions = self._key_store.sessions
         options: dict[str, Any] = {
             "auto_migrate": self._auto_migrate,
@@ -697,7 +704,7 @@ class Landed(Registrations):
 
     @cached_property
     def intake(self) -> Intake:
-        """The webhook sources and their receiver. Internal."""
+        """The internal object that verifies and stores incoming webhooks and broker messages."""
         return Intake(self.runtime)
 
     def _declare_retention(self, registry: Registry) -> None:

@@ -44,7 +44,7 @@ D = TypeVar("D", AsyncSession, Session)
 
 
 class Registrations(ABC):
-    """The base of ``Landed`` that collects an application's background work."""
+    """The base class of ``Landed``, with the methods that register webhooks, jobs and effects."""
 
     def __init__(self) -> None:
         self._effects: dict[str, Effect[Any]] = {}
@@ -54,12 +54,12 @@ class Registrations(ABC):
     @property
     @abstractmethod
     def runtime(self) -> Runtime:
-        """The registry and connection pool behind webhooks, jobs, effects and outboxes. Internal."""
+        """The internal object that holds the registered background work and its connection pool."""
 
     @property
     @abstractmethod
     def intake(self) -> Intake:
-        """The webhook sources and their receiver. Internal."""
+        """The internal object that verifies and stores incoming webhooks and broker messages."""
 
     def webhooks(
         self,

@@ -85,11 +85,13 @@ def _flask_exchange(once: OnceFunction, args: tuple[Any, ...], given: dict[str, 
 
 
 def check_not_routed(function: Callable[..., Any], places: Iterable[object]) -> None:
-    """Check that no framework calls the undecorated function, as it does if ``once`` is above ``@app.post``.
+    """Raise an error if a route calls the function directly, bypassing ``@landed.once``.
+
+    This happens if ``@landed.once`` is written above ``@app.post`` instead of below it.
 
     Args:
-        function: the function to protect.
-        places: values that may include applications and routers.
+        function: the undecorated function.
+        places: objects to search for routes. Those that are not apps or routers are ignored.
 
     Raises:
         ConfigurationError: a route would run on every retry.

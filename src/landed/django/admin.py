@@ -22,7 +22,10 @@ from landed.django.urls import without_atomic_requests
 
 @admin.register(Incident)
 class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
-    """Shows incidents with ``landed.view_incident``, and resolves them with ``landed.change_incident``."""
+    """The Django admin page that embeds Landed's dashboard of incidents (failures to review).
+
+    Viewing needs the permission ``landed.view_incident``, and resolving ``landed.change_incident``.
+    """
 
     def has_add_permission(self, request: HttpRequest) -> bool:  # noqa: ARG002
         """Return ``False``, because only Landed opens incidents."""

@@ -54,7 +54,10 @@ def default_application() -> Any:
 
 
 def check_applications(**_: object) -> list[Any]:
-    """Run the system checks. They open no connection and read no secret."""
+    """Return Django system check errors and warnings for the project's ``Landed`` objects.
+
+    The checks open no connection and read no secret.
+    """
     found = [one for landed in applications(with_runtime=False) for one in _check(landed)]
     seen: set[str] = set()
     for landed in applications():

@@ -38,7 +38,9 @@ _LOG: Final = logging.getLogger("landed")
 
 
 def check_database(alias: str) -> Wrapper:
-    """Return this thread's connection for an alias. Does not connect.
+    """Check that Landed supports a Django database, and return ``connections[alias]``.
+
+    This does not connect to the database.
 
     Raises:
         ConfigurationError: The alias does not exist, or is neither PostgreSQL nor SQLite.
@@ -58,7 +60,10 @@ def check_database(alias: str) -> Wrapper:
 
 
 def database_url(alias: str | None) -> URL:
-    """Return a database's URL. Call it late, because the test runner changes the database's name."""
+    """Build a SQLAlchemy URL from a database's entry in Django's ``DATABASES`` setting.
+
+    Do not call it at import time, because the test runner changes the database's name later.
+    """
     wrapper = connections[alias or "default"]
     settings = wrapper.settings_dict
     return URL.create(
@@ -84,13 +89,16 @@ def is_test_block(block: object) -> bool:
 
 @contextmanager
 def borrow(alias: str) -> Iterator[Connection]:
-    """Yield a connection in this thread's current Django transaction. Only Django ends that transaction."""
+    """Yield a SQLAlchemy connection that runs on this thread's Django connection.
+
+    Its statements join Django's current transaction. Only Django commits or rolls that back.
+    """
     with borrowed_engine(alias).connect() as conn, conn.begin():
         yield conn
 
 
 def borrowed_engine(alias: str) -> Engine:
-    """Return an engine whose connection is the one that Django has for the calling thread."""
+    """Return a SQLAlchemy engine that runs on the calling thread's Django connection."""
     return _borrowed_engine(alias, _driver_of(check_database(alias)))
 
 
@@ -106,7 +114,10 @@ def _borrowed_engine(alias: str, driver: str) -> Engine:
 
 
 def create_pool(alias: str) -> Engine:
-    """Create Landed's own pool. Its size follows the worker's concurrency or the server's threads."""
+    """Create a SQLAlchemy engine with its own connection pool for a Django database.
+
+    The connections use the settings in ``DATABASES``. The pool grows on demand, without a limit.
+    """
     wrapper = check_database(alias)
     options: dict[str, Any] = {
         "poolclass": QueuePool,
@@ -138,7 +149,10 @@ def wrapper_of(conn: Connection) -> Wrapper | None:
 
 @contextmanager
 def activate(wrapper: Wrapper) -> Iterator[None]:
-    """Make the ORM use a connection on this thread, even if the thread has an event loop."""
+    """Make Django's ORM use the connection ``wrapper`` on this thread, within the block.
+
+    Queries are allowed even if the thread is running an event loop.
+    """
     # Django rejects queries while a loop runs. A test's harness calls handlers on its loop's thread.
     loop = running_loop()
     asyncio._set_running_loop(None)
@@ -221,7 +235,7 @@ def _replace_if_closed(connection: _Owned, *_: object) -> None:
 
 
 class _Proxy:
-    """A driver's connection with some methods replaced."""
+    """A wrapper that forwards to a DBAPI connection, so that subclasses can override methods."""
 
     real: Any
 
@@ -236,7 +250,10 @@ class _Proxy:
 
 
 class _Borrowed(_Proxy):
-    """A connection that only Django commits, rolls back and closes."""
+    """A wrapper for Django's DBAPI connection that ignores ``commit``, ``rollback`` and ``close``.
+
+    SQLAlchemy can use it without ending Django's transaction.
+    """
 
     def commit(self) -> None:
         return
@@ -272,7 +289,10 @@ class _Owned(_Proxy):
 
 
 class _SQLiteConnection(CancellableConnection):
-    """Makes Django's cursors cancellable too, so that a handler's timeout releases the write lock."""
+    """A SQLite connection on which Django's queries can be interrupted.
+
+    A handler that times out can then be stopped, which releases SQLite's write lock.
+    """
 
     def cursor(self, factory: Any = None) -> Any:
         return super().cursor(factory and _cancellable(factory))

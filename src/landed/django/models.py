@@ -13,7 +13,10 @@ class _NoRows(models.Manager):  # type: ignore[misc]
 
 
 class Incident(models.Model):  # type: ignore[misc]
-    """A placeholder without a table. It defines ``landed.view_incident`` and ``landed.change_incident``."""
+    """A model without a table, which gives Landed's dashboard an entry in the Django admin.
+
+    It defines the permissions ``landed.view_incident`` and ``landed.change_incident``.
+    """
 
     id = models.UUIDField(primary_key=True)
     objects = _NoRows()

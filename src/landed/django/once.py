@@ -48,13 +48,16 @@ _IN_TRANSACTION, _ABORTED = 2, 3
 
 
 class Request(Protocol):
-    """The properties of an HTTP request that affect its transaction."""
+    """The interface through which a Django request tells Landed when to commit or roll back."""
 
     def is_atomic(self, alias: str) -> bool:
         """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
 
     def is_error_contained(self, *, is_atomic_request: bool) -> bool:
-        """Return whether the view's exception becomes a response before it leaves any atomic block."""
+        """Return whether the framework catches the view's exception inside the ``atomic()`` block.
+
+        If so, the exception by itself does not roll the transaction back.
+        """
 
     def asks_for_correction(self, response: StoredResponse) -> bool:
         """Return whether the response displays the submitted form again, as after a validation error."""
@@ -81,7 +84,10 @@ class DjangoFunction(OnceFunction):
         is_retrying: bool = False,
         http: Request | None = None,
     ) -> Result:
-        """Call the function like ``OnceFunction.run``. ``http`` is given for a view."""
+        """Call the function in ``atomic()``, or return the stored response for a retry.
+
+        ``http`` is the request if the function is a view. See ``OnceFunction.run`` for the rest.
+        """
         db, function = check_database(self.alias), self.function
         # The ORM calls of an async function come back to this thread, and so use this connection.
         call = functools.partial(
@@ -240,17 +246,20 @@ def _prepare(engine: Engine, alias: str) -> None:
 
     @event.listens_for(engine, "after_cursor_execute")
     def record(_conn: Connection, cursor: Any, sql: str, *_rest: Any) -> None:
-        """Count the writes of ``later()`` and ``publish()``, which bypass Django's cursors."""
+        """Record Landed's own statements, such as enqueuing a job, as writes of the running call.
+
+        They bypass Django's cursors, so they would otherwise go unnoticed.
+        """
         for held in connections[alias].execute_wrappers:
             if isinstance(held, HeldAtomic):
                 held.record_statement(sql, cursor.rowcount)
 
 
 class HeldAtomic:
-    """The innermost ``atomic()`` block of a connection, as the transaction of an idempotent call.
+    """A controller for the ``atomic()`` block in which an idempotent Django function runs.
 
-    Code that was written for autocommit may catch a database error and continue. Inside a transaction that
-    needs a savepoint, so this class sets one after each write, in the same round trip as the next query.
+    It tracks whether the function wrote anything, and can roll its writes back. Code written for
+    autocommit may catch a database error and continue, so savepoints are also set after writes.
 
     Args:
         db: Django's connection.
@@ -288,7 +297,7 @@ class HeldAtomic:
         """Do nothing, because a rollback already stops at the start of the ``atomic()`` block."""
 
     def recover(self) -> None:
-        """Do nothing, because ``must_roll_back`` has already checked the transaction."""
+        """Do nothing, because with Django ``must_roll_back`` deals with failed statements."""
 
     def call_listeners(self) -> None:
         """Do nothing, because Django calls the ``on_commit`` functions."""
@@ -315,13 +324,13 @@ class HeldAtomic:
         self.is_restarted, self._has_writes = True, False
 
     def commit(self) -> None:
-        """Let the block commit when it ends."""
+        """Mark the call's writes as final, so that Django commits them when ``atomic()`` exits."""
         self.is_released = True
 
     release = commit
 
     def abort(self) -> None:
-        """Roll back the call's work, unless the transaction was returned to the application."""
+        """Roll back the call's writes, unless ``commit`` or ``release`` was called."""
         if self.is_released:
             return
         self._db.needs_rollback = True
@@ -332,12 +341,18 @@ class HeldAtomic:
     # --- For DjangoFunction ---------------------------------------------------------------------
 
     def release_if_unchanged(self) -> None:
-        """Skip the rollback if the call wrote nothing, so that the request keeps its earlier writes."""
+        """Cancel the rollback of an ``ATOMIC_REQUESTS`` transaction if the call wrote nothing.
+
+        Writes that the request made before the call are then preserved.
+        """
         if self._shares_block and not self.has_writes() and self._status() == _IN_TRANSACTION:
             self.release()
 
     def must_roll_back(self) -> bool:
-        """Return whether Django would have rolled back the function's writes.
+        """Return whether the function's writes must be rolled back, as Django would do by itself.
+
+        That is the case after ``set_rollback(True)`` or a database error that broke the
+        transaction.
 
         Raises:
             ConfigurationError: The function continued after an error that Landed could not isolate.
@@ -389,7 +404,11 @@ class HeldAtomic:
 
     @contextmanager
     def handling_error(self) -> Iterator[None]:
-        """Ignore the ``set_rollback`` of DRF's exception handler where there would be no transaction."""
+        """Ignore ``set_rollback`` calls in the block, if the view was written for autocommit.
+
+        Django REST framework's exception handler makes that call. Without Landed there would be no
+        transaction, so the view's earlier writes would stay.
+        """
         is_requested = self._is_rollback_requested
         yield
         self._is_rollback_requested = is_requested
@@ -517,7 +536,10 @@ class _SavepointIds(list[str | None]):
 
     @property
     def is_autocommit(self) -> bool:
-        """Whether the function is outside of its own blocks, and so would be in autocommit mode."""
+        """Whether the function is outside any ``atomic()`` block that it opened itself.
+
+        Without Landed, it would then be in autocommit mode.
+        """
         return not self
 
     def append(self, savepoint: str | None) -> None:

@@ -21,14 +21,16 @@ _CHUNK_BYTES: Final = 256 * 1024
 
 
 def read_form_keys(request: Any) -> list[str]:
-    """Return the values of the hidden key field, or an empty list if the request is not a form."""
+    """Return the values of a form's hidden ``idempotency_key`` field, or ``[]`` if it has none."""
     if request.method != "POST" or _media_type(request) not in (_URLENCODED, _MULTIPART):
         return []
     return list(request.POST.getlist(FORM_FIELD))
 
 
 def fingerprint_request(raw: Any, request: Any) -> bytes:
-    """Return the fingerprint of a request. The view can still read its body afterwards.
+    """Return a hash of a request's method, host, path, query and body, to recognize a retry.
+
+    The view can still read the body afterwards.
 
     Args:
         raw: Django's request.

@@ -52,7 +52,10 @@ _WRITE: Final = re.compile(
 
 
 class _Running(NamedTuple):
-    """The handler that is running. ``tx`` and ``wrapper`` are ``None`` if it has a SQLAlchemy session."""
+    """The name and transaction of the job or event handler that is currently running.
+
+    ``tx`` and ``wrapper`` (Django's connection) are ``None`` if it uses a SQLAlchemy session.
+    """
 
     name: str
     tx: Tx | None = None
@@ -63,12 +66,15 @@ _RUNNING: Final[ContextVar[_Running | None]] = ContextVar("landed_django_handler
 
 
 def register(landed: Any) -> None:
-    """Make an application known to the system checks, the URLs, the admin and ``manage.py landed``."""
+    """Add a ``Landed`` object to the list used by Django's checks, URLs, admin and commands."""
     _APPLICATIONS[id(landed)] = landed
 
 
 def applications(*, with_runtime: bool = True) -> list[Any]:
-    """Return the project's ``Landed`` objects. By default, only those that have work for a worker."""
+    """Return the project's ``Landed`` objects.
+
+    By default, omit those without background work, such as webhooks, jobs or effects.
+    """
     import_urls()
     return [one for one in _APPLICATIONS.values() if one._has_runtime or not with_runtime]
 
@@ -80,7 +86,10 @@ def import_urls() -> None:
 
 
 def create_runtime(landed: Any, sessions: Sessions | None, options: dict[str, Any]) -> Runtime:
-    """Create the runtime of an application in a Django project."""
+    """Create the object that runs a Django project's jobs, handlers and effects.
+
+    Return a ``DjangoRuntime``, or a ``SessionRuntime`` if the application has a sessionmaker.
+    """
     register(landed)
     connection_created.connect(_watch)
     if sessions is not None:
@@ -94,7 +103,10 @@ def create_runtime(landed: Any, sessions: Sessions | None, options: dict[str, An
 
 
 class DjangoRuntime(Runtime):
-    """The runtime of an application whose rows are written with Django's ORM."""
+    """The runtime for jobs and event handlers that write with Django's ORM.
+
+    It enqueues work in Django's current transaction, and runs each handler in ``atomic()``.
+    """
 
     has_implicit_session = True
 
@@ -113,7 +125,10 @@ class DjangoRuntime(Runtime):
     # --- Startup ----------------------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Run Landed's startup on a separate connection if possible, so that it cannot be rolled back."""
+        """Set up Landed's tables and registrations before their first use.
+
+        A separate connection is used if possible, so that a request's rollback cannot undo this.
+        """
         if self.is_prepared:
             return
         import_urls()
@@ -126,9 +141,9 @@ class DjangoRuntime(Runtime):
             super().prepare()
 
     def _prepare_within(self, wrapper: Wrapper, conn: Connection) -> None:
-        """Run Landed's startup in the application's transaction.
+        """Set up Landed like ``prepare``, but inside Django's open transaction.
 
-        This is repeated until such a transaction commits.
+        That transaction may roll back, so the setup only counts as done once it commits.
         """
         if migrations.version(conn) < migrations.CORE.newest:
             raise ConfigurationError("Landed's tables are out of date. Run `manage.py migrate`.")
@@ -144,20 +159,23 @@ class DjangoRuntime(Runtime):
     # --- The application's transaction ------------------------------------------------------------
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
-        """Return no session and the unchanged arguments, because Django's transaction is implicit."""
+        """Return ``(None, args)``, because with Django a call's arguments contain no session."""
         del name
         return None, args
 
     def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
-        """Return whether a Django transaction is open.
+        """Return whether this thread is inside a Django ``atomic()`` block.
 
-        ``include_tests`` also counts a test's own.
+        With ``include_tests``, a ``TestCase``'s own block or an in-memory database counts too.
         """
         wrapper = connections[self.alias]
         return _has_transaction(wrapper) or (include_tests and _is_isolated(wrapper))
 
     def within(self, db: Any, work: Callable[[Tx], R]) -> R:
-        """Run ``work`` in the current ``atomic()`` block. Without one, commit it as the ORM would."""
+        """Call ``work`` in Django's current transaction, and return its result.
+
+        Outside of ``atomic()``, it gets a transaction of its own, which commits immediately.
+        """
         if db is not None:
             raise TypeError("With Django, Landed uses the current transaction. Omit the session.")
         wrapper, running = connections[self.alias], _RUNNING.get()
@@ -176,9 +194,10 @@ class DjangoRuntime(Runtime):
             return work(self._begin(self.app_context.on(conn), "local"))
 
     def query_sync(self, work: Callable[[AppConnection], R]) -> R:
-        """Run a query.
+        """Call ``work`` with a database connection, and return its result.
 
-        In a test that rolls back, use the test's connection so that its rows are visible.
+        In a Django ``TestCase``, use the test's connection so that its uncommitted rows are
+        visible.
         """
         if not _is_isolated(connections[self.alias]):
             return super().query_sync(work)
@@ -235,7 +254,11 @@ class DjangoRuntime(Runtime):
 
     @contextmanager
     def application_context(self) -> Iterator[None]:
-        """Use the test's connection, if any, and close this thread's connections afterwards."""
+        """Set up Django's connections for application code that runs on a background thread.
+
+        The block uses the test's connection, if any. The thread's connections are closed
+        afterwards.
+        """
         try:
             with activate(self.test_connection[0]) if self.test_connection else nullcontext():
                 yield
@@ -250,7 +273,10 @@ class DjangoRuntime(Runtime):
 
 @dataclass(frozen=True)
 class _Handler:
-    """Calls a function in ``atomic(durable=True)``, on the connection of the worker's transaction."""
+    """A wrapper that runs a job or event handler in ``atomic()``, on the worker's connection.
+
+    The function's ORM writes therefore commit together with the record that it has run.
+    """
 
     runtime: DjangoRuntime
     name: str
@@ -298,12 +324,15 @@ class _Handler:
 
 
 class SessionRuntime(Runtime):
-    """The runtime of an application that has a sessionmaker. Its handlers must not write with the ORM."""
+    """The runtime for a Django project whose jobs and handlers write through SQLAlchemy.
+
+    It rejects their writes through Django's ORM, which would be outside the transaction.
+    """
 
     def wrap_handler(
         self, function: FunctionSpec, call: Callable[[Any, Any], Any]
     ) -> Callable[..., Any]:
-        """Wrap a handler so that Landed knows which one is running when it uses Django's ORM."""
+        """Wrap a job or event handler so that a write through Django's ORM raises an error."""
 
         def watched(session: Any, argument: Any) -> Any:
             with _running(_Running(function.name)):
@@ -368,13 +397,19 @@ def _has_transaction(wrapper: Wrapper) -> bool:
 
 
 def _is_isolated(wrapper: Wrapper) -> bool:
-    """Return whether a test's data is visible only on this connection."""
+    """Return whether other connections cannot see this one's data, as is usual in tests.
+
+    That is the case with in-memory SQLite, and inside a ``TestCase``'s transaction.
+    """
     return is_in_memory(wrapper) or any(map(is_test_block, wrapper.atomic_blocks))
 
 
 @contextmanager
 def _django_errors(wrapper: Wrapper) -> Iterator[None]:
-    """Treat a failure of Landed's statements as the ORM would: raise Django's error, and require a rollback."""
+    """Convert database errors of Landed's SQL to Django's exceptions, within the block.
+
+    As after an ORM error, an open ``atomic()`` block is marked for rollback.
+    """
     wrapper.validate_no_broken_transaction()
     try:
         yield
@@ -387,7 +422,10 @@ def _django_errors(wrapper: Wrapper) -> Iterator[None]:
 
 
 def _as_retry(wrapper: Wrapper, error: BaseException) -> RetryTransactionError | None:
-    """Translate a deadlock or serialization failure, which does not count as the handler's failure."""
+    """Convert a deadlock or serialization failure to ``RetryTransactionError``.
+
+    The worker then retries without counting a failed attempt. Return ``None`` for other errors.
+    """
     cause = error.__cause__
     if not isinstance(error, Error) or not isinstance(cause, wrapper.Database.Error):
         return None

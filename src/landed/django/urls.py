@@ -14,14 +14,17 @@ from landed.django.runtime import applications
 
 
 def without_atomic_requests(view: Callable[..., Any]) -> Callable[..., Any]:
-    """Exempt a view from ``ATOMIC_REQUESTS`` on every database. It commits by itself."""
+    """Exempt a view that commits by itself from ``ATOMIC_REQUESTS``, on every database."""
     for alias in connections:
         view = transaction.non_atomic_requests(alias)(view)
     return view
 
 
 def webhook(request: HttpRequest, source: str) -> HttpResponse:
-    """Verify and store a delivery. The provider's signature replaces the CSRF token and the login."""
+    """Verify the signature of an incoming webhook, store its event, and return the response.
+
+    The signature authenticates the request, so this view needs no CSRF token or login.
+    """
     for landed in applications():
         if source in landed.intake.sources:
             response = landed.intake.sources[source].respond_sync(

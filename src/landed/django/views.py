@@ -110,7 +110,9 @@ def _is_framework_class(kind: object) -> bool:
 
 
 def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) -> Callable[..., Any]:
-    """Build the decorated view. Calls without a request go to ``direct``.
+    """Wrap a function as an idempotent Django view, and return the wrapper.
+
+    If the wrapper is called without a request, it delegates to ``direct``.
 
     Raises:
         ConfigurationError: A retry would skip the view's access checks.
@@ -153,9 +155,10 @@ def decorate_method(
     caller: Caller,
     declared: dict[object, OnceFunction],
 ) -> Any:
-    """Apply ``@landed.once`` through Django's ``method_decorator``. Return ``None`` for any other use.
+    """Return the wrapped method for ``@method_decorator(landed.once)``, or ``None`` otherwise.
 
-    It passes a placeholder at startup, and a bound method at every request. ``declared`` caches those.
+    Django applies such a decorator to a placeholder at startup, and to the bound method at every
+    request. ``declared`` caches the inspected methods between requests.
     """
     if getattr(function, "__qualname__", "") == "_update_method_wrapper.<locals>.dummy":
         declare(function, options)  # only to validate the options
@@ -182,7 +185,11 @@ def decorate_method(
 
 
 class _Hook:
-    """A ``perform_create`` or ``form_valid`` with ``@landed.once``. It makes the calling view method idempotent."""
+    """A descriptor for ``@landed.once`` on methods such as ``perform_create`` or ``form_valid``.
+
+    It makes the request handler that calls the method (``create`` or ``post``) idempotent instead,
+    so that a retry does not repeat the validation.
+    """
 
     def __init__(self, once: OnceFunction, caller: Caller) -> None:
         self._once, self._caller = once, caller
@@ -256,9 +263,10 @@ def _not_a_handler(function: Callable[..., Any]) -> ConfigurationError:
 
 
 def _record_operation(operation: Any) -> None:
-    """Let each request find the django-ninja operation that serves it.
+    """Wrap a django-ninja operation (an endpoint) so that it attaches itself to each request.
 
-    A router copies the operation for each place where it is mounted.
+    Landed needs it to build the response. It cannot be saved in advance, because a router copies
+    the operation for each place where it is mounted.
     """
     from ninja.decorators import decorate_view  # noqa: PLC0415  # only ninja calls this
 
@@ -293,7 +301,10 @@ def respond(
     given: dict[str, Any],
     view: Any = None,
 ) -> Any:
-    """Call a view at most once per key. Returns an awaitable if ``function`` is async."""
+    """Call a view at most once per idempotency key, and return its new or stored response.
+
+    The result is an awaitable if ``function`` is async.
+    """
     request = find_request(args, given)
     if view is None and args and isinstance(args[0], View):
         view = args[0]
@@ -332,7 +343,11 @@ def respond(
 
 
 def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str) -> None:
-    """Make the view's HTTP method idempotent instead of ``dispatch``, so that a retry still runs the access checks."""
+    """Make the handler of a class-based view, such as ``post``, idempotent for this request.
+
+    This is used when ``dispatch`` is decorated. Skipping ``dispatch`` itself on a retry would also
+    skip its access checks.
+    """
     if not any(hasattr(view, each) for each in ("post", "put", "patch", "delete", "get")):
         raise _not_a_handler(view.dispatch)
     handler = getattr(view, method, None) if method in view.http_method_names else None
@@ -348,7 +363,10 @@ def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str)
 
 
 def _check_nesting(outer: OnceFunction, inner: OnceFunction) -> None:
-    """Raise an error if one ``once`` view calls another whose options it does not enforce."""
+    """Raise an error if one idempotent view calls another that has conflicting options.
+
+    Only the outer view's options apply, so the inner ``key=`` or ``fence=`` would be ignored.
+    """
     if inner.store is not outer.store:
         option = "Landed object"
     elif inner.key not in ("optional", outer.key) and (
@@ -409,7 +427,10 @@ def _unwrap(request: Any) -> Any:
 
 
 class _Exchange:
-    """The idempotency state of one request to a Django view."""
+    """The handling of one request to an idempotent Django view.
+
+    It reads the idempotency key, and then runs the view or rebuilds the stored response.
+    """
 
     _catcher = "django.core.handlers.base"
     """The module that converts the view's exception to a response."""
@@ -423,7 +444,10 @@ class _Exchange:
         self._checked: list[str] = []
 
     def run(self, given: dict[str, Any], arguments: dict[str, Any]) -> Any:
-        """Return the view's response, the stored response, or a rejection."""
+        """Run the view and return its response, or the stored one if the request is a retry.
+
+        A rejected request, such as one without an idempotency key, gets an error response.
+        """
         once, self._given = self._once, given
         options: dict[str, Any] = {"http": self} if isinstance(once, DjangoFunction) else {}
         try:
@@ -462,7 +486,10 @@ class _Exchange:
         return alias not in getattr(match.func, "_non_atomic_requests", ())
 
     def is_error_contained(self, *, is_atomic_request: bool) -> bool:
-        """Return whether the view's exception becomes a response before it leaves any atomic block."""
+        """Return whether the framework catches the view's exception inside the ``atomic()`` block.
+
+        If so, the exception by itself does not roll the transaction back.
+        """
         if is_atomic_request:
             return self._catcher != _Exchange._catcher
         # The block is a middleware's or is around dispatch(), unless other code runs in between.
@@ -475,7 +502,7 @@ class _Exchange:
         return False
 
     def asks_for_correction(self, response: StoredResponse) -> bool:
-        """Return whether a submitted form got another form as its response."""
+        """Return whether the response to a form submission shows a form again, to be corrected."""
         return self._has_form_key and f'name="{FORM_FIELD}"'.encode() in response.body
 
     def _identify(self, arguments: dict[str, Any]) -> IdempotentRequest:
@@ -708,7 +735,10 @@ def _reraise(error: Exception) -> None:
 
 @functools.cache
 def _load_hooks(paths: tuple[str, ...], name: str) -> list[Any]:
-    """Return the middleware methods that Django would call only after the commit, in its order."""
+    """Return the method ``name``, such as ``process_exception``, of each middleware that has it.
+
+    Landed calls them itself, in Django's order, to get the final response before the commit.
+    """
     hooks = []
     for factory in map(import_string, reversed(paths)):
         if hasattr(factory, name):

@@ -46,7 +46,7 @@ _CHUNK_BYTES: Final = 256 * 1024
 
 
 class RecordedBody:
-    """A replacement for an ASGI ``receive`` that fingerprints the body and spools it for rereading."""
+    """A wrapper for an ASGI ``receive`` that hashes the request body and saves a copy of it."""
 
     def __init__(self, scope: Scope, receive: Receive) -> None:
         self._scope, self._receive = scope, receive
@@ -57,7 +57,7 @@ class RecordedBody:
         self._is_complete = self._is_delivered = False
 
     async def receive(self) -> Message:
-        """Return the next message, from the recording if the body was read ahead."""
+        """Return the next ASGI message, from the saved copy if the body was read ahead."""
         if self._is_delivered:
             return await self._receive()
         if self._position == self._size and not self._is_complete:
@@ -71,11 +71,11 @@ class RecordedBody:
         return {"type": "http.request", "body": chunk, "more_body": not self._is_delivered}
 
     def rewind(self) -> None:
-        """Deliver the body again from its start."""
+        """Make ``receive`` return the request body again from its first byte."""
         self._position, self._is_delivered = 0, False
 
     async def fingerprint(self) -> bytes:
-        """Read the rest of the body, and return the request's fingerprint.
+        """Read the rest of the body, and return a hash of the method, host, path, query and body.
 
         Raises:
             HTTPException: the client disconnected.
@@ -92,7 +92,7 @@ class RecordedBody:
         )
 
     def close(self) -> None:
-        """Delete the recording."""
+        """Delete the temporary copy of the request body."""
         self._file.close()
         self._is_delivered = True
 
@@ -128,14 +128,17 @@ _in_progress: Final[set[tuple[str, str | None]]] = set()
 
 
 class Route(Protocol):
-    """The interface of an idempotent route, as the per-request ``Exchange`` uses it."""
+    """The interface that the request-handling code needs from a route with ``@landed.once``."""
 
     once: OnceFunction
     has_callers: bool
     """False if all requests share one caller."""
 
     async def find_response(self, exchange: Exchange) -> None:
-        """Send the request's stored response if that is allowed, without running other dependencies."""
+        """Check whether a request that FastAPI rejected is the retry of a completed one.
+
+        If so, and it comes from the same sender, make ``exchange`` send the stored response.
+        """
 
 
 class ExchangeMiddleware:
@@ -147,7 +150,10 @@ class ExchangeMiddleware:
         """The application's routes have been validated."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Run an HTTP request in an ``Exchange``, and pass anything else through."""
+        """Handle an HTTP request with idempotency support.
+
+        Pass other ASGI scopes through unchanged.
+        """
         if scope["type"] == "http":
             await Exchange(self._owner, scope, receive, send).run(self._app)
         else:
@@ -155,7 +161,10 @@ class ExchangeMiddleware:
 
 
 def record_session(session: Session, transaction: SessionTransaction) -> None:
-    """Record the transactions that a request's dependencies begin. Listens to ``after_transaction_create``."""
+    """Remember a session that begins a transaction during a request to an idempotent route.
+
+    This is a listener for SQLAlchemy's ``after_transaction_create`` event.
+    """
     exchange = _CURRENT.get()
     if exchange is not None and transaction.parent is None and exchange.route is not None:
         exchange.begun[session] = transaction
@@ -178,9 +187,10 @@ def reject_other_session(session: Session, *_flush: object) -> None:
 
 
 class Exchange:
-    """The idempotency state of one FastAPI request.
+    """The state of one FastAPI request, from locking its idempotency key to sending the response.
 
-    Requests to routes without ``@landed.once`` pass through unchanged.
+    It buffers the response until that is committed with the request's writes. Requests to routes
+    without ``@landed.once`` pass through unchanged.
     """
 
     def __init__(self, app: object, scope: Scope, receive: Receive, send: Send) -> None:
@@ -243,7 +253,7 @@ class Exchange:
 
     @property
     def is_committing(self) -> bool:
-        """Whether the function has ended and the request still holds its transaction."""
+        """Whether the route's function has ended, and its transaction still has to be finished."""
         return self.has_returned and not self._is_finished
 
     # --- ASGI -----------------------------------------------------------------------------------
@@ -328,7 +338,11 @@ class Exchange:
             await self._send(message)
 
     async def _handle(self, error: Exception) -> None:
-        """Deal with an exception for which the application has no handler."""
+        """Handle an exception that the application did not catch.
+
+        ``Rejected`` becomes an error response, and a temporary database error becomes a 503. Other
+        exceptions are raised again after the rollback.
+        """
         if self._replacement is not None:
             return
         if isinstance(error, Rejected) and not self._is_finished:
@@ -381,12 +395,12 @@ class Exchange:
             self._queued_s += time.monotonic() - began
 
     def identify(self, arguments: dict[str, Any] | None) -> IdempotentRequest:
-        """Return the request's idempotency key, caller and fingerprint.
+        """Return the request's idempotency key, user and content hash.
 
         ``arguments`` is ``None`` when only a stored response is being looked up.
 
         Raises:
-            Rejected: there is no caller, or no valid key.
+            Rejected: the user is not logged in, or there is no valid key.
         """
         headers = Headers(scope=self.scope).items()
         request = self._route.once.http_request(self.caller, headers, self.fingerprint, arguments)
@@ -413,9 +427,9 @@ class Exchange:
         return own
 
     def begin(self, session: Session, arguments: dict[str, Any]) -> bool:
-        """Take control of the session's transaction, and lock the idempotency key.
+        """Lock the idempotency key, start delaying commits, and return whether to run the route.
 
-        Return whether the function must run.
+        ``False`` means that a stored response or an error is sent, and the function is skipped.
         """
         once = self._route.once
         self._transaction = IdempotentTransaction(
@@ -440,11 +454,11 @@ class Exchange:
         return self.has_started
 
     def reject(self, rejection: Rejected) -> None:
-        """Respond with one of Landed's own rejections."""
+        """Send an error response for ``rejection`` in place of the route's own response."""
         self._replacement = problem(rejection)
 
     def replay(self, stored: StoredResponse) -> None:
-        """Respond with a stored response."""
+        """Send an earlier request's stored response, with the header ``Idempotent-Replayed: true``."""
         self._replacement = response = Response(stored.body, stored.status)
         if stored.content_type:
             response.headers["content-type"] = stored.content_type
@@ -456,7 +470,11 @@ class Exchange:
     # --- After the function ---------------------------------------------------------------------
 
     def to_stored(self, status: int, body: bytes, headers: list[tuple[str, str]]) -> StoredResponse:
-        """Convert a response to the form that is stored."""
+        """Build the ``StoredResponse`` that is saved for retries of this request.
+
+        On a route without logins, add a hash of the request's headers, which ``may_replay`` uses to
+        recognize the original sender.
+        """
         if not self._route.has_callers and not callable(self._route.once.key):
             headers = [*headers, (_HEADERS_DIGEST, self._headers_digest())]
         return StoredResponse.of_headers(status, body, headers)
@@ -485,7 +503,10 @@ class Exchange:
         raise AssertionError("The loop ended without returning or raising.")
 
     async def _finish(self, *, has_tasks: bool) -> bool:
-        """Commit if the response allows it, and return whether it did. Otherwise ``_close`` rolls back."""
+        """Store the buffered response with the request's writes, and return whether that happened.
+
+        A server error, for example, is not stored, and ``_close`` then rolls the writes back.
+        """
         if self._is_finished or self._replacement is not None or not self._messages:
             return False
         self._is_finished = True
@@ -525,9 +546,10 @@ class Exchange:
         await route.find_response(self)
 
     def may_replay(self, stored: StoredResponse) -> bool:
-        """Return whether a rejected retry may still receive the stored response.
+        """Return whether a retry that failed validation may still receive the stored response.
 
-        It must have shown that it comes from the sender of the original request.
+        It must come from the original sender. That is assumed if the route identifies its users, if
+        only the body was invalid, or if the headers match those of the original request.
         """
         if self._route.has_callers:
             return True
@@ -578,7 +600,7 @@ def exchange_of(request: Request) -> Exchange:
 
 
 def problem(rejection: Rejected) -> Response:
-    """Convert a rejection to an RFC 9457 response."""
+    """Convert a ``Rejected`` error to an ``application/problem+json`` response (RFC 9457)."""
     return Response(rejection.document(), rejection.status, rejection.headers, PROBLEM_TYPE)
 
 

@@ -54,13 +54,19 @@ _DEPTH_MAX: Final = 3
 
 
 def nested_sessions(parameters: Iterable[inspect.Parameter]) -> list[inspect.Parameter]:
-    """Return one parameter for each dependency that is annotated as a session, at any depth."""
+    """Find the ``Depends`` parameters that are annotated as a session, also within dependencies.
+
+    Each dependency function appears once in the result.
+    """
     found = (p for p in _dependencies(parameters) if session_class(p.annotation))
     return list({dependency_of(p): p for p in found}.values())
 
 
 def may_hold_session(parameter: inspect.Parameter) -> bool:
-    """Return whether a dependency's value could be or contain a session, unlike a string or a model."""
+    """Return whether a ``Depends`` parameter could be a database session or an object that has one.
+
+    This is judged by its annotation. A ``str`` or a Pydantic model, for example, cannot.
+    """
     return dependency_of(parameter) is not None and not all(
         hasattr(kind, "model_dump") or kind in (str, int, bool, dict, list, type(None))
         for kind in kinds_of(parameter.annotation)
@@ -174,9 +180,10 @@ class _LookupEnded(Exception):  # noqa: N818  # not an error
 
 
 class _Lookup:
-    """A search for the stored response of a request that a dependency or validator rejected.
+    """A search for a stored response, made after a dependency or validator rejected a request.
 
-    It resolves the session and the caller a second time, and undoes only its own work.
+    The request may be the retry of one that succeeded. The search runs the session and user
+    dependencies a second time, and afterwards rolls back whatever they wrote.
     """
 
     def __init__(self, exchange: Exchange, once: OnceFunction) -> None:
@@ -187,7 +194,7 @@ class _Lookup:
         exchange.begun.clear()
 
     def protect(self, session: Session) -> None:
-        """Make sure that any writes of the ``caller=`` dependency can be rolled back."""
+        """Begin a transaction or savepoint, so that the login dependency's writes can be undone."""
         if session.in_transaction() and session not in self._exchange.begun:
             self._savepoint = session.begin_nested()  # a middleware's session, with work of its own
         else:
@@ -295,7 +302,10 @@ class _Route:
         return last
 
     async def find_response(self, exchange: Exchange) -> None:
-        """Resolve only the session and the caller, and replay the stored response if that is allowed."""
+        """Replay the stored response if FastAPI rejected the retry of a completed request.
+
+        Only the dependencies that provide the session and the user are run for this lookup.
+        """
         # One at a time, because the dependency that rejected the request may be among them.
         for source in range(len(self.sources) or 1):
             await self._look_up(exchange, source)
@@ -413,7 +423,11 @@ class _SessionRoute(_Route):
         return functools.wraps(function)(async_endpoint if self.once.is_async else sync_endpoint)
 
     def _enter(self, given: dict[str, Any]) -> Exchange | None:
-        """Remove Landed's own arguments, and find or open the session."""
+        """Prepare the function's keyword arguments, and return the request's idempotency state.
+
+        Remove the arguments that Landed added for FastAPI, and find or open the session. Return
+        ``None`` if the call does not come from FastAPI.
+        """
         exchange: Exchange | None = given.pop(_FIRST) if _is_from_fastapi(given) else None
         if exchange is not None:
             exchange.db = self._session(exchange, given)
@@ -498,7 +512,10 @@ class _SessionRoute(_Route):
 
 
 class _AggregateRoute(_Route):
-    """A route that writes events. Its response is rendered before the write, which stores both."""
+    """An idempotent route whose function writes to the event log through aggregates.
+
+    Its response is built before the events are written, so that one write stores both.
+    """
 
     def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(self.once.function)
@@ -533,7 +550,11 @@ class _AggregateRoute(_Route):
 
 
 class _Renderer:
-    """Builds the response of an aggregate function, which can run more than once for a request."""
+    """A converter from a route function's result or exception to the response that is stored.
+
+    It is used for functions that write to the event log. They can run more than once for a request,
+    so ``reset`` undoes their changes to it.
+    """
 
     def __init__(
         self, exchange: Exchange, function: Callable[..., Any], arguments: dict[str, Any]

@@ -50,7 +50,11 @@ def install(
     lifespan: Callable[[Any], AbstractAsyncContextManager[None]],
     build_asgi: Callable[[], ASGIApp | None],
 ) -> None:
-    """Wrap the router, join the lifespan, and mount what ``build_asgi`` returns."""
+    """Add Landed to a FastAPI application.
+
+    This adds the idempotency middleware, runs ``lifespan`` inside the application's own, and
+    mounts the ASGI application from ``build_asgi`` (webhooks and dashboard) at ``/landed``.
+    """
     if not isinstance(app, FastAPI):
         raise ConfigurationError(
             f"install() takes a FastAPI application, not {type(app).__name__}."
@@ -170,7 +174,10 @@ def _has_endpoint(router: Any, endpoint: object) -> bool:
 
 
 def _adds_caller(dependant: Any, idempotent: Any) -> bool:
-    """Return whether the caller dependency does anything that the route would not do without Landed."""
+    """Return whether the ``caller=`` dependency may add a login check that the route lacks.
+
+    That is the case if it runs dependencies that the route does not already use.
+    """
 
     def calls(node: Any) -> Iterator[Any]:
         for child in node.dependencies:
@@ -203,7 +210,11 @@ def key_router(
     prefix: str,
     caller: Callable[..., Any] | str,
 ) -> APIRouter:
-    """Build the routes of ``Landed.key_router``. ``functions`` is a live view of the declared functions."""
+    """Build the FastAPI routes that let a client look up or block an idempotency key.
+
+    ``functions`` are the application's idempotent functions. It is read again at each request, so
+    it includes those that are decorated later.
+    """
     router, who = APIRouter(), Depends(caller if callable(caller) else lambda: caller)
 
     def check_functions() -> None:

@@ -32,7 +32,11 @@ _SHARED: Final[ContextVar[_Shared | None]] = ContextVar("landed_shared_session",
 
 @contextmanager
 def sharing(session: Session) -> Iterator[None]:
-    """Keep ``session`` as this thread's ``db.session`` within the block, if it is the current one."""
+    """Make ``db.session`` keep returning ``session`` on this thread, within the block.
+
+    This holds even in a nested application context or after ``db.session.remove()``. Does nothing
+    if ``session`` is not the current ``db.session``.
+    """
     db = flask.current_app.extensions.get("sqlalchemy")
     registry: Any = getattr(getattr(db, "session", None), "registry", None)
     if registry is None or not registry.has() or registry() is not session:

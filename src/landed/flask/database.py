@@ -29,13 +29,13 @@ _ENGINE: Final = "landed.engine"
 
 
 class FlaskDatabase:
-    """A ``flask_sqlalchemy.SQLAlchemy`` object, whose engine depends on the current application.
+    """An adapter that gives Landed the engine and sessions of Flask-SQLAlchemy's ``db``.
 
-    Landed has one worker and one connection pool. They follow the application that was used last, so a
-    test suite can create any number of applications.
+    The engine depends on the Flask application. Landed switches to the application that was used
+    last, so a test suite can create any number of them.
 
     Args:
-        db: The extension object.
+        db: The ``flask_sqlalchemy.SQLAlchemy`` object.
         on_switch: Called when the database has changed, or has lost its tables.
     """
 
@@ -73,7 +73,7 @@ class FlaskDatabase:
         return engine
 
     def current_session(self) -> Session:
-        """Return ``db.session`` of the current context. Tests may have replaced its registry."""
+        """Return the SQLAlchemy session behind ``db.session`` in the current application context."""
         session: Session = self.db.session()
         return session
 
@@ -163,7 +163,10 @@ class FlaskDatabase:
             self._on_switch()
 
     def _drop_tables(self, metadata: MetaData, conn: Connection, **_: object) -> None:
-        """Let ``db.drop_all()`` remove keys and jobs too. They would refer to rows that no longer exist."""
+        """Drop Landed's tables too after ``db.drop_all()`` has dropped all of the application's.
+
+        Stored responses and jobs would otherwise refer to rows that no longer exist.
+        """
         found = inspect(conn)
         if any(found.has_table(table.name, table.schema) for table in metadata.tables.values()):
             return
@@ -216,7 +219,7 @@ def _move_to_file(engine: Engine) -> None:
 
 
 class FlaskRuntime(Runtime):
-    """A runtime whose functions run in an application context, and use ``db.session``."""
+    """The runtime that runs jobs and handlers in a Flask application context, with ``db.session``."""
 
     has_implicit_session = True
 

@@ -48,7 +48,7 @@ class Extension:
         self._intake, self._auth = intake, auth
 
     def install(self, app: flask.Flask, url_prefix: str) -> None:
-        """Add the hooks, routes, template function and command."""
+        """Add Landed's request hooks, routes, template function and CLI command to a Flask app."""
         if _EXTENSION in app.extensions:
             raise ConfigurationError(
                 f"init_app was already called for {app.name}. Use one Landed object per application."
@@ -75,7 +75,10 @@ class Extension:
         app.cli.add_command(command)
 
     def _before_request(self) -> Any:
-        """Serve webhooks ahead of the application's login and CSRF checks, which no provider can pass."""
+        """Respond to a webhook before the application's login and CSRF checks can reject it.
+
+        Return ``None`` for other requests, so that Flask handles them as usual.
+        """
         request, intake = flask.request, self._intake()
         if intake is None:
             return None

@@ -105,7 +105,10 @@ def find_exchange(once: OnceFunction) -> Exchange | None:
 
 
 def check_innermost(function: Any) -> None:
-    """Raise ``ConfigurationError`` if a decorator runs after Landed, and so not at all for a retry."""
+    """Raise ``ConfigurationError`` if another decorator is written below ``@landed.once``.
+
+    A retry skips the wrapped function, so it would also skip that decorator's access checks.
+    """
     if hasattr(function, "__wrapped__"):
         raise ConfigurationError(
             f"{function.__name__} has a decorator below @landed.once. A retry would skip it, so it could "
@@ -126,9 +129,9 @@ def is_routed(function: Callable[..., Any], places: Iterable[Any]) -> bool:
 
 
 class _SkipView(HTTPException):  # type: ignore[misc]
-    """An exception that carries a ready response past the view's decorators.
+    """An exception that makes Flask send a given response, such as a stored one.
 
-    They expect the view's own return value, so the response cannot be returned.
+    It is raised rather than returned, because the view's decorators expect its own return value.
     """
 
 
@@ -155,7 +158,11 @@ class Exchange:
     def calling(
         self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
     ) -> Iterator[dict[str, Any]]:
-        """Run the view's call in Landed's transaction, and yield its session argument. Raises if the view must not run."""
+        """Lock the idempotency key, and run the block (the view's call) in one transaction.
+
+        Yield extra keyword arguments for the view: ``{"db": session}`` if it has such a parameter.
+        For a retry or a rejected request, raise ``_SkipView`` with the response instead.
+        """
         self.is_claimed = True
         if flask.request.method in SAFE_METHODS:
             with self._without_key(once) as given:
@@ -252,9 +259,9 @@ class Exchange:
         return identity
 
     def decide(self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]) -> Any:
-        """Run a view that takes aggregates, and return its response.
+        """Run a view that writes to the event log, at most once per key, and return its response.
 
-        The response is rendered before the events are written.
+        The response is built before the events are written, so that one write stores both.
         """
         self.is_claimed = True
         app, responses = flask.current_app, []
@@ -282,7 +289,10 @@ class Exchange:
     # --- After the view ---------------------------------------------------------------------------
 
     def _after_view(self, once: OnceFunction, response: Any) -> Any:
-        """Commit the response with the view's writes, or leave that to the middleware."""
+        """Store the response and commit it with the view's writes. Return the response to send.
+
+        If the session still has uncommitted writes, the commit waits until after Flask's teardown.
+        """
         if self._transaction is None:
             return response
         if response.status_code >= 500:
@@ -304,7 +314,11 @@ class Exchange:
         return self._transaction is not None
 
     def finish(self, *, can_wait: bool) -> Any:
-        """Commit if the response allows it. Return a response to send instead, or ``None``."""
+        """Store the view's response and commit it with the view's writes, unless the view failed.
+
+        Return ``None`` to send the view's response. Otherwise return a replacement: a 503 after a
+        temporary database error, or the response of a duplicate request that finished first.
+        """
         transaction = self._transaction
         assert transaction is not None
         try:
@@ -326,7 +340,11 @@ class Exchange:
         return replacement
 
     def added_headers(self, sent: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
-        """Return the headers from ``after_request`` that also apply to another response, such as CORS."""
+        """Return the headers in ``sent`` that ``after_request`` functions added, such as CORS.
+
+        They are copied to a response that replaces the view's. Cookies and headers that describe
+        the body are left out.
+        """
         own = {name for name, _ in self._response.headers} | _OF_ONE_RESPONSE
         return [(name, value) for name, value in sent if name.lower() not in own]
 
@@ -340,7 +358,11 @@ class Exchange:
                 transaction.close()
 
     def end_request(self) -> None:
-        """Finish the request's transaction, if no middleware will do so."""
+        """Roll back a transaction that is still open when Flask tears the request down.
+
+        Does nothing if Landed's WSGI middleware handles the request, because that finishes it
+        later.
+        """
         if self._waiting is None:
             self.close()
 
@@ -444,7 +466,10 @@ def _to_identity(value: object) -> object:
 
 
 def _fingerprint(request: Any) -> bytes:
-    """Hash the request, and leave its body readable in every way that the view could have read it."""
+    """Return a hash of the request's method, host, path, query and body.
+
+    The view can still read the body afterwards.
+    """
     is_form = request.mimetype in _FORM_TYPES
     digest = BodyDigest("" if is_form else request.content_type or "")
     spool = tempfile.SpooledTemporaryFile(_SPOOL_BYTES)  # noqa: SIM115  # closed with the request
@@ -535,7 +560,7 @@ def _problem(rejected: Rejected) -> Any:
 
 @functools.lru_cache(1024)
 def _leads_to(view: object, function: Callable[..., Any]) -> bool:
-    """Return whether a registered view is the function, through decorators or a class-based view."""
+    """Return whether a registered view is ``function``, or wraps it in decorators or a view class."""
     waiting, seen = [view], set()
     while waiting:
         found = waiting.pop()

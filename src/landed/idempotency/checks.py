@@ -72,7 +72,10 @@ def _is_flask_response(annotation: object) -> bool:
 
 
 def dependency_of(parameter: inspect.Parameter) -> Callable[..., Any] | None:
-    """Return the callable that FastAPI's ``Depends`` gives a parameter, or ``None``."""
+    """Return the function that a parameter names in FastAPI's ``Depends``, or ``None``.
+
+    For example, return ``get_db`` for ``db: Session = Depends(get_db)``.
+    """
     annotation = getattr(parameter.annotation, "__value__", parameter.annotation)  # a type alias
     for marker in (parameter.default, *getattr(annotation, "__metadata__", ())[::-1]):
         if type(marker).__name__ in ("Depends", "Security"):
@@ -89,14 +92,14 @@ def check(
     key: object,
     fence: object,
 ) -> None:
-    """Validate the declaration of an idempotent function.
+    """Raise an error if a function and its options cannot be used with ``@landed.once``.
 
     Args:
-        function: the declared function.
+        function: the decorated function.
         parameters: its parameters.
         required_type: the type that it must return.
-        key: see ``KeyPolicy``.
-        fence: see ``FencePolicy``.
+        key: the decorator's ``key=`` option.
+        fence: the decorator's ``fence=`` option.
 
     Raises:
         ConfigurationError: the function cannot be made idempotent. The message shows the fix.
@@ -137,9 +140,9 @@ def check(
 
 
 def stream_error(function: Callable[..., Any], *, by: str = "") -> ConfigurationError:
-    """Build the error for a streaming response.
+    """Build the error for a function that streams its response, which cannot be stored.
 
-    ``by`` is the route setting that causes it, if any.
+    ``by`` names the route setting to remove, such as ``response_class=FileResponse``.
     """
     return ConfigurationError(
         f"{function.__name__} returns a stream, which cannot be stored for a retry. Return a value or a "
@@ -148,7 +151,7 @@ def stream_error(function: Callable[..., Any], *, by: str = "") -> Configuration
 
 
 def kinds_of(annotation: Any) -> Iterator[Any]:
-    """Yield the types that an annotation allows, without their type arguments."""
+    """Yield each type that an annotation allows: ``list`` and ``int`` for ``list[str] | int``."""
     origin = typing.get_origin(annotation)
     if origin in (typing.Union, types.UnionType):
         for member in typing.get_args(annotation):
@@ -160,7 +163,10 @@ def kinds_of(annotation: Any) -> Iterator[Any]:
 
 
 def is_route_already(function: Callable[..., Any]) -> bool:
-    """Return whether the function's source has a route decorator below ``once``."""
+    """Return whether a decorator such as ``@app.post`` is written below ``@landed.once``.
+
+    In that order the route calls the original function, so it is not idempotent.
+    """
     decorators = [
         each.func if isinstance(each, ast.Call) else each for each in _decorators_of(function)
     ]
@@ -169,7 +175,10 @@ def is_route_already(function: Callable[..., Any]) -> bool:
 
 
 def response_class_of(function: Callable[..., Any]) -> object:
-    """Return the ``response_class`` that a decorator in the source specifies, or ``None``."""
+    """Return the class in a decorator such as ``@app.get(..., response_class=X)``, or ``None``.
+
+    It is found by parsing the function's source code.
+    """
     for decorator in _decorators_of(function):
         for given in getattr(decorator, "keywords", ()):
             if given.arg == "response_class":
@@ -192,7 +201,10 @@ def _source_of(function: Callable[..., Any]) -> ast.stmt | None:
 
 
 def _check_return(function: Callable[..., Any], required_type: Any) -> None:
-    """Reject a function that lacks its ``return`` and would fail only after its writes."""
+    """Raise an error if a function is annotated to return a value but never returns one.
+
+    Otherwise the mistake would only show at run time, after the function's writes.
+    """
     if required_type is Any or not {None, type(None), inspect.Signature.empty}.isdisjoint(
         kinds_of(required_type)
     ):

@@ -85,9 +85,9 @@ class StoredResponse(NamedTuple):
 
     @classmethod
     def of_row(cls, row: Row[Any]) -> StoredResponse:
-        """Read the response from a key's row.
+        """Build the response from a row of the idempotency key table.
 
-        If it was erased or cannot be decrypted, only its status remains.
+        The body and headers are empty if they were erased or cannot be decrypted.
         """
         headers = json.loads(if_readable(row.headers) or b"[]")
         body = if_readable(row.body) or b""
@@ -98,7 +98,7 @@ class StoredResponse(NamedTuple):
 
 @dataclass(slots=True)
 class GuardedOperation:
-    """The state of a guarded request.
+    """The value of ``with guard(...) as op``, which tells you whether the request is a retry.
 
     If ``replayed`` is true, skip the work and return ``response``. Otherwise do the work and set
     ``response``.
@@ -109,14 +109,22 @@ class GuardedOperation:
 
 
 class _FenceState(NamedTuple):
-    """The highest version accepted for an ordering key, and the hash of the request key that set it."""
+    """The highest version that was applied to a resource, and the request that applied it.
+
+    ``by`` is the hash of that request's idempotency key. Both are ``None`` before the first
+    request.
+    """
 
     version: int | None
     by: bytes | None
 
 
 class Guard:
-    """The context manager that ``guard`` returns. Use ``async with`` for an async connection."""
+    """A context manager that runs a block at most once per idempotency key. See ``guard``.
+
+    It locks the key on entry and stores the response on exit. Use ``async with`` for an async
+    connection.
+    """
 
     def __init__(
         self,
@@ -171,7 +179,7 @@ class Guard:
     # --- Before ---------------------------------------------------------------------------------
 
     def acquire(self, conn: Connection) -> StoredResponse | None:
-        """Lock the key, and return its stored response if it has one.
+        """Lock the idempotency key, and return its stored response, or ``None`` for a new key.
 
         Raises:
             IdempotencyError: the request must not run.
@@ -275,17 +283,18 @@ class Guard:
     def store(
         self, conn: Connection, response: StoredResponse, *, check_role: bool = False
     ) -> None:
-        """Store the response and advance the fence, in the transaction of the change.
+        """Store the response under the idempotency key, in the transaction of the request's writes.
 
-        See rule K6 in docs/rules.
+        If the request has a fence (a version number for the resource that it changes), also record
+        that version as the highest applied. See rule K6 in docs/rules.
 
         Args:
             conn: the connection that ``acquire`` was called with.
             response: the response for retries.
-            check_role: the application may have switched roles since ``acquire``.
+            check_role: the application may have run ``SET ROLE`` since ``acquire``.
 
         Raises:
-            RetryTransactionError: a concurrent request stored the key or advanced the fence first.
+            RetryTransactionError: a concurrent request stored the key or a version first.
         """
         role = self._info.restricted_role
         if check_role or role is not None:
@@ -346,7 +355,10 @@ def _duplicate_was_first() -> RetryTransactionError:
 
 
 def insert_key(conn: Connection, clock: Clock, record: Mapping[str, object]) -> None:
-    """Insert a key's row. On PostgreSQL, also make sure that the commit is durable."""
+    """Insert a row into the idempotency key table.
+
+    On PostgreSQL, also turn on ``synchronous_commit``, so that the committed row survives a crash.
+    """
     if conn.dialect.name == "postgresql":
         conn.execute(_INSERT_ON_POSTGRES, record)
     else:
@@ -369,17 +381,16 @@ def guard(
     Write ``with guard(conn, ...) as op``, or ``async with`` for an async connection.
 
     Args:
-        conn: A connection or session in a transaction that you commit. Send the response only after
-            the
-            commit, and do not lower ``synchronous_commit`` after the block.
+        conn: A connection or session in a transaction that you commit. Send the response only
+            after the commit, and do not lower ``synchronous_commit`` after the block.
         scope: The owner of the key, such as the authenticated account. Only a digest is stored.
         key: The client's idempotency key, from ``keyed_request``.
-        fingerprint: The request's fingerprint, from ``keyed_request``.
-        fence: The domain, ordering key and version, if requests must be applied in order.
+        fingerprint: The hash of the request, from ``keyed_request``.
+        fence: ``(kind of resource, resource id, version)``. The request is rejected unless its
+            version is the highest so far for that resource.
         expires_us: The request's deadline, in microseconds since 1970.
-        wait: Seconds to wait for a concurrent request with this key on PostgreSQL. SQLite uses its
-            busy
-            timeout instead.
+        wait: Seconds to wait for a concurrent request with this key on PostgreSQL. SQLite uses
+            its busy timeout instead.
         clock: Replaces the system clock in tests.
 
     Raises:

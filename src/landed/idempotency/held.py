@@ -48,16 +48,16 @@ _WRITE_LOCKS: Final = text(
 
 
 class HeldTransaction:
-    """A session's database transaction, whose real commit Landed delays to store the response.
+    """A session's transaction, whose real commit is delayed until the response is stored.
 
-    It is held until ``commit``, ``release`` or ``abort``. While it is held, the application's
-    commit only sets a mark. A savepoint follows if more SQL does, and a rollback returns to it.
-    Before the first commit, a rollback is real.
+    Until ``commit``, ``release`` or ``abort`` is called, ``session.commit()`` sends no COMMIT. If
+    more SQL follows, a savepoint is created, and ``session.rollback()`` returns to it. A rollback
+    before the first ``session.commit()`` is a real one.
 
     Args:
         session: a session in any state.
-        on_restart: called before the first statement after a real rollback, which released all locks.
-        is_fresh: the session's transaction began in this request, so it contains no fixtures of a test.
+        on_restart: called before the first statement after a real rollback, to take locks again.
+        is_fresh: the session's transaction began in this request, so it has no test fixtures.
 
     Raises:
         ConfigurationError: the session is already held, or has no single engine.
@@ -121,7 +121,11 @@ class HeldTransaction:
 
     @contextmanager
     def internal(self) -> Iterator[Connection]:
-        """Run Landed's own statements in the block, without changing SQLAlchemy's transaction state."""
+        """Yield the connection for Landed's own SQL, such as locking the idempotency key.
+
+        Statements in the block do not count as the application's writes, and leave SQLAlchemy's
+        transaction state unchanged.
+        """
         conn, was_internal, before = self.conn, self._is_internal, self.conn.get_transaction()
         self._is_internal, changes = True, self._total_changes()
         # SQLAlchemy rejects statements inside a begin() block whose transaction has ended.
@@ -138,7 +142,10 @@ class HeldTransaction:
                 self._changes_at_commit += self._total_changes() - changes
 
     def mark_start(self) -> None:
-        """Mark the point to roll back to in a transaction that the caller began."""
+        """Create a savepoint if outside code, such as a test, owns the transaction.
+
+        ``undo`` rolls back to this savepoint, so the outside code's earlier work is preserved.
+        """
         if self.is_external and not self._has_start:
             with self.internal() as conn:
                 conn._savepoint_impl(_START)
@@ -188,7 +195,7 @@ class HeldTransaction:
         return tables > 0 and ids > (self._ids_at_commit if self.has_commit else 0)
 
     def has_writes(self) -> bool:
-        """Return whether a real commit would persist any change of the application's."""
+        """Return whether the application has changed any rows in the open database transaction."""
         if not self._is_open:
             return False
         if self._is_sqlite:
@@ -197,7 +204,10 @@ class HeldTransaction:
         return tables > 0 and ids > (1 if self.is_external else 0)
 
     def undo(self) -> None:
-        """Roll back everything, including the application's delayed commits, and keep control of the session."""
+        """Roll back the call's writes, even those for which it called ``session.commit()``.
+
+        Unlike after ``abort``, later commits of the session are still delayed.
+        """
         session, conn = self._session, self.conn
         self._listeners.clear()
         self.has_commit = self._has_savepoint = self._has_committed_changes = False
@@ -219,9 +229,10 @@ class HeldTransaction:
         session.expire_all()
 
     def commit(self) -> None:
-        """Commit the database transaction, and return control of the session to the application.
+        """Send the real COMMIT, and stop intercepting the session's commits and rollbacks.
 
-        After an error, Landed keeps control.
+        If outside code, such as a test, owns the transaction, the COMMIT is left to that code. If
+        the commit fails, the interception continues.
         """
         conn = self.conn
         if self.is_external:
@@ -239,13 +250,19 @@ class HeldTransaction:
         self._uninstall()
 
     def release(self) -> None:
-        """Return the open transaction to the application, which will commit or roll it back."""
+        """Stop intercepting the session's commits and rollbacks, and leave its transaction open.
+
+        The application then commits or rolls back the transaction itself.
+        """
         if self._session.in_transaction() and self._session.is_active:
             self._session.connection()
         self._uninstall()
 
     def abort(self) -> None:
-        """Roll back everything and release the session, unless it is already released."""
+        """Roll back the call's writes, and stop intercepting the session's commits and rollbacks.
+
+        Does nothing after ``commit`` or ``release``.
+        """
         if not self.is_released:
             try:
                 self.undo()
@@ -253,7 +270,7 @@ class HeldTransaction:
                 self._uninstall()
 
     def call_listeners(self) -> None:
-        """Call the session's ``after_commit`` listeners that were deferred."""
+        """Call the session's ``after_commit`` listeners, which had to wait for the real commit."""
         self._listeners.call()
 
     # --- In place of the connection's methods ---------------------------------------------------
@@ -457,12 +474,16 @@ class HeldTransaction:
 
 
 def is_held(session: Session) -> bool:
-    """Return whether the session belongs to an idempotent call."""
+    """Return whether Landed is delaying this session's commits for a running idempotent call."""
     return _HELD in session.info
 
 
 def record_changes(_session: Session, transaction: SessionTransaction, conn: Connection) -> None:
-    """Record SQLite's change counter, which reveals a dependency's writes. Listens to ``after_begin``."""
+    """Save SQLite's count of changed rows when a transaction begins (an ``after_begin`` listener).
+
+    A higher count later shows that the transaction has written, for example in a FastAPI
+    dependency.
+    """
     if conn.dialect.name == "sqlite" and not transaction.nested:
         driver: Any = conn.connection.driver_connection
         conn.info[_CHANGES_AT_BEGIN] = getattr(driver, "total_changes", 0)
@@ -496,7 +517,10 @@ def _lost_transaction() -> StorageError:
 
 
 class _DeferredListeners:
-    """A replacement for a session's ``after_commit`` dispatcher that waits for the real commit."""
+    """A proxy that delays a session's ``after_commit`` listeners until the database really commits.
+
+    Within an idempotent call, ``session.commit()`` sends no COMMIT, so they would run too early.
+    """
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -543,9 +567,10 @@ class _DeferredListeners:
 
 
 def _merge_queues(earlier: Any, current: Any) -> Any:
-    """Merge the items that the application queued for its listeners before two separate commits.
+    """Merge two copies of a list, set or dict from ``session.info``, taken at successive commits.
 
-    This works whether or not the queue was cleared in between.
+    Applications collect work there for their ``after_commit`` listeners. The result has the items
+    of both commits, whether or not the collection was cleared in between.
     """
     if type(earlier) is not type(current):
         return current.copy()

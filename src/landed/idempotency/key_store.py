@@ -52,10 +52,12 @@ def is_anonymous(caller: object) -> bool:
 
 
 def name_of(caller: object) -> str:
-    """Return the stable name of a caller: ``7``, ``Customer:7``, or ``acme,Customer:7`` for a tuple.
+    """Return a string that identifies the user who made a request, and is the same on a retry.
+
+    Examples are ``7`` for an id, ``Customer:7`` for an object, and ``acme,Customer:7`` for a tuple.
 
     Raises:
-        ConfigurationError: the value has no stable identity, so a retry would look like another caller.
+        ConfigurationError: the value has no stable id, so a retry would look like another user's.
     """
     if isinstance(caller, tuple) and caller:
         return ",".join("" if part is None else name_of(part) for part in caller)
@@ -81,16 +83,19 @@ def _id_of(caller: object) -> object:
 
 
 def scope_of(application: str, caller: str | None) -> str:
-    """Return the namespace of a caller's idempotency keys.
+    """Return the namespace for a user's idempotency keys, a hash of the app and user names.
 
-    A caller of ``None`` means the application itself.
+    Two users can therefore send the same key without a conflict. ``caller`` is ``None`` for calls
+    that the application makes itself.
     """
     names = (application,) if caller is None else (application, caller)
     return digest_parts(*(name.encode() for name in names)).hex()
 
 
 class KeyStore:
-    """The idempotency keys of one application.
+    """An application's access to the database that stores its idempotency keys and responses.
+
+    It opens sessions, separates the keys of different users, and erases old responses.
 
     Args:
         name: the application's name. Two applications in one database share no keys.
@@ -139,16 +144,22 @@ class KeyStore:
 
     @cached_property
     def digest_key(self) -> bytes | None:
-        """The secret from ``LANDED_DIGEST_KEY``, if it is set."""
+        """The secret for hashing requests, from ``LANDED_DIGEST_KEY``, or ``None`` if unset."""
         return load_digest_key(None)
 
     def protect(self, fingerprint: bytes) -> bytes:
-        """Hash a request fingerprint with a secret, so that a database leak does not reveal the request."""
+        """Hash a request's fingerprint again with ``LANDED_DIGEST_KEY``, if that secret is set.
+
+        Someone with a copy of the database then cannot test guesses of the request's content.
+        """
         secret = self.digest_key
         return fingerprint if secret is None else keyed_digest(secret, b"request", fingerprint)
 
     def open_session(self, kind: type | None = None) -> Any:
-        """Open a session of the application's, as an instance of ``kind``. The caller closes it."""
+        """Open a session of class ``kind`` from the application's sessionmaker.
+
+        You must close it.
+        """
         if self.sessions is None:
             raise ConfigurationError(
                 f'Landed cannot open a session without a database. Write Landed("{self.name}", '
@@ -158,7 +169,11 @@ class KeyStore:
         return session_factory(self.sessions, kind)(join_transaction_mode="create_savepoint")
 
     def is_interchangeable(self, session: Session, own: Session) -> bool:
-        """Return whether ``session`` is configured like ``own``, which ``open_session`` created."""
+        """Return whether an existing ``session`` can replace ``own``, a newly opened one.
+
+        It must have the same engine and, if Landed was given a sessionmaker, the same class and
+        settings.
+        """
         if session.bind is not own.bind:
             return False
         if self._has_only_engine:
@@ -171,17 +186,22 @@ class KeyStore:
         )
 
     def scope_of(self, caller: object) -> str:
-        """Return the namespace of a caller's idempotency keys.
+        """Return the namespace for a user's idempotency keys, a hash of the app and user names.
 
-        A caller of ``None`` means the application itself.
+        Two users can therefore send the same key without a conflict. ``caller`` is the user, or
+        ``None`` for calls that the application makes itself.
 
         Raises:
-            ConfigurationError: ``caller`` has no stable identity.
+            ConfigurationError: ``caller`` has no stable id.
         """
         return scope_of(self.name, None if caller is None else name_of(caller))
 
     def unprepared(self) -> Runtime | None:
-        """Return the runtime if its tables still have to be created."""
+        """Return the ``Runtime`` (the state for jobs and webhooks) if it still needs ``prepare()``.
+
+        That call creates its tables. Return ``None`` if it was already made, if there is no
+        runtime, or if sessions are not bound to an engine.
+        """
         runtime = self.runtime
         if runtime is None or runtime.is_prepared or self.sessions is None:
             return None
@@ -189,7 +209,10 @@ class KeyStore:
         return runtime if isinstance(self.sessions.kw.get("bind"), Engine | AsyncEngine) else None
 
     async def purge_responses(self, older_than: timedelta) -> int:
-        """Erase responses that were stored longer ago, and return their number. The keys stay."""
+        """Erase the stored responses that are older than ``older_than``, and return the count.
+
+        The idempotency keys remain, so a late retry is still not executed.
+        """
         now_us = time.time_ns() // 1_000
         before_us = now_us - older_than // timedelta(microseconds=1)
 

@@ -58,7 +58,10 @@ _LOCK_NOT_AVAILABLE: Final = "55P03"
 
 
 class TransactionInfo(NamedTuple):
-    """Properties of the locking transaction that decide how the key table is accessed."""
+    """A transaction's isolation and PostgreSQL role, as ``acquire_lock`` found them.
+
+    They determine how the idempotency key table must be queried in that transaction.
+    """
 
     has_snapshot: bool = False
     """It runs above READ COMMITTED, so it may not see a key that was stored before the lock was granted."""
@@ -227,7 +230,7 @@ class KeyQueue:
             self._release(name)
 
     def _take(self, name: bytes) -> Future[None] | None:
-        """Take the lock, or return a future that completes when its holder releases it."""
+        """Take the lock and return ``None``, or, if it is taken, return a future for its release."""
         with self._lock:
             holder = self._holders.get(name)
             if holder is None:

@@ -76,12 +76,14 @@ _RETRYABLE: Final = frozenset({RejectionReason.KEY_IN_USE, RejectionReason.TEMPO
 
 
 class IdempotencyError(Rejected):
-    """A rejection by Landed itself. The request was not executed and wrote nothing.
+    """An error for a request that Landed did not run, for example because its key was reused.
+
+    The request wrote nothing.
 
     Args:
         reason: Why the request was rejected. It determines the HTTP status.
         detail: A human-readable message. It must not contain request data.
-        extensions: Extra members of the response body, such as a fence's ``current_version``.
+        extensions: Extra members of the response body, such as ``current_version``.
     """
 
     def __init__(self, reason: RejectionReason, detail: str, **extensions: int) -> None:
@@ -119,7 +121,11 @@ _BOUNDARY: Final = re.compile(r'boundary="?([^";]+)', re.IGNORECASE)
 
 @dataclass(frozen=True, slots=True)
 class KeyedRequest:
-    """A request's idempotency key, fingerprint and related headers."""
+    """The parts of an HTTP request that ``guard`` needs to recognize a retry.
+
+    These are its idempotency key, a hash of its content, and its optional version and deadline
+    headers.
+    """
 
     key: str
     fingerprint: bytes
@@ -132,7 +138,10 @@ class KeyedRequest:
 def keyed_request(
     method: str, path: str, query: str, headers: Iterable[tuple[str, str]], body: bytes
 ) -> KeyedRequest:
-    """Fingerprint a request, and read its key, fence and deadline from the headers.
+    """Parse an HTTP request into the values that ``guard`` takes.
+
+    The result has the idempotency key, a hash of the request, and the optional ``Landed-Fence``
+    (version) and ``Landed-Expires`` (deadline) headers.
 
     Args:
         method: The HTTP method, such as ``POST``.
@@ -167,12 +176,15 @@ def read_key(lines: list[tuple[str, str]], *, is_required: bool) -> str | None:
 
 
 def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
-    """Read ``Landed-Fence``, like ``read_key``."""
+    """Parse the ``Landed-Fence`` header, or return ``None`` if it is absent.
+
+    The header names a resource and its version, so that out-of-order requests can be rejected.
+    """
     return _parse(lines, "landed-fence", parse_fence)
 
 
 def read_expiry(lines: list[tuple[str, str]]) -> int | None:
-    """Read ``Landed-Expires`` as microseconds since 1970, like ``read_key``."""
+    """Return the ``Landed-Expires`` header's deadline in microseconds since 1970, or ``None``."""
     return _parse(lines, "landed-expires", parse_expires)
 
 
@@ -218,7 +230,7 @@ class BodyDigest:
         del self._pending[:settled]
 
     def fingerprint(self, method: str, path: str, query: str, *, host: str = "") -> bytes:
-        """Return the 32-byte fingerprint of the request that has this body."""
+        """Return a 32-byte hash of the body so far, together with the method, host, path and query."""
         rest, body = bytes(self._pending), self._hash.copy()
         if self._is_json:
             with suppress(NotExactError):  # then it is compared byte for byte
@@ -233,9 +245,10 @@ class BodyDigest:
 def request_fingerprint(
     method: str, path: str, query: str, content_type: str, body: bytes, *, host: str = ""
 ) -> bytes:
-    """Return the 32-byte digest of everything that an idempotency key is bound to.
+    """Return a 32-byte hash of a request's method, host, path, query and body.
 
-    See rule K2 in docs/rules.
+    It is used to detect an idempotency key that is reused for a different request. See rule K2 in
+    docs/rules.
     """
     digest = BodyDigest(content_type)
     digest.update(body)
@@ -326,5 +339,5 @@ def key_digest(scope: str, key: str) -> bytes:
 
 
 def scope_digest(scope: str) -> bytes:
-    """Return the 32-byte SHA-256 digest under which a caller is stored."""
+    """Return the SHA-256 hash under which ``scope``, an idempotency key's owner, is stored."""
     return digest_parts(scope.encode())

@@ -61,7 +61,7 @@ _VERSION_MAX: Final = 2**63 - 1
 
 
 class Options(TypedDict, total=False):
-    """The options of ``Landed.once`` that belong to the function."""
+    """The keyword arguments of ``@landed.once``, except for ``caller``."""
 
     key: KeyPolicy
     wait: float
@@ -71,7 +71,10 @@ class Options(TypedDict, total=False):
 
 @dataclass(frozen=True, kw_only=True)
 class OnceFunction:
-    """A declared idempotent function."""
+    """A function decorated with ``@landed.once``, with its options and inspected signature.
+
+    Its methods work out a call's idempotency key, and run the function at most once per key.
+    """
 
     store: KeyStore
     function: Callable[..., Any]
@@ -99,7 +102,7 @@ class OnceFunction:
 
     @property
     def writes_events(self) -> bool:
-        """Whether the function takes aggregates instead of a session."""
+        """Whether the function writes to the event log through aggregates, not to SQL tables."""
         return False
 
     @property
@@ -109,25 +112,28 @@ class OnceFunction:
 
     @property
     def stable_name(self) -> str:
-        """The function's permanent name, which scopes derived keys and the keys of direct calls."""
+        """The ``name=`` option, or else ``module.function``.
+
+        It is hashed into stored keys and fingerprints, so it must not change after deployment.
+        """
         return self.name or full_name(self.function)
 
     @functools.cached_property
     def signature(self) -> inspect.Signature:
-        """The function's signature for its callers, without a session that Landed supplies."""
+        """The function's signature, without the session parameter if Landed opens that session."""
         omitted = self.session if self.opens_session else None
         parameters = [p for p in self.parameters if p.name != omitted]
         returns = None if self.returns is type(None) else self.returns
         return inspect.Signature(parameters, return_annotation=returns)
 
     def is_given_session(self, args: tuple[Any, ...], given: Mapping[str, Any]) -> bool:
-        """Return whether a call passes the function's session itself."""
+        """Return whether the caller supplied the database session argument, by position or by name."""
         kinds = (Session, AsyncSession, scoped_session, async_scoped_session)
         is_positional = self.session is not None and any(isinstance(a, kinds) for a in args)
         return is_positional or self.session in given
 
     def bind(self, args: tuple[Any, ...], given: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the arguments of a call by name."""
+        """Return a call's positional and keyword arguments as one dict, keyed by parameter name."""
         if not args:
             return dict(given)
         signature = self.signature
@@ -151,12 +157,13 @@ class OnceFunction:
         fingerprint: bytes,
         arguments: Mapping[str, Any] | None,
     ) -> IdempotentRequest:
-        """Return the idempotency key, caller and fingerprint of an HTTP request.
+        """Return an HTTP request's idempotency key, user and content hash.
 
-        ``arguments`` is ``None`` when only a stored response is being looked up.
+        The key comes from the ``Idempotency-Key`` header or the ``key=`` function. ``arguments`` is
+        ``None`` when only a stored response is being looked up.
 
         Raises:
-            Rejected: there is no caller, or a header is missing or invalid.
+            Rejected: the user is not logged in, or a header is missing or invalid.
         """
         if is_anonymous(caller):
             raise Rejected("unauthenticated", "Authentication is required.", status=401)
@@ -196,9 +203,9 @@ class OnceFunction:
     def direct_request(
         self, key: object, arguments: Mapping[str, Any], caller: object = None
     ) -> IdempotentRequest:
-        """Return the idempotency key, caller and fingerprint of a call without HTTP.
+        """Return the idempotency key, user and argument hash of a call that is made without HTTP.
 
-        If ``key`` is omitted, the ``key=`` function computes it.
+        If ``key`` is ``None``, the decorator's ``key=`` function computes it from the arguments.
 
         Raises:
             ConfigurationError: the key is missing or invalid.
@@ -304,7 +311,7 @@ class OnceFunction:
         *,
         is_retrying: bool = False,
     ) -> Result:
-        """Call an async function like ``run``."""
+        """Await the function once for a request, or return the stored response. See ``run``."""
         if (runtime := self.store.unprepared()) is not None:
             await asyncio.to_thread(runtime.prepare)
         queued = request.key and self.store.queue.lock_async(_queue_name(request), wait_s=self.wait)
@@ -327,7 +334,10 @@ class OnceFunction:
         return result
 
     def queue_for(self, request: IdempotentRequest) -> AbstractContextManager[None]:
-        """Return a block that waits for duplicates of the request in this process."""
+        """Return an in-process lock on the request's idempotency key, as a context manager.
+
+        Duplicate requests wait on it, so that they do not each occupy a database connection.
+        """
         return self.store.queue.lock(_queue_name(request), wait_s=self.wait)
 
     def _open_session(self) -> Any:
@@ -354,7 +364,7 @@ class OnceFunction:
     async def call_async(
         self, key: object, arguments: dict[str, Any], caller: object = None
     ) -> Any:
-        """Call an async function like ``call``."""
+        """Await the function once per key without HTTP, and return the first call's result."""
         request = self.direct_request(key, arguments, caller)
         arguments = self._field_defaults() | arguments
         with self._explain_renames():
@@ -365,7 +375,10 @@ class OnceFunction:
 
     @contextmanager
     def _explain_renames(self) -> Iterator[None]:
-        """Add a hint to a ``idempotency_key_reused`` rejection, which a renamed function also causes."""
+        """Add a note to "key reused" errors from the block, saying that a rename may be the cause.
+
+        The function's name is part of the stored hash, so a retry after a rename looks different.
+        """
         try:
             yield
         except Rejected as rejection:
@@ -413,7 +426,10 @@ class OnceFunction:
 
 @dataclass(frozen=True)
 class _Call:
-    """One call of a function with a session. With an ``AsyncSession`` it runs inside ``run_sync``."""
+    """One call of an idempotent function: lock the key, run the function, store the response.
+
+    Its methods are synchronous. With an ``AsyncSession`` they run inside ``run_sync``.
+    """
 
     once: OnceFunction
     request: IdempotentRequest
@@ -494,7 +510,9 @@ def declare(
     options: Options,
     orm: type[OnceFunction] | None = None,
 ) -> OnceFunction:
-    """Inspect a function. In a Django project, one without a session becomes an instance of ``orm``.
+    """Inspect a function's signature, find its session parameter, and return a ``OnceFunction``.
+
+    ``orm`` is the subclass to use instead for a function that writes through Django's ORM.
 
     Raises:
         ConfigurationError: the function cannot be made idempotent. The message shows the fix.
@@ -554,7 +572,7 @@ def missing_session(function: Callable[..., Any]) -> ConfigurationError:
 
 
 def unwrap_session(value: object) -> Any:
-    """Return the session that a value is or stands for, or ``None``."""
+    """Return a session unchanged, a ``scoped_session``'s current session, or else ``None``."""
     if isinstance(value, scoped_session | async_scoped_session):
         return value()
     return value if isinstance(value, Session | AsyncSession) else None
@@ -576,7 +594,10 @@ def json_response(returned: Any) -> StoredResponse:
 
 
 def rejection_response(error: Exception) -> StoredResponse | None:
-    """Convert ``Rejected`` or a final HTTP error (404, 409) to a response. Returns ``None`` otherwise."""
+    """Convert an exception to an error response that can be stored, or return ``None``.
+
+    Only ``Rejected`` and HTTP errors that a retry would not fix, such as 404, are converted.
+    """
     status = getattr(error, "status_code", None)
     if isinstance(status, int) and is_final(status):
         error = Rejected(f"http_{status}", str(getattr(error, "detail", "")), status=status)

@@ -55,10 +55,7 @@ class KeyState(StrEnum):
 
 
 class KeyStatus(NamedTuple):
-    """The result of a strongly consistent key lookup.
-
-    ``response`` is set if the state is ``COMPLETED``.
-    """
+    """The state of an idempotency key, with the stored ``response`` if its request has completed."""
 
     state: KeyState
     response: StoredResponse | None = None
@@ -90,14 +87,13 @@ def tombstone(
     wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Write a tombstone, so that after your commit no request with this key can run.
+    """Block an unused idempotency key, so that after your commit no request with it can run.
 
     If a request with the key runs concurrently, exactly one of the two succeeds. Repeating the call
     is safe. See rule K10 in docs/rules.
 
     Returns:
-        ``TOMBSTONED``, or ``COMPLETED`` with the stored response if a request has already
-        completed.
+        ``TOMBSTONED``, or ``COMPLETED`` with the stored response if a request already completed.
 
     Raises:
         IdempotencyError: A request with this key was still in progress after ``wait`` seconds.
@@ -125,7 +121,7 @@ def key_status(
 def key_status(
     conn: Connection | Session | AsyncConnection | AsyncSession, *, scope: str, key: str
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Return the state of a key.
+    """Return whether an idempotency key is completed, in progress, tombstoned (blocked) or absent.
 
     It is never ``ABSENT`` while a request with the key is running. Use a separate, short
     transaction, because requests with this key wait until it ends. See rule K11 in docs/rules.
@@ -171,17 +167,16 @@ def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 
 def find_responses(
     conn: Connection, sought: re.Pattern[bytes] | None, *, scopes: Collection[str] = ()
 ) -> tuple[list[bytes], int]:
-    """Find the stored responses that match a pattern or belong to a caller.
+    """Find the stored responses that match a pattern or belong to a user, in order to erase them.
 
     Args:
         conn: A connection in a transaction. Nothing is written.
-        sought: The pattern to search for in headers and bodies, or ``None`` to match by scope only.
-        scopes: The caller's scopes, as passed to ``guard``.
+        sought: The pattern to find in headers and bodies, or ``None`` to match by scope only.
+        scopes: The ``scope`` values that were passed to ``guard`` for that user.
 
     Returns:
-        The key digests to pass to ``purge_responses``, and the number of responses that could not
-        be
-        searched because their encryption key is missing.
+        The key digests to pass to ``purge_responses``, and the number of responses that could
+        not be searched because their encryption key is missing.
     """
     found: list[bytes] = []
     unreadable = 0
@@ -204,9 +199,9 @@ def find_responses(
 
 
 def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:
-    """Erase the responses of these keys, and return their number.
+    """Erase the response bodies and headers stored under these key hashes, and return the count.
 
-    The keys remain. See rule K13 in docs/rules.
+    The idempotency keys remain, so a retry is still not executed. See rule K13 in docs/rules.
     """
     return sum(
         conn.execute(
@@ -244,7 +239,10 @@ _VERSION: Final = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Capabilities:
-    """The guarantees that a service publishes to its clients. Times are in seconds."""
+    """The idempotency guarantees that a service publishes, such as how long it stores responses.
+
+    Clients read them to decide when a retry is safe. Times are in seconds.
+    """
 
     key_retention_s: float
     """How long a retry receives the full stored response.
@@ -264,7 +262,10 @@ class Capabilities:
 
 
 def describe(capabilities: Capabilities) -> dict[str, Any]:
-    """Return the JSON document that is served at ``/.well-known/landed-recipient``."""
+    """Convert a service's idempotency guarantees to the JSON document that its clients fetch.
+
+    The document is served at ``/.well-known/landed-recipient``.
+    """
     return {
         "version": _VERSION,
         "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention_s},
@@ -284,9 +285,10 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
 
 
 def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
-    """Build a client's contract from a service's published document.
+    """Convert the document that ``describe`` produces to a ``Contract`` for calling that service.
 
-    See rule K14 in docs/rules.
+    A contract tells the client how the service handles idempotency keys and what its status codes
+    mean. See rule K14 in docs/rules.
 
     Args:
         document: The parsed response of ``/.well-known/landed-recipient``.

@@ -51,14 +51,17 @@ class IdempotentRequest(NamedTuple):
 
 
 class Result(NamedTuple):
-    """The response to a call."""
+    """The response of an idempotent call, and whether it was replayed from an earlier call."""
 
     response: StoredResponse
     is_replayed: bool
 
 
 class Held(Protocol):
-    """A transaction whose commit Landed controls. ``HeldTransaction`` documents the members."""
+    """The interface of a database transaction whose commit is delayed until the response is stored.
+
+    ``HeldTransaction`` implements it for SQLAlchemy, and documents the members.
+    """
 
     conn: Connection
     is_external: bool
@@ -79,29 +82,31 @@ class Held(Protocol):
         """Return whether the application has yet to commit or roll back some changes."""
 
     def has_writes(self) -> bool:
-        """Return whether a commit would persist any change of the application's."""
+        """Return whether the application has changed any rows in this transaction."""
 
     def undo(self) -> None:
-        """Roll back everything, and keep control of the transaction."""
+        """Roll back the call's writes, but continue to delay the application's commits."""
 
     def commit(self) -> None:
-        """Commit, and return control of the transaction to the application."""
+        """Commit the transaction, and stop delaying the application's commits."""
 
     def release(self) -> None:
-        """Return the open transaction to the application."""
+        """Stop delaying commits, and let the application commit or roll back by itself."""
 
     def abort(self) -> None:
         """Roll back everything, unless the transaction was committed or released."""
 
     def call_listeners(self) -> None:
-        """Call the listeners that waited for the commit."""
+        """Run the application's after-commit callbacks, which had to wait for the real commit."""
 
 
 H = TypeVar("H", bound=Held)
 
 
 class KeyedTransaction(Generic[H]):
-    """The transaction of one call: ``begin``, the function, ``finish``, and always ``close``.
+    """A transaction that commits a function's writes with its idempotency key and response.
+
+    Call ``begin``, run the function, call ``finish``, and always call ``close``.
 
     Args:
         held: the transaction that the function writes in.
@@ -117,10 +122,13 @@ class KeyedTransaction(Generic[H]):
         """The response of an earlier or concurrent request with this key. It replaces this call's own."""
 
     def begin(self, request: IdempotentRequest, *, wait: float) -> bool:
-        """Lock the key and return whether the function must run. If not, ``stored`` is set.
+        """Lock the idempotency key, and return ``True`` if the function must run.
+
+        For the retry of a completed request, put its response in ``stored`` and return ``False``.
 
         Raises:
-            IdempotencyError: the key is invalid, reused, tombstoned or in use, or the fence is stale.
+            IdempotencyError: the key is invalid, reused, blocked or in use, or the version is
+                stale.
             ConfigurationError: the connection is in autocommit mode.
         """
         if request.key is not None:
@@ -152,17 +160,17 @@ class KeyedTransaction(Generic[H]):
         can_wait: bool = False,
         is_form: bool = False,
     ) -> bool | None:
-        """Store the response with the call's writes if the rules allow it, and return whether it was stored.
+        """Store the response, commit it with the call's writes, and return whether it was stored.
 
-        If the application has not committed yet and its session stays open, the stored response joins the
-        open transaction, so the application commits or rolls back both.
+        Server errors and retryable failures are not stored. If the application has not committed
+        yet, the response joins its open transaction, so that it commits or rolls back both.
 
         Args:
             response: the response that the application produced.
             error: the exception that it was made from, if any.
             has_tasks: background tasks are due, so the transaction must be committed now.
-            can_wait: if the session has uncommitted writes, return ``None`` and keep holding it. Call
-                this method again when the application has committed or dropped them.
+            can_wait: if the session has uncommitted writes, return ``None`` and keep holding it.
+                Call this method again when the application has committed or dropped them.
             is_form: the key came from an HTML form, which its user may correct and submit again.
 
         Raises:
@@ -287,7 +295,10 @@ class IdempotentTransaction(KeyedTransaction[HeldTransaction]):
         self.session = session
 
     def commit_session(self, *, is_borrowed: bool) -> None:
-        """Commit a session that Landed manages. Its objects stay loaded for the response."""
+        """Call ``session.commit()`` for the function, without expiring the objects that it loaded.
+
+        If the session is borrowed from a dependency's ``begin()`` block, only flush it.
+        """
         session, current = self.session, self.session.get_transaction()
         if current is None:
             return
@@ -302,12 +313,12 @@ class IdempotentTransaction(KeyedTransaction[HeldTransaction]):
 
 
 def remember_tables(engine: Engine) -> None:
-    """Record that the key tables are committed, so that later requests skip the check."""
+    """Remember that this engine's idempotency tables exist, so that later requests skip the check."""
     _pools_with_tables.add(engine.pool)
 
 
 def forget_tables(engine: Engine) -> None:
-    """Record that the key tables were dropped."""
+    """Forget that this engine's idempotency tables exist, so that the next request checks again."""
     _pools_with_tables.discard(engine.pool)
 
 
@@ -340,9 +351,10 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, inline: bool) -> None
 
 
 def is_transient(error: BaseException | None, *, has_key: bool = True) -> bool:
-    """Return whether the same call may be retried and then succeed.
+    """Return whether a database error is temporary, such as a deadlock, so that a retry is safe.
 
-    Without a key, a lost connection does not qualify: the commit may have happened.
+    A lost connection only qualifies if the call has an idempotency key, because the commit may
+    have happened.
     """
     if isinstance(error, DBAPIError):
         if error.connection_invalidated:
@@ -356,7 +368,10 @@ def is_transient(error: BaseException | None, *, has_key: bool = True) -> bool:
 
 
 def has_transient_cause(error: BaseException | None) -> bool:
-    """Return whether an exception stands for a transient failure, such as a 409 raised for a deadlock."""
+    """Return whether an exception, or one in its chain of causes, is a temporary database error.
+
+    An example is an HTTP 409 that the application raised while handling a deadlock.
+    """
     seen: set[int] = set()
     while error is not None and id(error) not in seen:
         if is_transient(error):
