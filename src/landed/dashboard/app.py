@@ -103,7 +103,10 @@ class Live:
 
 
 def _changes(known: dict[str, Json], found: list[Json]) -> list[Json]:
-    """Return the dashboard data that has changed since the last poll, and update ``known``."""
+    """Return the items in ``found`` that are new or changed since the dashboard's last poll.
+
+    ``known`` holds the previous items by id, and is updated in place.
+    """
     changes = [one for one in found if _plain(known.get(one["id"], {})) != _plain(one)]
     known.update({one["id"]: one for one in found if not one.get("ended")})
     return changes
@@ -280,7 +283,10 @@ class Dashboard:
         return 200, {"incident": entry}
 
     async def _replay(self, id: UUID, actor: str, why: str, key: str) -> tuple[int, Json]:
-        """Replay a handled event. Without a reason, return the result of a dry run instead."""
+        """Run a stored event's handlers again. Return the HTTP status and JSON body.
+
+        If the reason ``why`` is empty, this is a dry run whose changes are rolled back.
+        """
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
         context = RunContext(
@@ -297,7 +303,11 @@ class Dashboard:
         return 200, {"by": actor, "reason": why}
 
     async def _audit_access(self, actor: str, at: Callable[[Connection], Collection[UUID]]) -> None:
-        """Audit access to timelines if payloads are encrypted, because errors may quote them."""
+        """Record in the audit log that an operator viewed the history of the items from ``at``.
+
+        This is done only if payloads are encrypted, because error messages in a history may quote a
+        payload.
+        """
         if get_encryption_keys().newest is None:
             return
         await asyncio.to_thread(self._runtime.prepare)
@@ -366,7 +376,10 @@ def _is_same_origin(request: Request) -> bool:
 
 
 def is_local(request: Request) -> bool:
-    """Return whether a request is local. Checking the host name prevents DNS rebinding."""
+    """Return whether a request came over the loopback interface and names a local host.
+
+    Checking the host name prevents DNS rebinding attacks.
+    """
     ends = (request.client, request.scope.get("server"))
     if request.url.hostname not in ("127.0.0.1", "localhost", "::1") or None in ends:
         return False

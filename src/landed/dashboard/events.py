@@ -45,7 +45,7 @@ _AGAIN: Final = {
 
 @dataclass
 class _EventState:
-    """An event's timeline and state, while they are being collected."""
+    """An accumulator for one event's history, finished handlers and first error on the dev page."""
 
     lines: list[TimelineEntry] = field(default_factory=list)
     about: str | None = None
@@ -58,11 +58,11 @@ class _EventState:
 
 
 class Events:
-    """The endpoints under ``api/events``.
+    """The API of the ``landed dev`` page, which lists, sends and retries webhook events.
 
-    An event has the fields ``id`` (its receipt's), ``event_id`` (the provider's), ``provider``,
-    ``type``, ``subject``, ``at``, ``state`` (``done``, ``failed``, ``waiting`` or ``ignored``),
-    ``description``, ``payload``, ``timeline`` and ``error``.
+    An event has the fields ``id`` (Landed's row id), ``event_id`` (the provider's id),
+    ``provider``, ``type``, ``subject``, ``at``, ``state`` (``done``, ``failed``, ``waiting`` or
+    ``ignored``), ``description``, ``payload``, ``timeline`` and ``error``.
     """
 
     def __init__(self, intake: Intake) -> None:
@@ -84,7 +84,7 @@ class Events:
         }
 
     async def read(self, ids: Collection[UUID] | None = None) -> list[Json]:
-        """Return the newest events, or those with the given receipt ids."""
+        """Return the newest received events as JSON, optionally only those with these row ids."""
 
         def work(conn: Connection) -> list[Json]:
             newest = select(receipts, payloads.c.body).outerjoin(
@@ -148,7 +148,10 @@ class Events:
         return 200, event
 
     async def again(self, id: str) -> tuple[int, Json]:
-        """Retry an event's unfinished tasks and effects now, with the current code."""
+        """Retry an event's unfinished handlers and outgoing calls now.
+
+        Returns the HTTP status and the event's updated JSON.
+        """
         first = await self._first(id)
         if first is None:
             return 404, {"title": "There is no such event."}
@@ -172,7 +175,7 @@ class Events:
         return 200, await self._handled(first.receipt_id)
 
     async def _handled(self, id: UUID) -> Json:
-        """Return an event when its processing has finished, or after two seconds."""
+        """Wait up to two seconds for an event's processing to finish, then return it as JSON."""
         (event,) = await self.read([id])
         for _ in range(HANDLED_TRIES):
             if event["state"] != "waiting":
@@ -182,7 +185,10 @@ class Events:
         return event
 
     async def _first(self, id: object) -> Any:
-        """Return a stored event with its body, or ``None``."""
+        """Load the stored event with this row id, including its body.
+
+        Return ``None`` if not found.
+        """
         if not isinstance(id, str) or (known := _uuid(id)) is None:
             return None
         found = select(receipts, payloads.c.body).outerjoin(
@@ -230,7 +236,10 @@ class Events:
 
 
 def _load_states(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _EventState]:
-    """Return each event's state, and its timeline merged with those of the effects that it caused."""
+    """Load the processing status and history of each event, by row id.
+
+    The history includes that of the effects (outgoing calls) that the event caused.
+    """
     conn = db.conn
     progress = {row.receipt_id: _EventState() for row in rows}
     of = progress | {

@@ -43,12 +43,13 @@ def respond(
     actor: Callable[[], object] = lambda: None,
     only: Literal["webhooks", "dashboard"] | None = None,
 ) -> WebhookResponse:
-    """Return the response that ``Landed.asgi`` would send.
+    """Handle a webhook or dashboard request from a synchronous framework, and return the response.
 
     Args:
         intake: The application's webhook sources and runtime.
         request: The request.
-        actor: Returns the operator, as ``auth`` does. It is called on this thread, and not for webhooks.
+        actor: Returns the logged-in operator, or a false value to deny access to the dashboard.
+            It is called on this thread, and not for webhooks.
         only: Serve only the webhook endpoints, or only the dashboard.
     """
     path = request.path.strip("/")

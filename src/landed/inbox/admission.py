@@ -58,9 +58,10 @@ def _texts(event: DeliveredEvent) -> list[str]:
 def read_provider_events(
     provider: Provider, headers: Headers, body: bytes
 ) -> tuple[DeliveredEvent, ...]:
-    """Parse an authentic delivery.
+    """Parse a webhook request whose signature is valid, and return the events that it contains.
 
-    Bytes that are not an event are returned with a ``parse_error``. See rule H45 in docs/rules.
+    A part that cannot be parsed is returned too, with ``parse_error`` set, so that it can be stored
+    for review. See rule H45 in docs/rules.
     """
     content_type = next(map(storable, headers.get("content-type", ())), None)
 
@@ -100,7 +101,11 @@ WAIT_MS: Final = 500
 
 
 def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
-    """Store the payload fingerprint schemes now in use, and return all that were ever used, by name."""
+    """Store which JSON fields each source ignores when it compares redelivered payloads.
+
+    Returns every set of excluded fields that was ever stored, by scheme name. The old sets are
+    needed to compare a redelivery with an event that was hashed before the settings changed.
+    """
     declared = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
         for source_config in sources_of(registry).values()
@@ -141,7 +146,7 @@ _HEADER_CHARS_MAX: Final = 1024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delivery:
-    """A request as it arrived, before verification."""
+    """The headers and body of an incoming webhook request, before its signature is checked."""
 
     headers: Headers
     body: bytes
@@ -160,7 +165,10 @@ class Delivery:
 
 
 class AdmittedDelivery(NamedTuple):
-    """An authentic delivery. Individual events of a batch may still be rejected."""
+    """A webhook request that passed the signature and size checks, with its parsed events.
+
+    ``arrivals`` has one entry per event: the event to store, or a rejection if it is too old.
+    """
 
     source_config: SourceConfig
     verified: Verified
@@ -176,7 +184,7 @@ class UnadmittedDelivery(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeliveryVerifier:
-    """Authenticates deliveries and classifies their events."""
+    """A checker that verifies a webhook request's signature and prepares its events for storage."""
 
     registry: Registry
     now_us: Callable[[], int]
@@ -188,9 +196,10 @@ class DeliveryVerifier:
     """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
     def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | UnadmittedDelivery:
-        """Verify a delivery that arrived at one source's endpoint, and classify its events.
+        """Check the signature and size of a webhook request to the source named ``namespace``.
 
-        See rule H2 in docs/rules.
+        Returns the parsed events, ready to be stored, or the rejection to send back. See rule H2 in
+        docs/rules.
         """
         proof = self._authenticate(delivery, namespace)
         if isinstance(proof, UnadmittedDelivery):
@@ -217,9 +226,10 @@ class DeliveryVerifier:
         verified: Verified,
         delivery: Delivery,
     ) -> NewReceipt | RejectedDelivery:
-        """Classify and fingerprint one authentic event, or reject it as too old.
+        """Hash a verified event's payload, and mark it as accepted, ignored or quarantined.
 
-        Call this directly if the transport itself is trusted, as when following an event log.
+        Returns a rejection instead if the event exceeds the source's maximum age. Call this
+        directly if there is no signature to check, as when following an event log.
         """
         if is_beyond_floor(event, source_config.age_floor_us(self.now_us())):
             return beyond_retention(source_config.namespace)
@@ -273,7 +283,10 @@ class DeliveryVerifier:
         )
 
     def _is_evidence(self, event: DeliveredEvent, source_config: SourceConfig) -> bool:
-        """Return whether the API with the source's name uses this event type to confirm effects."""
+        """Return whether this event type confirms an outgoing call to the same provider.
+
+        Such events are useful without a handler, so they are not quarantined.
+        """
         contract = effects_of(self.registry).recipients.get(source_config.namespace)
         proving = () if contract is None else contract.evidence_events
         return any(event.type == one.type for one in proving)

@@ -49,7 +49,7 @@ STATUSES: Final = frozenset({400, 401, 403, 413, 415, 429, 503})
 
 
 def problem(rejected: RejectedDelivery) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-    """Return the status, headers and body of a rejection."""
+    """Return the HTTP status, headers and ``application/problem+json`` body for a rejected request."""
     body = json.dumps(
         {
             "type": f"urn:landed:problem:{rejected.reason}",
@@ -82,13 +82,13 @@ LEVELS = (
 def describe(
     engine: Engine, registry: Registry, name: str, now_us: int
 ) -> dict[str, object] | None:
-    """Return a source's discovery document, or ``None`` if there is no such source.
+    """Return the JSON document that tells a sender how long its duplicates are detected.
 
-    The document does not reveal other sources.
+    Returns ``None`` if no source has this name. The document does not reveal other sources.
 
-    Digests are retained until the replay floor has passed them, so a duplicate is always either
+    ``replay_floor_us`` is the oldest event time that is accepted, so a duplicate is always either
     detected or rejected as too old. ``retention_s`` is the minimum time for which a completed
-    event's readable identity is retained, or null for no limit.
+    event's id stays readable, or null for no limit.
     """
     source_config = sources_of(registry).get(name)
     if source_config is None:
@@ -127,10 +127,11 @@ class _Disconnected(Exception):  # noqa: N818  # a disconnect is not an error
 
 
 class WebhookApp:
-    """The ASGI application of a ``Receiver``.
+    """The ASGI application that receives webhooks, with one path for each source.
 
     Args:
-        intake: The receiver. The server's lifespan or the first delivery starts it.
+        intake: Verifies and stores the events. The server's lifespan or the first delivery starts
+            it.
         prefix: A path prefix to strip, if the server does not.
     """
 
@@ -227,7 +228,12 @@ class WebhookApp:
         read: Callable[[int], bytes],
         store: Callable[[Headers, bytes], HttpResponse],
     ) -> HttpResponse:
-        """Apply an endpoint's limits to a request of a synchronous framework, and pass it to ``store``."""
+        """Handle a webhook request from a synchronous framework, and return the HTTP response.
+
+        Checks the HTTP method and the size of the headers, and reads the body with ``read(n)`` up
+        to the source's size limit. If all checks pass, returns the result of ``store(headers,
+        body)``, which verifies the signature and saves the events.
+        """
         scope = {"headers": [(n.encode("latin-1"), v.encode("latin-1")) for n, v in lines]}
         if method == "OPTIONS":
             return self._handshake(endpoint, scope)
@@ -293,7 +299,11 @@ class WebhookApp:
     def _handshake(
         self, endpoint: str, scope: AsgiMessage
     ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-        """Respond to the CloudEvents webhook handshake. Only configured origins are echoed."""
+        """Respond to the ``OPTIONS`` request in which a CloudEvents sender asks for permission.
+
+        The response is 200 if the sender's origin is configured for the source, and 403 if it is
+        not.
+        """
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.reject(headers))
@@ -362,7 +372,10 @@ def with_query(headers: Headers, query: str | bytes) -> Headers:
 def respond_to_challenge(
     intake: Receiver, endpoint: str, headers: Headers, body: bytes
 ) -> HttpResponse | None:
-    """Respond to a URL verification challenge. Return ``None`` for any other delivery."""
+    """Echo the token that a provider such as Slack sends to verify the endpoint's URL.
+
+    Returns an error response if the signature is invalid, and ``None`` for an ordinary webhook.
+    """
     provider = _provider_at(intake, endpoint)
     if provider is None or not provider.may_be_challenge(body):
         return None
@@ -376,7 +389,7 @@ def respond_to_challenge(
 
 
 def respond(intake: Receiver, endpoint: str, response: DeliveryResponse) -> HttpResponse:
-    """Return the response that the endpoint's sender expects."""
+    """Convert the result of receiving a webhook to an HTTP status, headers and body."""
     if isinstance(response, RejectedDelivery):
         return problem(response)
     return acknowledged(response, _provider_at(intake, endpoint))
@@ -390,9 +403,10 @@ def _provider_at(intake: Receiver, endpoint: str) -> Provider | None:
 def acknowledged(
     response: Acknowledged, provider: Provider | None = None
 ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-    """Return the acknowledgement: 202, or 200 with the body that a provider expects.
+    """Build the HTTP response for a stored webhook: 202, or 200 with ``provider``'s own body.
 
-    For a single event, the receipt id and the disposition are also returned as headers.
+    For a single event, two headers also give the id of its stored record and what happened to it,
+    such as ``accepted`` or ``duplicate``.
     """
     events = [
         {"disposition": disposition_name(item)}

@@ -99,10 +99,13 @@ class Inbox(Source):
             self._reader = url_or_reader
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Read and validate the URL at startup. This does not connect.
+        """Create the broker's reader from the given URL or the ``<INBOX>_URL`` variable.
+
+        This does not connect.
 
         Raises:
-            ConfigurationError: The URL is missing or invalid, or the broker's client is not installed.
+            ConfigurationError: The URL is missing or invalid, or the broker's client is not
+                installed.
         """
         if self._reader is None:
             variable = re.sub(r"\W", "_", self.name).upper() + "_URL"
@@ -114,7 +117,10 @@ class Inbox(Source):
             self._reader = self._connect(url)
 
     def use_fake(self) -> None:
-        """Read no broker, for development mode. Events then come from the dashboard and ``landed dev --send``."""
+        """Turn off reading from the broker, for development mode.
+
+        Events then come only from the dashboard and ``landed dev --send``.
+        """
         self._is_fake = True
         _LOG.warning("Inbox %s has no usable URL, so development mode reads no broker.", self.name)
 
@@ -154,7 +160,10 @@ class Inbox(Source):
         return receipts
 
     def _warn_of_unused_id(self) -> None:
-        """Log once that ``id=`` does not apply. It is not an error, because a topic may have both formats."""
+        """Warn once that the ``id=`` option is ignored for CloudEvents, which have their own id.
+
+        It is not an error, because a topic may carry both CloudEvents and other messages.
+        """
         if self._id is not None and not self._has_warned:
             self._has_warned = True
             _LOG.warning(
@@ -254,7 +263,11 @@ def _is_reader(given: object) -> bool:
 def _evaluate(
     option: str, given: FromMessage | None, message: Message, default: str | None
 ) -> str | None:
-    """Return the value of ``id=`` or ``type=`` for a message, or ``default`` if the option is not set."""
+    """Compute a message's id or type from the inbox option ``id=`` or ``type=``.
+
+    ``given`` is the option's value: a function of the message, a constant, or a template over the
+    JSON body such as ``"{event_id}"``. Returns ``default`` if it is ``None``.
+    """
     if given is None:
         return default
     if not isinstance(given, str):
@@ -283,7 +296,11 @@ def _attributes(message: Message) -> dict[str, str]:
 
 
 def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
-    """Parse a message in structured, batch or binary mode. Return nothing if it is not a CloudEvent."""
+    """Return the CloudEvents in a broker message, or an empty list if it has another format.
+
+    The attributes may be in the headers (binary mode) or in the JSON body (structured and batch
+    mode). Raises ``Invalid`` for a malformed CloudEvent.
+    """
     content_type, attributes = message.headers.get("content-type"), _attributes(message)
     media_type = cloudevents.media_type({"content-type": [content_type or ""]})
     if media_type not in (cloudevents.STRUCTURED, cloudevents.BATCH):
@@ -322,9 +339,9 @@ def _is_envelope(body: bytes) -> bool:
 
 
 def _checked(event: DeliveredEvent) -> DeliveredEvent:
-    """Reject a message attribute that the database cannot store.
+    """Return the event, or raise ``Invalid`` if the database cannot store one of its attributes.
 
-    It would otherwise fail the whole batch.
+    One such value, such as an id with a NUL character, would otherwise fail the whole batch.
     """
     for name in ("source", "id", "type", "schema_version", "subject", "sequence", "content_type"):
         value = getattr(event, name) or ""
@@ -336,7 +353,7 @@ def _checked(event: DeliveredEvent) -> DeliveredEvent:
 
 
 def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> DeliveredEvent:
-    """Attach the message's headers. CloudEvents extensions appear as ``ce-NAME`` in every mode and binding."""
+    """Return a copy of the event with these headers, and its extensions as ``ce-NAME`` headers."""
     stored = {**headers, **{f"ce-{name}": value for name, value in event.extensions.items()}}
     if event.content_type is not None:
         stored["content-type"] = event.content_type

@@ -111,19 +111,19 @@ class QuarantineReason(StrEnum):
 
 
 class AcceptedEvent(NamedTuple):
-    """An event that is enqueued for its handlers."""
+    """The decision to accept an event: it is stored and enqueued for its handlers."""
 
     data: object
 
 
 class IgnoredEvent(NamedTuple):
-    """An event that is stored but not handled."""
+    """The decision to ignore an event: it is stored, but no handler runs."""
 
     reason: str
 
 
 class QuarantinedEvent(NamedTuple):
-    """An event that is stored but not handled until an operator releases it."""
+    """The decision to store an event but run no handler until an operator releases it."""
 
     reason: QuarantineReason
     detail: str
@@ -135,9 +135,10 @@ TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
 
 
 def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
-    """Return whether to accept, ignore or quarantine an authentic event.
+    """Decide whether a verified event is accepted, ignored or quarantined for review.
 
-    See rules H17, H28 in docs/rules.
+    It is quarantined if it cannot be parsed, fails validation, or has a type that is neither
+    handled nor ignored. See rules H17, H28 in docs/rules.
     """
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
@@ -164,7 +165,7 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
 
 
 def is_ignored(type: str, patterns: frozenset[str]) -> bool:
-    """Return whether ``ignore=`` covers an event type."""
+    """Return whether an event type matches a name or glob pattern of the ``ignore=`` option."""
     return any(type == one or fnmatchcase(type, one) for one in patterns)
 
 
@@ -177,15 +178,15 @@ def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
 
 
 def fingerprint_event(event: DeliveredEvent, excluded_paths: Paths = ()) -> Fingerprint:
-    """Fingerprint an event's payload."""
+    """Return a hash of an event's payload, used to check whether a redelivery has the same content."""
     return fingerprint_data(event.data, excluded_paths)
 
 
 def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
-    """Fingerprint a payload as canonical JSON, or as raw bytes if it is not unambiguous JSON.
+    """Return a hash of a payload that ignores JSON formatting and the fields at ``excluded_paths``.
 
-    The scheme's name includes the excluded paths, so fingerprints with different exclusions are
-    never compared.
+    A payload that is not valid, unambiguous JSON is hashed as raw bytes. The result names the
+    hashing scheme, so that hashes with different excluded fields are never compared.
     """
     try:
         document = parse_json(data)
@@ -196,7 +197,11 @@ def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
 
 
 def form_name(excluded_paths: Paths) -> str:
-    """Return the fingerprint scheme's name: ``jcs-1``, followed by a digest of any excluded paths."""
+    """Return the name that is stored with a payload hash to record how it was computed.
+
+    The name is ``jcs-1`` (canonical JSON), followed by a digest of the excluded JSON paths if there
+    are any.
+    """
     if not excluded_paths:
         return JCS
     declared: Json = sorted("/".join(path) for path in excluded_paths)

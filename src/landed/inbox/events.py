@@ -36,10 +36,10 @@ class IdentityRule(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeliveredEvent:
-    """A parsed event with its identity, before classification.
+    """An event parsed from a webhook or broker message, before it is validated and stored.
 
-    ``source`` and ``id`` are used exactly as received, without trimming, case folding or Unicode
-    normalization (rule H13).
+    ``source`` and ``id`` identify it for duplicate detection. They are used exactly as received,
+    without trimming, case folding or Unicode normalization (rule H13).
     """
 
     source: str
@@ -63,7 +63,7 @@ class DeliveredEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verified:
-    """The properties of a webhook request that its signature check has confirmed."""
+    """The result of a successful signature check: the source, matching key and signed time."""
 
     namespace: str
     key_id: str
@@ -78,9 +78,9 @@ class Verified:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RejectedDelivery:
-    """The rejection of a delivery.
+    """The HTTP status and error code with which a webhook request is rejected.
 
-    It is counted, but neither a receipt nor the payload is stored.
+    Rejections are counted, but their events are not stored.
     """
 
     status: int
@@ -122,7 +122,10 @@ _DATA: Final = frozenset({"data", "data_base64"})
 
 
 def is_binary(headers: Mapping[str, Sequence[str]]) -> bool:
-    """Return whether a CloudEvent's attributes are in headers, outside the signed body."""
+    """Return whether a request is a binary-mode CloudEvent, with attributes in ``ce-*`` headers.
+
+    A signature over the body does not cover those attributes.
+    """
     return "ce-specversion" in headers and media_type(headers) not in (STRUCTURED, BATCH)
 
 
@@ -245,7 +248,10 @@ def _batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | Rejected
 def from_attributes(
     attributes: Mapping[str, str], data: bytes, content_type: str | None
 ) -> DeliveredEvent | RejectedDelivery:
-    """Validate CloudEvents attributes that any binding has decoded, and build the event."""
+    """Build an event from CloudEvents attributes, such as ``id`` and ``type``, and its payload.
+
+    Returns a 400 rejection if an attribute is invalid or a required one is missing.
+    """
     for name, value in attributes.items():
         if name not in _KNOWN and not _EXTENSION.match(name):
             return _bad(

@@ -30,7 +30,7 @@ Headers = Mapping[str, Sequence[str]]
 
 
 class ProviderEvent(NamedTuple):
-    """One event of a delivery."""
+    """One event that a provider's parser extracted from a webhook request."""
 
     id: str
     type: str
@@ -180,7 +180,11 @@ class Provider:
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
-        """Check a delivery's signature over its raw bytes. An approved backfill may accept an old timestamp."""
+        """Check a webhook's signature. Return the details of the match, or a rejection.
+
+        ``is_stale_approved`` accepts an old signed timestamp, for importing past webhooks from a
+        file.
+        """
         return signatures.verify(
             self.authentication,
             namespace=self.name,
@@ -192,7 +196,10 @@ class Provider:
         )
 
     def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
-        """Parse an authentic delivery into events. Parts that cannot be parsed have an ``error``."""
+        """Parse a verified webhook request into its events.
+
+        A part that cannot be parsed is returned as an event with ``error`` set.
+        """
         try:
             parts = self._split(body)
         except (ValueError, RecursionError) as e:
@@ -231,7 +238,11 @@ class Provider:
         return json.loads(data)
 
     def object_of(self, document: Any) -> Any:
-        """Return the member at ``object_path``, or the whole document if there is none."""
+        """Return the part of a parsed body that handlers receive as ``event.object``.
+
+        This is the value at ``object_path``, such as ``data.object`` for Stripe, or the whole body
+        if that path is missing.
+        """
         found = document
         for name in self.object_path:
             if not isinstance(found, dict) or name not in found:
@@ -240,7 +251,11 @@ class Provider:
         return found
 
     def subject_of(self, document: Any) -> str | None:
-        """Return an event's subject, such as ``order/77``, or ``None`` if no template applies."""
+        """Return the name under which operators can look up an event, such as ``order/77``.
+
+        It comes from the first ``subject`` template whose fields all exist in the event. Returns
+        ``None`` if there is no such template, or if the name cannot be stored.
+        """
         found = self.object_of(document)
         for form in self._subjects:
             texts = [_plain(found, path) for path in _PLACE.findall(form)]
@@ -276,9 +291,10 @@ class Provider:
         body: bytes | None = None,
         now_s: int | None = None,
     ) -> tuple[dict[str, str], bytes]:
-        """Build a signed delivery like ``sign``, but from the whole document.
+        """Build a signed webhook request for a test, and return its headers and body.
 
-        If ``body`` is given, sign those bytes.
+        Unlike ``sign``, this takes the whole JSON body as ``document``, not only ``event.object``.
+        If ``body`` is given, those exact bytes are signed instead.
         """
         headers, made = self._delivery(type, document, id)
         body = made if body is None else body
@@ -344,7 +360,10 @@ class Provider:
 
 
 def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
-    """Wrap authentic bytes that are not an event. Their digest identifies a redelivery."""
+    """Return a placeholder event for unparseable bytes, so that they can be stored for review.
+
+    Its id is a hash of the bytes, so a redelivery is detected as a duplicate.
+    """
     if isinstance(error, KeyError):
         error = f"The field or header {error} is missing."
     why = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
@@ -411,9 +430,9 @@ def form(body: bytes) -> dict[str, str]:
 
 
 def digest(signed: bytes) -> str:
-    """Return the id of an event that has none.
+    """Return the hex SHA-256 hash of the signed bytes, as the id of an event that has none.
 
-    Events with the same signed bytes count as duplicates.
+    Events with the same signed bytes therefore count as duplicates.
     """
     return hashlib.sha256(signed).hexdigest()
 

@@ -86,14 +86,14 @@ def open_events(
 
 
 class Preview(NamedTuple):
-    """A set of unresolved quarantined events, identified by ``digest``."""
+    """The ids of the quarantined events selected for a bulk release, and a hash of that set."""
 
     receipt_ids: tuple[UUID, ...]
     digest: bytes
 
 
 def preview(conn: Connection, namespace: str, *, reason: str | None = None) -> Preview:
-    """Return a source's oldest unresolved quarantined events, at most ``BULK_MAX``."""
+    """Select up to ``BULK_MAX`` of a source's oldest quarantined events for a bulk release."""
     rows = open_events(conn, namespace=namespace, reason=reason, limit=BULK_MAX)
     ids = tuple(row["receipt_id"] for row in rows)
     return Preview(ids, digest_parts(*(str(receipt_id).encode() for receipt_id in sorted(ids))))
@@ -123,15 +123,14 @@ def release(
     routes: Routes,
     replay_id: UUID | None = None,
 ) -> Released:
-    """Enqueue a quarantined event, if the current handlers accept it.
+    """Take an event out of quarantine and enqueue it, if it now passes the handlers' validation.
 
-    The decision, the receipt, the payload, the tasks and the closed incident commit atomically with
-    the caller's audit record. Existing effects are not changed, and are deduplicated by key as
-    usual. See rule H18 in docs/rules.
+    All changes, including closing its incident, are made in the caller's transaction. Effects
+    (outgoing calls) that already exist are not changed or repeated. See rule H18 in docs/rules.
 
     Raises:
         ActionRejectedError: The event is unknown, already resolved, erased or still not acceptable.
-        TooOldError: The event is older than its source's replay floor.
+        TooOldError: The event is older than the oldest event time that its source accepts.
     """
     row = (
         db.conn.execute(
@@ -213,9 +212,10 @@ def stored_event(row: RowMapping, body: bytes) -> DeliveredEvent:
 def reclassify(
     row: RowMapping, event: DeliveredEvent, source_config: SourceConfig, routes: Routes
 ) -> NewReceipt:
-    """Classify a stored event again, using the handlers that are registered now.
+    """Validate a stored event against the handlers that are registered now.
 
-    ``row`` is the event's row in the receipts table.
+    Returns the event marked as accepted, ignored or quarantined, and writes nothing. ``row`` is the
+    event's row in the receipts table.
     """
     verified = Verified(
         namespace=row["namespace"],
@@ -273,10 +273,11 @@ _OWN: Final = (
 def accept(
     db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
 ) -> UUID:
-    """Enqueue the newest payload that arrived under an existing event id as a separate event.
+    """Handle the newest payload too, when one event id has arrived with different payloads.
 
-    Return its receipt id. It has the same event id as the first payload. Effects with the same keys
-    are not executed again.
+    That payload is stored and enqueued as a separate event with the same event id. Returns the id
+    of its new row. Effects (outgoing calls) that it enqueues under existing keys are not executed
+    again.
 
     Raises:
         ActionRejectedError: The payload was erased, or the current handlers do not accept it.

@@ -128,9 +128,10 @@ class ReaderLoop:
         """``None`` while this loop does not read, and until its first attempt has a result."""
 
     async def run_once(self) -> int:
-        """Return the number of messages stored since the last call. Return 0 only if none is waiting.
+        """Start the background reader if necessary, and wait until it stores messages or is idle.
 
-        The reading itself runs in the background until ``close``, so that it does not depend on polling.
+        Returns the number of messages stored since the last call. The reading continues until
+        ``close``.
         """
         if self._reader is None:
             return 0
@@ -148,7 +149,7 @@ class ReaderLoop:
         return count
 
     async def close(self) -> None:
-        """Disconnect, and let another worker take over at once."""
+        """Disconnect, and release the inbox's lease so that another worker can read at once."""
         supervisor, self._supervisor = self._supervisor, None
         if supervisor is not None:
             await _cancel(supervisor)
@@ -156,9 +157,10 @@ class ReaderLoop:
                 await self._context.transact(partial(brokers.release, self.name, self._owner))
 
     async def _supervise(self, reader: Reader) -> None:
-        """Read from the broker while this worker has the inbox's lease.
+        """Keep the task that reads the broker running, and record its connection status.
 
-        Also renew the lease, and record the connection status.
+        If the reader is exclusive, the task runs only while this worker holds the inbox's lease,
+        which is renewed here.
         """
         reading: asyncio.Task[None] | None = None
 
@@ -215,9 +217,10 @@ class ReaderLoop:
                     await self._wait_for_handlers()
 
     async def _wait_for_handlers(self) -> None:
-        """Leave a backlog at the broker while the handlers are catching up.
+        """Pause reading briefly while too many stored messages wait for their handlers.
 
-        The wait ends as soon as they make no progress, so that blocked keys never stop the other keys.
+        The pause ends as soon as the backlog stops shrinking, so that blocked messages never hold
+        up unrelated ones.
         """
         previous = math.inf
         with suppress(StorageError):
@@ -266,7 +269,7 @@ class ReaderLoop:
 
 
 def _split(receipts: Sequence[NewReceipt]) -> Iterator[list[NewReceipt]]:
-    """Split receipts into transactions that stay within the database's limits on a statement."""
+    """Split events into chunks that are small enough to be inserted in one statement."""
     chunk: list[NewReceipt] = []
     size = 0
     for receipt in receipts:

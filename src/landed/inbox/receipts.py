@@ -57,7 +57,10 @@ _NO_HANDLER: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewReceipt:
-    """A verified and classified event that is not stored yet."""
+    """A verified event that is ready to be stored, with its payload hash and its handlers.
+
+    Its stored row is called a receipt.
+    """
 
     event: DeliveredEvent
     verified: Verified
@@ -89,14 +92,16 @@ def new_receipt(
     routes: Routes,
     forms: Mapping[str, Paths] | None = None,
 ) -> NewReceipt:
-    """Classify and fingerprint an authentic event. Runs the application's validators, and does no I/O.
+    """Validate a verified event, hash its payload, and find its handlers and ordering key.
+
+    This runs the application's validators, and does no I/O.
 
     Args:
         event: The parsed event.
         source_config: The settings of its source.
-        verified: The result of authentication.
-        routes: Names this process's handlers.
-        forms: The excluded paths of earlier fingerprint schemes, by name.
+        verified: The result of the signature check.
+        routes: Returns the names of this process's handlers for an event.
+        forms: The JSON paths that earlier hashing schemes excluded, by scheme name.
     """
     disposition = classify(event, source_config)
     match disposition:  # a validator's message may contain characters that no database stores
@@ -136,9 +141,10 @@ def new_receipt(
 
 
 def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
-    """Add the handlers that other deployed versions of the application have registered.
+    """Add to each event the handlers that other deployed versions of the application have.
 
-    An event that only those versions handle is accepted too. See rule H50 in docs/rules.
+    This matters during a rolling deployment: an event that only another version handles is accepted
+    too. See rule H50 in docs/rules.
     """
 
     def topics(a: NewReceipt) -> set[str]:
@@ -169,7 +175,7 @@ def _lacks_handler(disposition: Disposition) -> bool:
 
 
 class StoredReceipt(NamedTuple):
-    """The record of a newly stored event.
+    """The result of storing a new event: its row id, and a status such as ``accepted``.
 
     It is durable once the caller commits. Its handlers have not run yet.
     """
@@ -189,9 +195,10 @@ class DuplicateReceipt(NamedTuple):
 
 
 class ConflictingReceipt(NamedTuple):
-    """An event with a stored identity but a different payload.
+    """The result of receiving an event whose id is already stored with a different payload.
 
-    The first receipt is unchanged (rule H11).
+    The stored event is unchanged (rule H11). ``is_new`` is false if this differing payload was seen
+    before.
     """
 
     receipt_id: UUID
@@ -202,10 +209,10 @@ ReceiptResult = StoredReceipt | DuplicateReceipt | ConflictingReceipt
 
 
 def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
-    """Store a group of events in order, each at most once, and return one result per event.
+    """Store events, and return for each whether it was new, a duplicate or a conflict.
 
-    Each receipt commits atomically with its payload and either its outbox rows or its quarantine
-    record, incident and alert.
+    An accepted event is also enqueued for its handlers. A quarantined event gets an incident
+    instead.
 
     The insert precedes the duplicate lookup, so that two concurrent deliveries of one event cannot
     both be stored (rule H9).
@@ -371,7 +378,10 @@ def stored_headers(column: str | None) -> dict[str, str]:
 
 
 class Position(NamedTuple):
-    """An event's place among the events of its order key. All handlers of the event share it."""
+    """An event's sequence number among those with the same ordering key, such as a customer id.
+
+    Those events are handled in this order. All handlers of an event share its position.
+    """
 
     domain: str
     key: str
@@ -380,16 +390,20 @@ class Position(NamedTuple):
 
 
 def order_domain(namespace: str) -> str:
-    """Return the scope of one source's order keys."""
+    """Return ``source:NAME``, the label that keeps each source's ordering keys separate.
+
+    Two sources can thus use the same key, such as a customer id, without their events waiting for
+    each other.
+    """
     return f"source:{namespace}"
 
 
 def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
-    """Assign positions to the events that have an order key, in order.
+    """Assign each event the next sequence number of its ordering key. Return them by row id.
 
-    A quarantined event takes a position too, so later events wait for it. An event of a type
-    without a handler does not. Otherwise any new type from the provider would block its key. See
-    rule H27 in docs/rules.
+    A quarantined event gets a number too, so later events wait for it. An event of a type without a
+    handler does not, because any new type from the provider would then block its key. See rule H27
+    in docs/rules.
     """
     keys = {
         receipt_id: (
@@ -411,9 +425,9 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
 
 
 def placeholder(receipt_id: UUID, position: Position) -> queue.QueueEntry:
-    """Return a queue row that blocks later events with the same order key.
+    """Return a queue row that makes later events with the same key wait for a quarantined one.
 
-    It is never due, and stays until the quarantined event is resolved.
+    No worker runs the row. It is deleted when the event is released or rejected.
     """
     group = tasks.handler_group(position.domain, position.key)
     return queue.QueueEntry(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
@@ -484,9 +498,10 @@ def close_quarantine(
     why: str,
     replay_id: UUID | None = None,
 ) -> bool:
-    """Record the resolution of a quarantined event, and unblock later events with its order key.
+    """Mark a quarantined event as ``released`` or ``rejected``, and close its incident.
 
-    Returns ``False`` if it was already resolved. See rule H19 in docs/rules.
+    This also removes the queue row that made later events with the same ordering key wait. Returns
+    ``False`` if the event was already resolved. See rule H19 in docs/rules.
     """
     decided = db.conn.execute(
         update(quarantine)
@@ -503,7 +518,10 @@ def close_quarantine(
 
 
 def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -> list[UUID]:
-    """Enqueue an event released from quarantine, at its original position within its order key."""
+    """Enqueue an event that was released from quarantine, and return the ids of its handler tasks.
+
+    It keeps its original place among the events with the same ordering key.
+    """
     db.conn.execute(
         update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
     )
@@ -514,7 +532,10 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
 
 
 def held_position(conn: Connection, receipt_id: UUID, namespace: str) -> Position | None:
-    """Return a quarantined event's position within its order key, or ``None`` if it has no key."""
+    """Return the place that a quarantined event holds among the events with the same ordering key.
+
+    Returns ``None`` if it holds none.
+    """
     held = conn.execute(
         select(quarantine.c.order_key, quarantine.c.order_seq).where(
             quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
@@ -524,7 +545,7 @@ def held_position(conn: Connection, receipt_id: UUID, namespace: str) -> Positio
 
 
 def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
-    """Store the body and headers of an existing receipt."""
+    """Write a stored event's body and headers to the payloads table, where handlers read them."""
     values = {"body": arrival.event.data, "headers": _headers(arrival), "erased_at": None}
     conn.execute(
         insert_into(conn, payloads)
@@ -534,9 +555,10 @@ def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> 
 
 
 def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
-    """Mark an event as accepted whose type was ignored when it arrived.
+    """Change a stored event from ignored to accepted, for use when its type now has a handler.
 
-    Returns ``False`` if it is no such event, or if its identity was erased.
+    Returns ``False`` if the event was not ignored because of its type, or if its id has been
+    erased.
     """
     changed = conn.execute(
         update(receipts)
@@ -558,9 +580,9 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
 
 
 def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> bool:
-    """Enqueue a resent event that could not be handled before and can be now.
+    """Enqueue a redelivered event that was quarantined or ignored, if a handler accepts it now.
 
-    See rule H51 in docs/rules.
+    Returns whether it was enqueued. See rule H51 in docs/rules.
     """
     id = known.receipt_id
     if not isinstance(arrival.disposition, AcceptedEvent):
@@ -599,10 +621,11 @@ def handling(
 
 
 def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
-    """Decide whether a redelivered event is a duplicate or has a conflicting payload.
+    """Compare a redelivered event's payload hash with the stored one, and return the result.
 
-    The fingerprints are compared under the scheme that the first event was stored with. See rule
-    H12 in docs/rules.
+    An equal hash means a duplicate, which is enqueued only if it could not be handled before and
+    can be now. A different payload is stored as a conflict and opens an incident. See rule H12 in
+    docs/rules.
     """
     again = (
         arrival.fingerprint
@@ -723,10 +746,10 @@ HOUR_US: Final = 3_600_000_000
 
 
 def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times: int = 1) -> None:
-    """Add to the rejection count. There is one row per namespace, reason and hour.
+    """Add to the number of rejected webhook requests. There is one row per source, reason and hour.
 
     Args:
-        namespace: A registered source or ``UNVERIFIED``, which bounds the number of rows.
+        namespace: A registered source's name or ``UNVERIFIED``, which bounds the number of rows.
         reason: A fixed error code.
         sample: The error detail, stored for the hour's first rejection. It must not quote the
             payload.

@@ -66,9 +66,9 @@ __all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "di
 
 
 class TokenBuckets:
-    """Per-source token buckets of this process.
+    """An in-memory rate limiter for incoming webhooks, with one token bucket per source.
 
-    A bucket starts full and holds one second of tokens.
+    A bucket starts full and holds one second's worth of requests.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -76,9 +76,9 @@ class TokenBuckets:
         self._buckets: dict[str, tuple[float, float]] = {}
 
     def take(self, source_config: SourceConfig) -> int | None:
-        """Take one token and return ``None``.
+        """Count one request against the source's rate limit.
 
-        If the bucket is empty, return the seconds to wait.
+        Returns ``None`` if the request is allowed, or else the number of seconds to wait.
         """
         rate = source_config.rate_per_s
         if rate is None:
@@ -115,7 +115,7 @@ class _Key(NamedTuple):
 
 
 class RejectionCounter:
-    """A thread-safe buffer of rejection counts."""
+    """Thread-safe counters of rejected webhooks, held in memory until ``write`` stores them."""
 
     def __init__(self, engine: Engine, app_context: AppContext, *, on_event: EventCallback) -> None:
         self._engine = engine
@@ -202,7 +202,7 @@ class _Waiting:
 
 
 class GroupLimits(NamedTuple):
-    """The limits on the deliveries and bytes that share one commit, and on those waiting for one."""
+    """The maximum count and bytes of webhooks in one shared transaction, and waiting for one."""
 
     members: int = 64
     size: int = 4 * 1024 * 1024
@@ -347,7 +347,11 @@ class ReceiptGroups:
 def store_deliveries(
     db: AppConnection, group: Sequence[AdmittedDelivery], *, on_event: EventCallback
 ) -> list[DeliveryOutcome]:
-    """Store deliveries in the caller's transaction, and return one outcome for each."""
+    """Store the events of verified webhook requests in the caller's transaction.
+
+    Returns one entry per request: the result for each of its events, or a rejection if its only
+    event is too old.
+    """
     floors = {
         source_config.namespace: replay_floor(db.conn, source_config.namespace)
         for source_config in {
@@ -394,12 +398,16 @@ def unavailable(
 
 
 def held() -> RejectedDelivery:
-    """Return the 503 for an event that another open transaction has inserted."""
+    """Return a 503 for an event that another, uncommitted transaction is already storing."""
     return unavailable("Another open transaction is storing this event. Retry later.", HELD_S)
 
 
 def rejection_for(error: Exception) -> RejectedDelivery:
-    """Return the rejection for a storage error. Its status is never 2xx or 500."""
+    """Convert an error from storing a webhook to the rejection for its sender.
+
+    The status is 400 if the database cannot store the content, and otherwise 503, so that the
+    sender retries.
+    """
     if is_held(error):
         return held()
     if isinstance(error, StorageError):
@@ -417,7 +425,7 @@ def rejection_for(error: Exception) -> RejectedDelivery:
 
 
 def _identities(admitted: AdmittedDelivery) -> _Identities:
-    """Return the identities of a delivery's events."""
+    """Return the (source name, event source, event id) of each event in a webhook request."""
     return tuple(
         (admitted.source_config.namespace, a.event.source, a.event.id)
         for a in admitted.arrivals
@@ -426,7 +434,7 @@ def _identities(admitted: AdmittedDelivery) -> _Identities:
 
 
 def _is_work(outcome: DeliveryOutcome) -> bool:
-    """Return whether anything other than a duplicate was stored."""
+    """Return whether a webhook stored anything but duplicates, so that workers must be woken."""
     return not isinstance(outcome, RejectedDelivery) and any(
         isinstance(item, StoredReceipt | ConflictingReceipt) for item in outcome
     )
@@ -440,7 +448,11 @@ def _is_outcome_known(error: Exception) -> bool:
 
 
 class Acknowledged(NamedTuple):
-    """The stored receipts, one for each event. A member of a batch may be permanently rejected."""
+    """The result of a webhook request that gets a success response, with one item per event.
+
+    An item reports a new event, a duplicate or a conflict, or the rejection of one event of a
+    batch.
+    """
 
     items: tuple[ReceiptResult | RejectedDelivery, ...]
 
@@ -471,7 +483,11 @@ def receive_in_transaction(
 def store_in_transaction(
     db: AppConnection, admitted: AdmittedDelivery, *, on_event: EventCallback
 ) -> DeliveryResponse:
-    """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
+    """Store a verified webhook in the caller's transaction. Return the results or a rejection.
+
+    The transaction is set to flush to disk when it commits, so that an acknowledged event survives
+    a crash.
+    """
     require_durable_commit(db.conn)
     try:
         with bounded_waits(db.conn, GROUP_WAIT_MS):
@@ -524,7 +540,7 @@ class ReceiverLimits:
 
 
 class Receiver:
-    """Verifies and stores the deliveries of one application.
+    """The service that verifies an application's incoming webhooks and stores their events.
 
     Args:
         engine: The application's database.
@@ -693,7 +709,10 @@ class Receiver:
         return self._app_context.wall_us()
 
     def reject(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:
-        """Count a rejection, unless it is a 503, and return it."""
+        """Add a rejected request to the rejection statistics, and return the rejection unchanged.
+
+        A 503 is not counted, because it is not the sender's fault.
+        """
         if rejected.status != 503:
             self._rejections.count(namespace, rejected.reason, rejected.detail)
         return rejected
@@ -716,7 +735,10 @@ class Receiver:
         self._verifier_pool.shutdown(wait=False)
 
     def verifier(self) -> DeliveryVerifier:
-        """Return the verifier. The first call writes to the database."""
+        """Return the object that checks webhook signatures and validates events.
+
+        The first call creates it, and stores the sources' payload hashing settings in the database.
+        """
         if self._verifier is None:
             self._verifier = self._new_verifier(admission.remember(self.engine, self.registry))
         return self._verifier
@@ -773,7 +795,11 @@ def _trace(update_span: SpanUpdater, response: DeliveryResponse) -> None:
 
 
 def disposition_name(item: ReceiptResult | RejectedDelivery) -> str:
-    """Return an event's disposition as it appears in responses and logs, such as ``duplicate``."""
+    """Return the word for what happened to a received event, as shown in responses and logs.
+
+    It is ``accepted``, ``ignored``, ``quarantined``, ``duplicate``, ``conflict``, or a rejection's
+    error code.
+    """
     match item:
         case StoredReceipt(disposition=disposition):
             return disposition

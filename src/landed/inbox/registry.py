@@ -30,7 +30,7 @@ def add_source(registry: Registry, source_config: SourceConfig) -> None:
 
 
 def routes_of(registry: Registry, namespace: str) -> Callable[[DeliveredEvent], tuple[str, ...]]:
-    """Return a function that names this process's handlers for an event of one source."""
+    """Return a function that maps an event of the named source to the names of its handlers."""
 
     def routes(event: DeliveredEvent) -> tuple[str, ...]:
         handlers = registry.handlers_for(namespace, event.type, event.schema_version)

@@ -87,7 +87,10 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
 
 
 def compare(conn: Connection, declared: Collection[str]) -> Renamed:
-    """Compare the registered functions, such as ``effect refund``, with those stored in the database."""
+    """Compare registered function names with the stored ones. Return the removed and added.
+
+    A name includes the function's kind, as in ``effect refund``.
+    """
     rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_PREFIX)))
     known = {row.name.removeprefix(_PREFIX): row.value for row in rows}
     return Renamed(
@@ -109,16 +112,20 @@ def store_subjects(conn: Connection, abouts: Mapping[str, str]) -> None:
 
 
 def abouts(conn: Connection) -> Mapping[str, str]:
-    """Return the stored display prefixes of keys, such as ``order``, by function name.
+    """Return the stored prefix that is shown before each job's or effect's key, by function name.
 
-    Commands can use them without the application.
+    For example, ``{"refund": "order"}`` shows the key 77 as ``order/77``. The prefixes come from
+    the database, so CLI commands need not import the application.
     """
     rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_ABOUT)))
     return {row.name.removeprefix(_ABOUT): row.value for row in rows}
 
 
 def format_key(subjects: Mapping[str, str], function: str, key: str | None) -> str:
-    """Return the key of a job or effect as operators see it, such as ``order/77``. See ``abouts``."""
+    """Return the key of a job or effect with its display prefix, such as ``order/77``.
+
+    ``subjects`` maps function names to prefixes. The default prefix is the function's name.
+    """
     return f"{subjects.get(function, function)}/{key}"
 
 
@@ -128,7 +135,10 @@ def function_name(destination: str) -> str:
 
 
 def retire(conn: Connection, name: str) -> list[str]:
-    """Remove every function of this name, or one event type of a handler. Return the removed names."""
+    """Mark a handler, job or effect as deliberately removed, and delete its event subscriptions.
+
+    ``name`` may also specify one event type of a handler. Returns the names that matched.
+    """
     rows = conn.execute(select(meta.c.name).where(meta.c.name.startswith(_PREFIX))).scalars()
     found = [row for row in rows if name in (row.removeprefix(_PREFIX), row.rpartition(" ")[2])]
     conn.execute(update(meta).where(meta.c.name.in_(found)).values(value=_RETIRED))
@@ -174,9 +184,11 @@ def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -
 
 
 def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
-    """Open incidents for overdue effects whose provider is not ``known``. Return how many were opened.
+    """Open incidents for overdue outgoing calls to providers that this app version lacks.
 
-    No executor of this release polls their queue. It reports unknown effects of known providers itself.
+    ``known`` names the providers that it has. This version's workers never poll the other
+    providers' queues, so those effects would wait unnoticed. Returns the number of effects
+    reported.
     """
     queues = {name for name, _ in task_names(db) if name.startswith(effect_queue(""))}
     queues -= {effect_queue(name) for name in known}

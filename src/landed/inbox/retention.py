@@ -80,7 +80,11 @@ between.
 
 
 def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
-    """Erase the bodies, headers, conflicting payloads and finished messages of stored events."""
+    """Erase the bodies and headers of these stored events.
+
+    Their conflicting redeliveries and the finished outbox messages that they caused lose their
+    bodies too.
+    """
     if not ids:
         return
     db.conn.execute(
@@ -105,9 +109,9 @@ def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
 
 
 def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the readable ids of stored events.
+    """Erase the sender's event id, the subject and other identifying fields of these stored events.
 
-    Their keyed digests still detect duplicates.
+    A hash of each id remains, so duplicates are still detected.
     """
     if not ids:
         return
@@ -142,7 +146,10 @@ def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the readable keys, correlation values and provider references of effects."""
+    """Erase the business keys and correlation values of finished effects (outgoing calls).
+
+    The id that the provider returned, such as a refund id, is replaced with its hash.
+    """
     if not ids:
         return
     refs = conn.execute(
@@ -174,7 +181,11 @@ def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def reference_digest(reference: str) -> str:
-    """Return the digest of a recipient's reference, for comparison with late responses."""
+    """Return ``sha256:HEX`` for an id that a provider returned, such as a refund id.
+
+    The hash replaces an erased id, so that late responses can still be compared with it. A value
+    that is already a hash is returned unchanged.
+    """
     if reference.startswith(DIGEST_PREFIX):
         return reference
     return DIGEST_PREFIX + hashlib.sha256(reference.encode()).hexdigest()
@@ -228,7 +239,7 @@ class RetentionPolicy:
     """Identities of effects, by recipient."""
 
     def declaration(self) -> bytes:
-        """Return the policy as canonical JSON, which is stored with every report."""
+        """Return the retention ages as canonical JSON, for the report of each erasure."""
         return canonical_json(
             {
                 "payload_us": self.payload_us,
@@ -258,10 +269,10 @@ class Erased(NamedTuple):
 
 
 def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
-    """Mark completed receipts, which starts their retention period, and return their number.
+    """Record the completion time of events whose work has finished. Return their number.
 
-    A receipt is completed when all its tasks are done or cancelled, and all its effects are in a
-    final state.
+    This starts their retention period. An event's work has finished when its handler tasks are done
+    or cancelled, and the effects (outgoing calls) that they enqueued are in a final state.
     """
     due = (
         select(receipts.c.receipt_id)
@@ -315,15 +326,16 @@ def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH)
 
 
 def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID], list[UUID]]:
-    """Erase the payloads and readable ids stored for one business key, such as ``order/77``.
+    """Erase the payloads and ids of a source's events about one subject, such as ``order/77``.
 
-    Redeliveries still count as duplicates.
+    The finished effects (outgoing calls) that only these events caused are erased too. Redeliveries
+    still count as duplicates.
 
     Returns:
-        The ids of the erased receipts and of the erased effects.
+        The row ids of the erased events and of the erased effects.
 
     Raises:
-        ActionRejectedError: One of the subject's events is not completed.
+        ActionRejectedError: One of the events is not completed.
     """
     found = db.conn.execute(
         select(receipts.c.receipt_id, receipts.c.settled_at, receipts.c.disposition).where(
@@ -355,10 +367,12 @@ def replay_floor(conn: Connection, namespace: str) -> int | None:
 
 
 def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) -> None:
-    """Advance the oldest event time that a source accepts. Only digests of older events may be deleted.
+    """Advance the cutoff time before which a source's events are rejected as too old.
+
+    Duplicate-detection records may be deleted only for events before the cutoff.
 
     Raises:
-        ActionRejectedError: The source signs no event time, or the new floor is lower.
+        ActionRejectedError: The source signs no event time, or the new cutoff is earlier.
     """
     if not source_config.has_signed_event_time:
         raise ActionRejectedError(
@@ -393,10 +407,11 @@ _Age = Callable[[int], ColumnElement[bool]]
 
 
 def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
-    """Return a function that builds the SQL condition for rows of at least a given age.
+    """Return a function that maps an age to the SQL condition for rows completed that long ago.
 
-    Payloads age by the wall clock. Identities age only while the receiver is running, because
-    duplicates may be waiting while it is down.
+    For payloads (level 0), this is wall-clock time. For event ids and keys, only the time in which
+    the webhook receiver was running counts, because senders may be waiting to retry while it is
+    down.
     """
     at = db.now
 
@@ -412,7 +427,10 @@ def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
 
 
 def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElement[bool]]:
-    """Return one condition for each finite age, which matches the rows of that name and age."""
+    """Return an SQL condition for each (name, age) pair: rows with that name that are that old.
+
+    Pairs whose age is ``None``, which means never erase, are skipped.
+    """
     return [
         old_enough(age) if name is None else and_(column == name, old_enough(age))
         for name, age in ages
@@ -478,7 +496,7 @@ def _due(
 
 
 def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
-    """Return the condition that a receipt or effect has an unfinished outbox row.
+    """Return the SQL condition that an event or effect has an unfinished task or message.
 
     It deliberately does not match the partial index of open rows. PostgreSQL would scan that index
     for each row instead of looking up the cause.
@@ -491,7 +509,7 @@ def _has_no_open_incident(conn: Connection, column: Column[UUID]) -> ColumnEleme
 
 
 def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:
-    """Return the effects in a final state that only these receipts enqueued."""
+    """Return the ids of the finished effects (outgoing calls) that only these events caused."""
     if not receipt_ids:
         return []
     causes = [str(receipt_id) for receipt_id in receipt_ids]
@@ -521,7 +539,7 @@ def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetentionPeriods:
-    """All retention periods of an application."""
+    """How long records must be kept to detect duplicates, by event source and by external API."""
 
     receipts: Mapping[str, RetentionPeriod] = field(default_factory=dict)
     """By namespace."""
@@ -530,10 +548,9 @@ class RetentionPeriods:
 
 
 def periods_of(registry: Registry, installation: InstallationDelays) -> RetentionPeriods:
-    """Compute the retention periods of the registered sources and recipients.
+    """Compute how long to keep the records of each source's events and each external API's calls.
 
-    Any source is assumed to cause effects at any recipient, because that is known only when
-    handlers run.
+    Any source is assumed to cause calls to any API, because that is known only when handlers run.
     """
     sources = {
         name: spans_of(source_config) for name, source_config in sources_of(registry).items()
@@ -557,9 +574,10 @@ def spans_of(source_config: SourceConfig) -> SourceDelays:
 
 
 def memory_of(contract: Contract) -> RecipientDelays:
-    """Return how long a recipient retries and retains keys.
+    """Return the durations that determine how long records of calls to an API must be kept.
 
-    Without idempotency keys, the key retention is zero.
+    They are how long calls to it are retried, how long it remembers idempotency keys (zero if it
+    has none), and how long it remembers that a request was cancelled or superseded.
     """
     controls = [
         control.retention_s

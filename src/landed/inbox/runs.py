@@ -34,7 +34,10 @@ _MILLITOKEN_US: Final = 1000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ceilings:
-    """The limits at which a replay pauses. ``None`` means no limit."""
+    """The maximum numbers of items that a replay may process or create before it pauses.
+
+    ``None`` means no limit.
+    """
 
     events: int | None = None
     receipts: int | None = None
@@ -44,7 +47,10 @@ class Ceilings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunPlan:
-    """The plan of a replay. An operator approves its digest, so any change needs a new approval."""
+    """The description of a replay: which past events to process, how fast, and within which limits.
+
+    An operator approves a hash of the plan, so any change needs a new approval.
+    """
 
     kind: str
     """``backfill`` for deliveries from a file, ``reprocess`` for quarantined events, or ``rerun``
@@ -107,13 +113,13 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
 
 
 def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) -> None:
-    """Approve a draft, if its plan has this digest.
+    """Approve a draft replay, if its plan still has the reviewed hash, ``plan_digest``.
 
     See rule H29 in docs/rules.
 
     Raises:
-        ApprovalMissingError: The digest differs, or the requester may not approve a sensitive
-            replay.
+        ApprovalMissingError: The hash differs, or the replay is marked as sensitive and the
+            approver is its requester.
         ActionRejectedError: The replay is not a draft.
     """
     run = load(db.conn, replay_id)
@@ -159,7 +165,10 @@ def is_for_workers(namespaces: Sequence[str]) -> ColumnElement[bool]:
 
 
 def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapping]:
-    """Return the approved and running replays that need no file, oldest first."""
+    """Return the approved and running replays that a worker can execute, oldest first.
+
+    Backfills are left out, because they read from a file that workers do not have.
+    """
     found = select(replays).where(is_for_workers(namespaces))
     return conn.execute(found.order_by(replays.c.created_at)).mappings().all()
 
@@ -216,7 +225,7 @@ def load(conn: Connection, replay_id: UUID) -> RowMapping:
 
 
 def selection_of(run: RowMapping) -> Mapping[str, Json]:
-    """Return the event selection from a replay's plan."""
+    """Return the criteria, stored in a replay's plan, that select the events to process."""
     selection: Mapping[str, Json] = json.loads(run["plan"])["selection"]
     return selection
 
@@ -329,7 +338,7 @@ def count_items(
 
 
 def tally_of(taken: Sequence[ReceiptResult]) -> dict[str, int]:
-    """Count results by the names of a replay's counters."""
+    """Return how many events were accepted, duplicates, ignored, quarantined or conflicts."""
     tally = dict.fromkeys(("accepted", "duplicates", "ignored", "quarantined", "conflicts"), 0)
     for item in taken:
         if isinstance(item, DuplicateReceipt):

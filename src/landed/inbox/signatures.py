@@ -106,7 +106,7 @@ Authentication = StandardScheme | HmacScheme
 
 
 class Sender(Protocol):
-    """An object that verifies deliveries, such as those in ``landed.providers``."""
+    """The interface for checking a webhook's signature, implemented by ``landed.providers``."""
 
     def verify(
         self,
@@ -116,7 +116,10 @@ class Sender(Protocol):
         *,
         is_stale_approved: bool = False,
     ) -> Verified | RejectedDelivery:
-        """Verify a delivery's signature. Return the authenticated properties or a rejection."""
+        """Check a webhook's signature.
+
+        Return the details of the match, such as the key's id, or a rejection.
+        """
 
 
 def verify(
@@ -294,7 +297,10 @@ def _matching(
 def _matching_public(
     pairs: Sequence[tuple[SigningKey, bytes, bytes]], signed: bytes, check: Ed25519Check
 ) -> SigningKey | None:
-    """Return the key that verifies one of the signatures, within ``PUBLIC_CHECKS_MAX``."""
+    """Return the public key that verifies one of the signatures, or ``None``.
+
+    At most ``PUBLIC_CHECKS_MAX`` pairs of key and signature are tried.
+    """
     for key, public, value in pairs[:PUBLIC_CHECKS_MAX]:
         if check(public, value, signed):
             return key

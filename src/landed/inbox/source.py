@@ -301,7 +301,10 @@ class Source:
     def respond_sync(
         self, method: str, headers: RequestHeaders, query: str, read: Callable[[int], bytes]
     ) -> WebhookResponse:
-        """Serve the source's endpoint without an event loop. ``read(n)`` returns up to n bytes of the body."""
+        """Handle a request to this source's webhook endpoint synchronously. Return the response.
+
+        ``read(n)`` must return up to ``n`` bytes of the request body.
+        """
         try:
             app = self._intake.app_sync()
         except StorageError as e:
@@ -493,7 +496,11 @@ def _order_function(
 
 
 def value_at(document: Any, path: str) -> object:
-    """Return a field's value. A missing field is an error, because a misspelled name would disable the ordering."""
+    """Return the value at a dotted path such as ``customer.id``, or ``None`` if it is null.
+
+    Raises ``Invalid`` if the value is an object or a list, or if the field is missing. A misspelled
+    ``order_by`` field would otherwise silently disable ordering.
+    """
     for name in path.split("."):
         if document is None:
             return None
@@ -557,7 +564,10 @@ class Intake:
         return await asyncio.to_thread(self.app_sync)
 
     def app_sync(self) -> WebhookApp:
-        """Call ``app`` without an event loop."""
+        """Return the ASGI application that receives webhooks, starting Landed if necessary.
+
+        This call blocks.
+        """
         if self._app is not None:
             return self._app
         self.runtime.load_secrets(os.environ, is_sending=False)
@@ -565,7 +575,10 @@ class Intake:
         return self.open()
 
     def open(self, *, is_grouping: bool = True) -> WebhookApp:
-        """Create the ASGI application, unless it exists. The runtime must be prepared."""
+        """Return the ASGI application that receives webhooks, creating it on the first call.
+
+        ``runtime.prepare()`` must have been called.
+        """
         runtime = self.runtime
         with self._lock:
             if self._app is None:
@@ -581,7 +594,10 @@ class Intake:
             return self._app
 
     def discard(self) -> None:
-        """Drop the receiver of a synchronous application, because its database has changed."""
+        """Drop the cached webhook application, so that the next request creates a new one.
+
+        This is used when a synchronous application switches to another database.
+        """
         self._app = None
 
     async def close(self) -> None:

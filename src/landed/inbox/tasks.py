@@ -25,7 +25,7 @@ from landed.worker.transactions import Cause
 
 
 class StoredEvent(Struct, frozen=True):
-    """The receipt columns and the payload from which a ``ReceivedEvent`` is built."""
+    """A received event as read from the database: its metadata, raw body and headers."""
 
     receipt_id: UUID
     namespace: str
@@ -43,7 +43,7 @@ class StoredEvent(Struct, frozen=True):
 
 
 def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, StoredEvent]:
-    """Load receipts with their payloads in one statement, and return them by receipt id."""
+    """Load stored events with their payloads in one query, and return them by row id."""
     if not receipt_ids:
         return {}
     rows: Sequence[Any] = _STORED.execute(conn, ids=list(set(receipt_ids))).all()
@@ -101,7 +101,11 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
 def load_events(
     db: AppConnection, registry: Registry, rows: Sequence[tasks.OutboxRow]
 ) -> CallBuilder:
-    """Read the events of claimed handler tasks. This is the worker's loader for them."""
+    """Load the events for a batch of handler tasks that a worker has claimed.
+
+    Returns a function that takes one task and its handler, and builds the call with the event as
+    its argument.
+    """
     events = stored_rows(db.conn, [row.cause_id for row in rows if row.cause_id is not None])
 
     def build(row: tasks.OutboxRow, handler: Handler) -> Call:

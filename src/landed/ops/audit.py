@@ -33,7 +33,10 @@ Details = Mapping[str, object]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Action:
-    """The actor and reason of an operator action. ``action_id`` is its idempotency key."""
+    """Who performs an operator action and why, as recorded in the audit log.
+
+    ``action_id`` is an idempotency key: repeating an action with the same id changes nothing.
+    """
 
     action_id: UUID
     actor: str
@@ -41,9 +44,9 @@ class Action:
 
 
 class ActionResult(NamedTuple):
-    """The state before and after an action.
+    """The affected record's state before and after an operator action, as in the audit log.
 
-    ``is_repeat`` is set if it had already been performed.
+    ``is_repeat`` is true if the action had already been performed and was not run again.
     """
 
     before: Details
@@ -164,9 +167,9 @@ def release_previewed(
     digest: bytes,
     routes: Routes,
 ) -> ActionResult:
-    """Release exactly the quarantined events that the operator previewed, or none of them.
+    """Release the quarantined events that an operator has reviewed, either all or none.
 
-    See rule H43 in docs/rules.
+    ``digest`` is the hash of the event ids that the operator saw. See rule H43 in docs/rules.
 
     Raises:
         ActionRejectedError: The set has changed since the preview, or an event is still not
@@ -234,7 +237,10 @@ def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResu
 
 
 def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
-    """Rebuild the queue from the outbox and the effects, audited as ``queue.rebuild``."""
+    """Recreate the work queue from the unfinished tasks and effects (outgoing calls).
+
+    The action is recorded in the audit log as ``queue.rebuild``.
+    """
 
     def work() -> tuple[Details, Details]:
         rebuilt = invariants.rebuild_schedule(db)
@@ -262,9 +268,10 @@ KINDS: Final = tuple(_CONTENTS)
 
 
 def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
-    """Return a receipt's payload, or an effect's arguments and result, and audit the access.
+    """Return decrypted payloads for an operator to view, and record the access in the audit log.
 
-    Erased payloads are omitted.
+    ``kind`` is ``receipt`` for a received event's body, or ``effect`` for an outgoing call's
+    arguments and result. Erased payloads are omitted.
 
     Raises:
         PayloadUnreadableError: An encryption key is missing.
@@ -288,7 +295,11 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
 
 
 def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, str]) -> None:
-    """Record in the audit log that an operator viewed these timelines, if payloads are encrypted."""
+    """Record in the audit log that an operator viewed the history of these items.
+
+    The error messages in a history may quote a payload. Nothing is recorded unless payload
+    encryption is configured.
+    """
     if get_encryption_keys().newest is None:
         return
     for id, kind in timelines.items():

@@ -43,11 +43,12 @@ _BACKFILL_COUNTS = ("accepted", "duplicates", "ignored", "quarantined", "conflic
 
 
 class Preview(NamedTuple):
-    """The result of a dry run.
+    """What a replay or backfill would do, as found by running it and rolling it back.
 
     Attributes:
-        counts: ``events`` for a replay. For a backfill, the number of deliveries with each disposition.
-        effects: The effects that would be created, such as ``refund/77``.
+        counts: ``events`` for a replay. For a backfill, how many events would be accepted,
+            duplicates, rejected and so on.
+        effects: The outgoing calls that would be enqueued, such as ``refund/77``.
         failures: The exceptions that handlers raised, each with its event id and handler name.
     """
 
@@ -63,7 +64,7 @@ class Preview(NamedTuple):
 async def preview(
     run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile | HandledEvents
 ) -> Preview:
-    """Run the plan's handlers, roll back their changes, and return what a real run would do."""
+    """Run a planned replay with all changes rolled back, and return what a real run would do."""
     run = _DryRun(run_context, plan)
     if isinstance(source, HandledEvents):
         await run.replay(source)
@@ -107,7 +108,10 @@ class _DryRun:
                     await self._run_and_roll_back(partial(self._receive, delivery))
 
     async def _run_and_roll_back(self, work: Callable[[AppConnection, _CallHandler], None]) -> None:
-        """Run ``work`` on the kind of connection that the application's handlers need."""
+        """Run ``work`` in a transaction that is always rolled back.
+
+        The transaction uses an async session if the application has an async handler.
+        """
         context = self._context
         for handler in context.registry.handlers.values():
             if isinstance(handler.function, AsyncHandler):
@@ -199,7 +203,7 @@ def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
 
 
 async def preview_event(run_context: RunContext, receipt_id: UUID) -> Preview:
-    """Return the result of a dry run of one event.
+    """Run a stored event's handlers with all changes rolled back, and return what they would do.
 
     Raises:
         ActionRejectedError: The event does not exist, was not handled, or its payload was erased.

@@ -26,7 +26,7 @@ HELD: Final = "held"
 
 
 class EffectToChange(NamedTuple):
-    """The effect that an operator action applies to."""
+    """The id of the effect (outgoing call) that an operator acts on, and its API's settings."""
 
     effect_id: UUID
     contract: Contract
@@ -36,7 +36,10 @@ class EffectToChange(NamedTuple):
 
 
 def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Prevent new attempts of an effect until it is released. Responses and lookups continue."""
+    """Put an effect (outgoing call) on hold, so that it is not sent until it is released.
+
+    Responses to earlier attempts are still recorded, and status lookups continue.
+    """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.state in TERMINAL:
@@ -91,7 +94,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Enqueue a rejected effect again under a new idempotency key."""
+    """Enqueue a new copy of an effect that the provider rejected, with a new idempotency key."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         cause = Cause(kind="operator", id=str(action.action_id))
@@ -104,7 +107,10 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 
 
 def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """End an effect whose outcome is unknown, without claiming that it failed."""
+    """Stop trying to find out whether an effect (outgoing call) was executed.
+
+    The effect is not sent again and its incident is closed, but it is not recorded as failed.
+    """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Trigger.GIVEN_UP, situation_of(effect.history, target.contract))
@@ -125,10 +131,11 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Cancel an effect that cannot have been executed, or else request its cancellation.
+    """Cancel an effect (outgoing call) now if it was not executed, or else as soon as that is sure.
 
-    If the outcome is unknown, the reconciler sends a tombstone next. If an attempt is in progress,
-    the effect is cancelled once that attempt proves not to have been executed.
+    If its outcome is unknown, a worker asks the provider to block its idempotency key (a
+    tombstone). If an attempt is in progress, the effect is cancelled once that attempt proves not
+    to have been executed.
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
@@ -167,7 +174,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 
 
 def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Schedule a lookup of an effect's outcome now."""
+    """Schedule an immediate check with the provider of whether an effect was executed."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         can_look_up = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
@@ -193,9 +200,10 @@ def resolve_manually(
     result: bytes | None = None,
     approved_by: str | None = None,
 ) -> ActionResult:
-    """Record an operator's decision about an unknown outcome.
+    """Record an operator's finding on whether an effect with an unknown outcome was executed.
 
-    Marking an effect as not executed parks it. Sending it again is a separate action.
+    An effect that is marked as not executed is not retried automatically. Sending it again is a
+    separate action.
 
     Args:
         has_acted: Whether the effect was executed.
@@ -263,7 +271,10 @@ def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[st
 
 
 def _flag(conn: Connection, effect: EffectView, **values: object) -> None:
-    """Update columns other than the state, unless the effect has changed since it was read."""
+    """Update columns of an effect's row without changing its state.
+
+    Raises ``ActionRejectedError`` if the effect has changed since it was read.
+    """
     _move(conn, effect, effect.state, values)
 
 
@@ -276,7 +287,10 @@ def _close(db: AppConnection, action: Action, effect: EffectView) -> None:
 
 
 def _open_incident(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
-    """Open an incident, without an alert, for an action that needs a follow-up decision."""
+    """Open an incident as a reminder that an operator must still decide about this effect.
+
+    No alert is sent, because the operator's own action caused it.
+    """
     incidents.open_incident(
         db,
         incidents.NewIncident(

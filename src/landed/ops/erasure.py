@@ -62,14 +62,15 @@ class Mentions:
 
     @property
     def ids(self) -> set[UUID]:
-        """The ids of all receipts, effects and messages."""
+        """The ids of all matching events, effects (outgoing calls), jobs and messages."""
         return self.receipts | self.effects | self.messages
 
 
 def find_mentions(conn: Connection, reference: str) -> Mentions:
-    """Return the rows that mention a reference, and the effects that they caused.
+    """Find the stored events, effects and jobs that contain a value, such as an email address.
 
-    This scans all stored payloads.
+    This scans all stored payloads. The result also has the effects (outgoing calls) that the
+    matches caused, and the events that caused matching effects.
 
     Args:
         conn: A connection in a read-only transaction.
@@ -109,10 +110,11 @@ def forget(
     *,
     with_names: bool = False,
 ) -> ActionResult:
-    """Erase the payloads of the finished rows in ``mentions``, audited as ``data.erase``.
+    """Erase the payloads that ``find_mentions`` found, except those of unfinished work.
 
-    ``with_names`` also erases readable identities. Duplicates are still detected by their digests.
-    The audit record contains the counts, but neither the reference nor the ids.
+    ``with_names`` also erases event ids and business keys. Their hashes remain, so duplicates are
+    still detected. The audit record, ``data.erase``, contains the counts, but neither the search
+    value nor the ids.
     """
 
     def work() -> tuple[Details, Details]:
@@ -172,7 +174,7 @@ def _search(
 
 
 def _needed(conn: Connection, mentions: Mentions) -> Iterator[UUID]:
-    """Yield the ids of the rows whose work is unfinished."""
+    """Yield the ids in ``mentions`` whose payloads cannot be erased, as their work is unfinished."""
     for row in _rows(conn, outbox.c.cause_id, mentions.receipts):
         if row.state not in ("done", "cancelled"):
             yield row.cause_id

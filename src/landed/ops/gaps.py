@@ -38,7 +38,7 @@ class ManifestGap:
 
     @property
     def verdict(self) -> str:
-        """A one-line summary."""
+        """A summary such as ``3 of 120 missing``, or ``gap not measured`` without a sender's list."""
         if self.expected is None:
             return NOT_MEASURED
         return f"{len(self.missing)} of {self.expected} missing"

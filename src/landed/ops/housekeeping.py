@@ -55,11 +55,11 @@ class Housekeeper(ConditionalLoop):
 
     @property
     def is_healthy(self) -> bool:
-        """Whether no alert has been waiting for more than ten minutes."""
+        """Whether no incident alert has been waiting to be sent for more than ten minutes."""
         return self.alert_age_s <= _ALERT_RED_S
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return whether a deadline has passed, or a replay is running that may have to be paused."""
+        """Return the SQL condition for waking this loop: an effect expired, or a replay is running."""
         is_replaying = exists().where(replays.c.state == "running")
         return exists().where(completion.is_expired(parts.at)) | is_replaying
 
@@ -102,7 +102,10 @@ class Housekeeper(ConditionalLoop):
         )
 
     async def _pause_runs(self) -> int:
-        """Pause all replays while any recipient's circuit breaker is open."""
+        """Pause all running replays if the circuit breaker of any external API is open.
+
+        Returns the number of replays that were paused.
+        """
         closed = [
             rate_limiter.recipient for rate_limiter in self._rate_limiters if rate_limiter.is_open
         ]
@@ -117,7 +120,10 @@ class Housekeeper(ConditionalLoop):
     # --- Unknown outcomes
 
     async def _check_unknown_outcomes(self) -> int:
-        """Check the next page of unknown outcomes, and open incidents for those that are too old."""
+        """Open incidents for effects (outgoing calls) whose outcome has been unknown for too long.
+
+        Each call checks one batch, and returns the number of effects that it reported.
+        """
         worker_context = self._worker_context
         ids = await worker_context.database.query(
             lambda db: completion.find_unresolved(db.conn, limit=BATCH, after=self._page)
@@ -153,7 +159,10 @@ class Housekeeper(ConditionalLoop):
     # --- Retention
 
     async def _erase(self) -> int:
-        """Erase one batch. If more remains, the next poll continues."""
+        """Erase one batch of data that has passed its retention period. Return the row count.
+
+        If more remains, the next poll continues.
+        """
         worker_context = self._worker_context
 
         def _work(db: AppConnection) -> tuple[int, int]:

@@ -55,7 +55,7 @@ class ActionOption(NamedTuple):
 
 
 class IncidentText(NamedTuple):
-    """The summary, description and actions of one kind of incident."""
+    """The text templates and resolution options that are shown for one kind of incident."""
 
     summary: str
     description: str
@@ -412,7 +412,11 @@ def moment(us: int | None) -> str | None:
 
 
 def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
-    """Return an incident's kind, summary, description and actions as JSON."""
+    """Fill in the text templates for a kind of incident with the values in ``words``.
+
+    Returns a dict with ``kind``, ``summary``, ``description`` and ``actions``. The plural wording
+    is used if ``count``, the number of affected items, is more than one.
+    """
     found = KINDS[kind]
     is_many = count > 1
     words = {"count": f"{count:,}", **words}
@@ -605,7 +609,10 @@ class Subjects:
         return SubjectInfo(kind, name, {"detail": reason or incident["description"]})
 
     def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
-        """Return the numbers and currencies that differ between two conflicting payloads."""
+        """Return two display rows with the numbers and currencies that differ between payloads.
+
+        They compare an event's stored payload with a different one that arrived under the same id.
+        """
         query = select(payloads.c.body).where(payloads.c.receipt_id == receipt_id)
         first = _leaves(if_readable(self._conn.execute(query).scalar()))
         conflicting = select(receipt_conflicts.c.body).where(
@@ -630,7 +637,10 @@ def _for_key(incident: IncidentRow) -> Mapping[str, Any]:
 
 
 def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
-    """Return the provider's event id for display, if the event is listed under a name like ``order/77``."""
+    """Return a display row with the provider's event id, such as ``[("Event", "evt_1")]``.
+
+    The list is empty unless the event is shown under another name, such as ``order/77``.
+    """
     return [("Event", row.event_id)] if row.subject and row.event_id else []
 
 
@@ -644,7 +654,11 @@ def _error(text: str | None, where: str | None = None) -> Mapping[str, str | Non
 
 
 def plain_values(payload: bytes | None, key: str | None = None) -> Sequence[tuple[str, str]]:
-    """Return a payload's top-level numbers and currency codes, except the member ``key``."""
+    """Return the (name, value) of each top-level number and currency code in a JSON payload.
+
+    These values are shown to operators without revealing the payload. The field named ``key`` is
+    left out.
+    """
     try:
         document = json.loads(payload or b"{}")
     except ValueError:
@@ -673,7 +687,7 @@ def _leaves(body: bytes | None) -> dict[str, object]:
 
 
 def _errors(conn: Connection, ids: Sequence[UUID]) -> Mapping[UUID, str]:
-    """Return the latest attempt error of each effect."""
+    """Return the latest error message of each effect (outgoing call), by effect id."""
     query = select(attempts.c.effect_id, attempts.c.error).where(
         attempts.c.effect_id.in_(ids), attempts.c.error.is_not(None)
     )

@@ -82,7 +82,7 @@ class DerivedIncident(NamedTuple):
 
 
 class ExternalIncidents(Protocol):
-    """A provider of incidents outside the database, such as those of device queues."""
+    """The interface to incidents that are stored elsewhere, such as in a device's offline queue."""
 
     def entries(self) -> Sequence[DerivedIncident]:
         """Return the open incidents."""
@@ -92,7 +92,11 @@ class ExternalIncidents(Protocol):
 
 
 def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
-    """Return all derived incidents, in no particular order."""
+    """Return the incidents that are computed from the current state instead of being stored.
+
+    They report replays that are not progressing, stopped queues, webhooks with invalid signatures
+    or oversized bodies, and missing workers.
+    """
     return [
         *_runs(conn, now_us),
         *_queues(conn),
@@ -181,7 +185,10 @@ def _oversized(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
 
 
 def _newest(conn: Connection, namespace: str) -> int:
-    """Return the time of a source's newest receipt. It queries each type, to use the index."""
+    """Return when a source's newest event was received, in microseconds, or 0 if it has none.
+
+    Each event type is queried separately, so that the index is used.
+    """
     newest, type = 0, ""
     while True:
         following = select(func.min(receipts.c.type)).where(
@@ -409,7 +416,7 @@ class IncidentList:
         }
 
     def _quiet(self) -> Json:
-        """Return the number of events in the last 24 hours, and the time of the newest one."""
+        """Return the activity summary: the event count of the last 24 hours, and the newest time."""
         # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         since = UUID(int=(self.now_us - _DAY_US) // 1000 << 80)
         today = select(receipts.c.receipt_id).where(receipts.c.receipt_id > since)
@@ -481,9 +488,10 @@ class IncidentList:
         return {about[UUID(row.subject_id)]: row.cause for row in self.db.conn.execute(query)}
 
     def one_or_resolved(self, id: str) -> Json | None:
-        """Return an open or resolved incident. A resolved one has the key ``ended``.
+        """Return an incident as JSON, even if an operator has already resolved it.
 
-        Return ``None`` if the incident is not open and no operator resolved it.
+        A resolved incident has the key ``ended``. Returns ``None`` if the incident is not open and
+        no operator resolved it.
         """
         found = self.one(id)
         if found is None:
@@ -495,7 +503,10 @@ class IncidentList:
         return found
 
     def find(self, text: str) -> list[Json]:
-        """Return the timeline and open incident of each event, effect or job that matches a search."""
+        """Search for events, effects and jobs by id or by a name such as ``order/77``.
+
+        Returns each match as JSON, with its history and its open incident, if any.
+        """
         found = load_timelines(self.db, subjects_named(self.db.conn, text))
         causes = self._causes(found)
         others = [
@@ -522,7 +533,10 @@ class IncidentList:
         ]
 
     def items(self, id: str, after: str = "") -> Json:
-        """Return a page of the items that an incident affects, or the timeline if there is only one."""
+        """Return a page of the events, effects or jobs that an incident affects, as JSON.
+
+        If it affects only one, the result has that item's history under ``timeline`` instead.
+        """
         position = Position.parse(after)
         query = select(incidents).where(IS_OPEN, incidents.c.cause == id)
         if position is not None:
@@ -554,7 +568,7 @@ class IncidentList:
         }
 
     def ended(self, *, limit: int = 5) -> list[Json]:
-        """Return the most recent resolutions."""
+        """Return the most recent operator decisions on incidents as JSON, newest first."""
         resolutions = select(audit_log).where(audit_log.c.action.startswith(VERB))
         newest = self.db.conn.execute(
             resolutions.order_by(audit_log.c.at.desc()).limit(limit)
@@ -650,7 +664,10 @@ class IncidentList:
         return names
 
     def _detailed(self, entry: Json) -> Json:
-        """Add to an incident the names of the affected items, or the timeline if there is only one."""
+        """Return an incident's JSON with the names of all affected items added.
+
+        If it affects only one item, that item's history is added instead.
+        """
         if entry["count"] > 1 and (names := self._all_subjects(entry["id"])):
             return {**entry, "details": [["Affected", ", ".join(names)]]}
         return {**entry, "timeline": self.items(entry["id"])["timeline"]}
@@ -662,7 +679,7 @@ class IncidentList:
         return {**formatted, "note": _FAILED_AGAIN} if is_back else formatted
 
     def decisions(self, ids: Sequence[str]) -> Mapping[str, Decision]:
-        """Return the latest decision about each incident."""
+        """Return the latest operator decision on each of these incidents, by incident id."""
         return {
             row["subject"].removeprefix(VERB): Decision.read(row)
             for row in reversed(self._newest(ids))

@@ -49,10 +49,10 @@ _QUEUES = {
 
 
 def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
-    """Rebuild the queue from the outbox and the effects, and return the counts.
+    """Recreate the work queue from the unfinished tasks and effects, and return the row counts.
 
-    This is idempotent and loses only delays and leases. Workers cannot claim tasks until it
-    commits.
+    This is idempotent. Only scheduled delays and workers' leases are lost. Workers cannot claim
+    tasks until it commits.
     """
     queue.stop_claims(db.conn)
     return queue.replace_all(db, [*outbox_work(db.conn), *effect_work(db.conn)])
@@ -61,7 +61,8 @@ def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
 def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
     """Return the queue rows that must exist for unfinished tasks and quarantined events.
 
-    A parked row with an order key is never due, and blocks the rows after it.
+    A quarantined event, or a task whose retries have stopped, gets a row only if it has an ordering
+    key. That row is never run, and makes later work with the same key wait.
     """
     rows = conn.execute(
         select(
@@ -343,7 +344,10 @@ def _of_operators(conn: Connection) -> Iterator[_Query]:
 
 
 def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
-    """Check that recent effects still match their fingerprints and derived idempotency keys."""
+    """Recompute the payload hashes and idempotency keys of recent effects.
+
+    Return any mismatches.
+    """
     before = effects.alias("before")
     rows = db.conn.execute(
         select(
@@ -390,7 +394,7 @@ def _fingerprint(db: AppConnection, payload: bytes) -> bytes:
 
 
 def _schedule_agrees(conn: Connection) -> list[BrokenInvariant]:
-    """Check that all pending work has a row in the queue."""
+    """Return a violation for each unfinished task or effect that is missing from the work queue."""
     held = {
         (row.kind, row.subject_id)
         for row in conn.execute(select(queue_rows.c.kind, queue_rows.c.subject_id))

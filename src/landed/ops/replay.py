@@ -76,7 +76,10 @@ class StoredDelivery:
     def admit(
         self, verifier: DeliveryVerifier, *, namespace: str, origin: str, is_stale_approved: bool
     ) -> AdmittedDelivery | UnadmittedDelivery:
-        """Verify the delivery's stored signature, as for a live request."""
+        """Parse this saved request and check its signature, as for a live webhook.
+
+        Returns its events, ready to be stored, or a rejection.
+        """
         delivery = self._delivery(origin, is_stale_approved)
         if delivery is None:
             reason = RejectedDelivery(
@@ -111,7 +114,7 @@ class StoredDelivery:
 
 
 class DeliveryFile:
-    """A JSON Lines file of deliveries. Only the line offsets are held in memory.
+    """A JSON Lines file of saved webhook requests to import. Only line offsets are held in memory.
 
     Raises:
         ConfigurationError: The file cannot be read.
@@ -146,7 +149,7 @@ class DeliveryFile:
 
 
 class ReceiptList:
-    """The quarantined receipts of a source, ordered by id."""
+    """The ids of a source's quarantined events, in a stable order for a replay to work through."""
 
     def __init__(self, engine: Engine, namespace: str, *, not_after: UUID) -> None:
         def _work(conn: Connection) -> list[UUID]:
@@ -164,11 +167,11 @@ class ReceiptList:
 
     @property
     def total(self) -> int:
-        """The number of receipts."""
+        """The number of events."""
         return len(self._ids)
 
     def read(self, start: int, count: int) -> Sequence[UUID]:
-        """Return up to ``count`` receipt ids from position ``start``."""
+        """Return the row ids of up to ``count`` events, starting at index ``start``."""
         return self._ids[start : start + count]
 
 
@@ -222,7 +225,7 @@ class HandledEvents:
         return len(self._ids)
 
     def read(self, start: int, count: int) -> Sequence[UUID]:
-        """Return up to ``count`` receipt ids from position ``start``."""
+        """Return the row ids of up to ``count`` events, starting at index ``start``."""
         return self._ids[start : start + count]
 
 
@@ -289,7 +292,7 @@ UNKNOWN_SAMPLE_MIN: Final = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunContext:
-    """The state that an application's backfills and replays share."""
+    """The database, handler registry and batch size with which replays and backfills run."""
 
     engine: Engine
     app_context: AppContext
@@ -298,12 +301,12 @@ class RunContext:
     batch: int = BATCH
 
     def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
-        """Run one transaction, and commit it."""
+        """Run ``work`` in a new transaction, commit it, and return the function's result."""
         context = self.app_context
         return transact(self.engine, lambda conn: work(context.on(conn)), is_durable=is_durable)
 
     def verifier(self) -> DeliveryVerifier:
-        """Return a verifier with the same rules as for live traffic."""
+        """Return a checker of webhook signatures and payloads, configured as for live requests."""
         return DeliveryVerifier(
             registry=self.registry,
             now_us=self.app_context.now_us,
@@ -367,7 +370,10 @@ async def run_replay(
 def step(
     run_context: RunContext, verifier: DeliveryVerifier, replay_id: UUID, source: RunSource
 ) -> RunProgress:
-    """Process one batch within the replay's rate limit, and return the progress."""
+    """Process the next batch of a replay's events, and return the replay's progress.
+
+    Nothing is processed while the rate limit is used up or live events are delayed.
+    """
     run = _load(run_context, replay_id)
     cursor = int(run["cursor"])
     left = source.total - cursor
@@ -428,7 +434,10 @@ def _prepare_items(
 def admit_item(
     verifier: DeliveryVerifier, item: StoredDelivery, run: RowMapping
 ) -> AdmittedDelivery | UnadmittedDelivery:
-    """Verify and classify one delivery like live traffic, with the replay as its origin."""
+    """Check the signature of a saved webhook request, and tag its events with the replay's id.
+
+    Returns the events, ready to be stored, or a rejection.
+    """
     return item.admit(
         verifier,
         namespace=run["namespace"],
@@ -440,7 +449,10 @@ def admit_item(
 def store_admitted(
     run_context: RunContext, db: AppConnection, admitted: AdmittedDelivery | UnadmittedDelivery
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
-    """Store one delivery's events like live traffic. Return the results and the rejections."""
+    """Store the events of one replayed webhook request, as for a live request.
+
+    Returns two lists: the results of the events that were processed, and the rejections.
+    """
     if isinstance(admitted, UnadmittedDelivery):
         return [], [admitted.rejected]
     (outcome,) = store_deliveries(db, [admitted], on_event=run_context.on_event)
@@ -477,7 +489,10 @@ def _release(
 
 
 def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int) -> None:
-    """Process a batch of a replay in one transaction, and pause the replay if necessary."""
+    """Process a batch of a replay's items and advance its position, in one transaction.
+
+    The replay is paused if the batch had conflicting payloads or too many quarantined events.
+    """
 
     def _work(db: AppConnection) -> None:
         taken: list[ReceiptResult] = []
@@ -505,9 +520,10 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """Process items one by one, so that the replay pauses exactly at its limit.
+    """Process a replay's items one per transaction, and pause it at the first that exceeds a limit.
 
-    See rule H31 in docs/rules.
+    This is used after a whole batch exceeded one of the plan's maximum counts. See rule H31 in
+    docs/rules.
     """
     for number, take in enumerate(items):
         try:
@@ -604,7 +620,7 @@ class ReplayAgent(ConditionalLoop):
         self._started: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return whether there is a replay for a worker to run."""
+        """Return the SQL condition that a replay exists which a worker can run."""
         del parts
         return exists().where(runs.is_for_workers(list(sources_of(self._run_context.registry))))
 

@@ -80,7 +80,7 @@ class ResolutionRequest:
 
 
 class ReasonMissingError(ActionRejectedError):
-    """The decision lacks a reason, or does not meet the approval rule."""
+    """An incident resolution lacks a required reason, or its approver is missing or invalid."""
 
 
 def decide(
@@ -153,7 +153,10 @@ def decide(
 
 
 def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | None:
-    """Return the decision that an actor made under a key, and the incident as it was afterwards."""
+    """Look up the incident resolution that an operator submitted with this idempotency key.
+
+    Returns the action, such as ``retry``, and the incident's JSON after it, or ``None``.
+    """
     query = select(audit_log.c.action, audit_log.c.after)
     row = conn.execute(query.where(audit_log.c.action_id == _action_id(actor, key))).first()
     return None if row is None else (row.action.removeprefix(VERB), json.loads(row.after)["entry"])
@@ -184,7 +187,10 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
 def _of_subject(
     conn: Connection, rows: Sequence[RowMapping], subject: str | None
 ) -> Sequence[RowMapping]:
-    """Return the incident rows about one item or its handlers, or all rows if no item is given."""
+    """Filter an incident's rows to those about one named item, such as ``order/77``.
+
+    Rows about that item's handler tasks are included. Returns all rows if ``subject`` is ``None``.
+    """
     if subject is None:
         return rows
     ids = list(subjects_named(conn, subject))
@@ -208,9 +214,10 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
 
 
 def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
-    """Return the incident rows that a resolution applies to.
+    """Select the rows of an incident, one per affected item, that an operator's action applies to.
 
-    Rows that the operator has not seen are never discarded or given an outcome.
+    ``retry-first`` selects only the oldest. Actions that discard items or set their outcome skip
+    the rows that were added after the operator viewed the incident.
     """
     still = [row for row in rows if row["state"] == "open"]
     if request.action == "retry-first":
@@ -235,7 +242,11 @@ def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionR
 def _afterwards(
     incident_list: IncidentList, id: str, before: Json, request: ResolutionRequest
 ) -> Json:
-    """Return the incident's state after a resolution whose audit record is not written yet."""
+    """Return the incident's JSON as it should be displayed right after an operator's action.
+
+    The action's audit record does not exist yet, so the resolution and progress are filled in from
+    ``request``.
+    """
     now = None if request.action == "acknowledge" else incident_list.one(id)
     if now is None:
         info = {
@@ -264,7 +275,7 @@ class _Resolver:
         self._action = action
 
     def apply(self, id: str, rows: Sequence[RowMapping], do: str) -> None:
-        """Apply the resolution to all given rows."""
+        """Apply the action ``do``, such as ``retry``, to each given row of an incident."""
         if do == "acknowledge":
             self._close([row["subject_id"] for row in rows])
         elif id.startswith("replay."):

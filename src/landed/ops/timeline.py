@@ -63,7 +63,7 @@ def subjects_named(
 
 
 def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UUID]:
-    """Return the ids of the rows that have this id or this idempotency key."""
+    """Return the ids of the events, effects and tasks that have this UUID as id or idempotency key."""
     found: list[UUID] = []
     for table, column in _IDS:
         found += _where(conn, table, column, id, limit)
@@ -71,7 +71,10 @@ def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UU
 
 
 def subjects_of(conn: Connection, cause: str) -> list[UUID]:
-    """Return a list with the id of the only item that an incident affects, or else an empty list."""
+    """Return ``[id]`` if an open incident affects exactly one event, effect or job, or else ``[]``.
+
+    ``cause`` is the incident's id.
+    """
     query = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.cause == cause).distinct()
     found = [id for text in conn.execute(query.limit(2)).scalars() if (id := _uuid(text))]
     return found if len(found) == 1 else []
@@ -159,7 +162,10 @@ class Timeline:
 
 
 def explain(db: AppConnection, id: UUID) -> Timeline | None:
-    """Return the timeline for an id or idempotency key, or ``None`` if there is none."""
+    """Return the state and history of the event, effect or job with this id, or ``None``.
+
+    An effect's idempotency key is accepted too.
+    """
     found = ids_of(db.conn, id)
     return next(iter(load_timelines(db, found).values()), None)
 
@@ -378,7 +384,10 @@ _METHOD_TEXT: Final = {
 
 
 def _handling(row: RowMapping) -> list[TimelineEntry]:
-    """Return the timeline entries for one handler's task."""
+    """Return a history entry that shows whether a handler succeeded, failed or was discarded.
+
+    The list is empty if the handler has not run yet.
+    """
     function = releases.function_name(row["destination"])
     match row["state"]:
         case "done":

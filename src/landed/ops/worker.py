@@ -46,7 +46,9 @@ def create_worker(
     concurrency: int | None = None,
     grace_s: float = GRACE_S,
 ) -> Worker:
-    """Return a worker for a prepared runtime. The lifespan, ``landed worker`` and the harness all use this.
+    """Build a worker that runs the application's handlers, jobs and other background work.
+
+    ``runtime.prepare()`` must have been called.
 
     Raises:
         ConfigurationError: A queue does not exist, or a retention period is too short.
@@ -78,12 +80,13 @@ def create_worker(
 def create_loops(
     worker_context: WorkerContext, *, queues: Iterable[str] | None = None, slots: int | None = None
 ) -> list[Loop]:
-    """Return the loops of an application's queues.
+    """Build a worker's polling loops, one for each kind of background work.
 
     Args:
         worker_context: The state that the loops share.
         queues: Queue names, or kinds such as ``effect``. ``None`` selects all.
-        slots: The slots that handlers and jobs share, and an upper bound on the attempts per recipient.
+        slots: How many handlers and jobs may run at once. It also limits the concurrent calls
+            to each external API.
 
     Raises:
         ConfigurationError: A queue does not exist, or a retention period is too short.
@@ -137,7 +140,7 @@ def create_loops(
 
 
 def select_loops(loops: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
-    """Return the loops of the named queues.
+    """Filter a worker's polling loops to those that serve the named queues.
 
     Raises:
         ConfigurationError: A queue does not exist.

@@ -42,7 +42,7 @@ _ADAPTERS: Final = {
 
 
 def create_reader(label: str, options: Mapping[str, Any] | None, url: str) -> Reader:
-    """Return the reader for a URL. It connects when it is read.
+    """Return a consumer for the Kafka, RabbitMQ or NATS URL. It connects on its first read.
 
     Raises:
         ConfigurationError: The URL or an option is invalid, or the client is not installed.
@@ -55,7 +55,11 @@ def create_reader(label: str, options: Mapping[str, Any] | None, url: str) -> Re
 def create_sink(
     label: str, options: Mapping[str, Any] | None, url: str, timeout_s: float
 ) -> AsyncSink:
-    """Return the sink for a URL. It connects at the first message. Raises as ``create_reader`` does."""
+    """Return a publisher for the Kafka, RabbitMQ or NATS URL. It connects on its first message.
+
+    Raises:
+        ConfigurationError: The URL or an option is invalid, or the client is not installed.
+    """
     address = Address.parse(label, url, options)
     sink: AsyncSink = _import_adapter(address).create_sink(address, timeout_s)
     return sink
@@ -114,18 +118,22 @@ class Address:
         )
 
     def error(self, problem: str) -> ConfigurationError:
-        """Return an error that names the inbox or outbox."""
+        """Return a ``ConfigurationError`` whose message starts with the inbox's or outbox's name."""
         return ConfigurationError(f"{self.label}: {problem}")
 
     def check_query(self, *allowed: str) -> None:
-        """Raise ``ConfigurationError`` if the URL has any other parameter."""
+        """Raise ``ConfigurationError`` if the URL has a query parameter that is not allowed."""
         for name in self.query.keys() - set(allowed):
             raise self.error(
                 f"The URL parameter {name!r} is not supported here. Use {', '.join(allowed)}, or options=."
             )
 
     def check_options(self, client: Callable[..., object], reserved: Collection[str]) -> None:
-        """Raise ``ConfigurationError`` for an option that the client lacks, or that Landed must control."""
+        """Check that each name in ``options=`` is a parameter of the broker's client.
+
+        Raises ``ConfigurationError`` for an unknown name, or for one in ``reserved``, which Landed
+        must set itself.
+        """
         for name in self.options:
             if name in reserved:
                 raise self.error(f"Landed controls {name!r}. Remove it from options=.")
@@ -133,7 +141,11 @@ class Address:
                 raise self.error(f"{name!r} is not an option of {client.__qualname__}.")
 
     def tls_context(self, option: str) -> ssl.SSLContext | None:
-        """Return the context from the client's option or from ``?cafile=``, or ``None`` without TLS."""
+        """Return the ``SSLContext`` for the connection, or ``None`` if the URL does not use TLS.
+
+        It is the value of the client option named ``option``, or else a default context that uses
+        the URL's ``cafile`` parameter.
+        """
         given: ssl.SSLContext | None = self.options.get(option)
         cafile = self.query.get("cafile")
         if not self.scheme.endswith(("+tls", "amqps")):
@@ -171,9 +183,11 @@ async def close_quietly(closing: Awaitable[object]) -> None:
 
 
 class BrokerSink(ABC, Generic[C]):
-    """A sink that connects at the first message, and again after any failure.
+    """The base class for publishing outbox messages to a broker.
 
-    A failure counts as an outage of the broker, unless ``_publish`` attributes it to the message.
+    It connects at the first message, and reconnects after a failure. An exception counts as an
+    outage of the broker. To report a problem with one message, ``_publish`` returns a failure
+    result instead.
     """
 
     def __init__(self, timeout_s: float) -> None:
@@ -218,7 +232,7 @@ class BrokerSink(ABC, Generic[C]):
             return Unavailable(format_error(e))
 
     async def close(self) -> None:
-        """Disconnect. The sink can be used again, also on another event loop."""
+        """Disconnect from the broker. The next ``send`` reconnects, even on another event loop."""
         self._lock = asyncio.Lock()
         await self._drop(self._client)
 

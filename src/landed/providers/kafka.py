@@ -160,7 +160,10 @@ def _client_options(address: Address) -> dict[str, Any]:
 
 
 async def _abort(client: Any, *parts: Any) -> None:
-    """End the background tasks and connections that an interrupted ``stop`` leaves behind."""
+    """Cancel a Kafka client's leftover background tasks, and close its connections.
+
+    aiokafka leaves them running if its ``stop()`` is interrupted.
+    """
     for part in filter(None, parts):
         for value in vars(part).values():
             for task in value if isinstance(value, set) else [value]:

@@ -116,7 +116,10 @@ class NatsReader:
         return state
 
     def _checked(self, state: api.ConsumerInfo) -> api.ConsumerInfo:
-        """Return the consumer's state. Raise if it would skip this inbox's messages, or deliver others."""
+        """Check that the JetStream consumer filters by this subject and uses acknowledgements.
+
+        Returns ``state`` unchanged, or raises ``LookupError``.
+        """
         config = state.config
         if config.filter_subject != self._subject or config.ack_policy == api.AckPolicy.NONE:
             raise LookupError(
@@ -128,7 +131,11 @@ class NatsReader:
     async def _read_unacknowledged(
         self, js: JetStreamContext, state: api.ConsumerInfo
     ) -> AsyncGenerator[Batch, None]:
-        """Yield the messages that were delivered and not acknowledged. Their redeliveries are duplicates."""
+        """Fetch from the stream the messages that were delivered earlier but never acknowledged.
+
+        This yields them before newer ones, to preserve order. When JetStream redelivers them later,
+        they are detected as duplicates.
+        """
         if not state.num_ack_pending or state.delivered is None or state.ack_floor is None:
             return
         stream, after, last = (
@@ -196,7 +203,10 @@ create_reader, create_sink = NatsReader, NatsSink
 
 
 class _TlsClient(Client):
-    """Refuses to log in without TLS. nats-py starts TLS only if the server requires it."""
+    """A NATS client that raises an error instead of sending credentials without TLS.
+
+    nats-py by itself starts TLS only if the server requires it.
+    """
 
     def _connect_command(self) -> bytes:
         if not (self._server_info.get("tls_required") or self.options["tls_handshake_first"]):
@@ -241,7 +251,11 @@ def _connector(address: Address) -> Callable[[], Awaitable[Client]]:
 
 
 def _parse_headers(block: bytes) -> dict[str, str]:
-    """Parse headers as a subscription does. ``get_msg`` treats non-ASCII values differently."""
+    """Parse a raw NATS header block into a dict, replacing bytes that are not valid UTF-8.
+
+    This matches the headers of messages from a subscription. The client's ``get_msg`` decodes
+    non-ASCII values differently.
+    """
     lines = (line.partition(b":") for line in block.split(b"\r\n")[1:])
     return {
         to_text(name.strip()): value.strip().decode(errors="replace")

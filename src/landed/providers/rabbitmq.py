@@ -85,9 +85,10 @@ class RabbitMqReader:
             await close_quietly(connection.close())
 
     async def _measure_lag(self, channel: Channel, *, consumers: int) -> int | None:
-        """Return the number of ready messages. Raise if the queue has more consumers than expected.
+        """Return the number of messages waiting in the queue.
 
-        A reader that lost its lease may still hold older messages, so the lease alone does not ensure order.
+        Raises ``ConnectionError`` if the queue has more than ``consumers`` consumers. Another
+        consumer may hold older messages, which would then be handled out of order.
         """
         state = await channel.queue_declare(self._queue, passive=True, timeout=REQUEST_S)
         if (state.consumer_count or 0) > consumers:
@@ -161,7 +162,11 @@ create_reader, create_sink = RabbitMqReader, RabbitMqSink
 
 
 def _connector(address: Address) -> Callable[[], Awaitable[AbstractConnection]]:
-    """Return a function that connects. It is not ``connect_robust``, because delivery tags end with a channel."""
+    """Validate the URL and options, and return a function that opens a RabbitMQ connection.
+
+    The connection does not reconnect automatically, because messages from a closed channel can no
+    longer be acknowledged.
+    """
     address.check_options(aio_pika.connect, _RESERVED)
     if len(address.hosts) > 1:
         raise address.error(

@@ -34,9 +34,10 @@ class Stripe(Provider):
     def api(
         key: str | None = None, *, rate_limit: float | None = None, concurrency: int | None = None
     ) -> Api:
-        """Return Stripe's API for ``@landed.effect``. The key defaults to ``STRIPE_API_KEY``.
+        """Return the Stripe API definition to pass to ``@landed.effect`` for calls to Stripe.
 
-        ``rate_limit`` and ``concurrency`` are those of :class:`Api`.
+        ``key`` defaults to the ``STRIPE_API_KEY`` environment variable. See :class:`Api` for
+        ``rate_limit`` and ``concurrency``.
         """
         return StripeApi(key, rate_limit=rate_limit, concurrency=concurrency)
 

@@ -126,7 +126,10 @@ class CloudEvents(StandardWebhooks):
             return (unparseable(body, e),)
 
     def _structured(self, headers: Headers, body: bytes) -> bytes:
-        """Convert binary mode to structured mode, so that handlers see one shape."""
+        """Convert a CloudEvent with its attributes in ``ce-*`` headers to one JSON document.
+
+        Handlers then receive the same format whichever way the event was sent.
+        """
         if not self._accepts_binary:
             raise ValueError(
                 "The CloudEvent is in binary mode, where the signature does not cover its "
@@ -175,15 +178,19 @@ class CloudEvents(StandardWebhooks):
 
 
 class Webhook(Provider):
-    """Any other sender, defined by two functions of the headers (by lower-case name) and the raw body.
+    """A webhook provider for a sender without built-in support, defined by two functions.
+
+    Both functions receive the request's headers, by lower-case name, and its raw body.
 
     Args:
         name: The source's name. It must not change after deployment.
-        verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with status 401.
-        read: Returns the event's id and type, both taken from data that ``verify`` covers. For a batch it returns
-            a list of ``ProviderEvent``, each with its own ``data``. If it raises, the delivery is quarantined.
-        headers: Names of the request headers to store and to pass to handlers. Include those that ``read`` uses,
-            so that a quarantined delivery can be parsed again.
+        verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with
+            status 401.
+        read: Returns the event's id and type, both taken from data that ``verify`` covers. For a
+            batch it returns a list of ``ProviderEvent``, each with its own ``data``. If it raises,
+            the delivery is quarantined.
+        headers: Names of the request headers to store and to pass to handlers. Include those that
+            ``read`` uses, so that a quarantined delivery can be parsed again.
     """
 
     def __init__(
@@ -239,7 +246,10 @@ class Webhook(Provider):
 
 
 def _standard(headers: Headers) -> Headers:
-    """Rename Svix's three headers to the standard names. The two sets are never mixed."""
+    """Return the ``svix-*`` signature headers under their standard ``webhook-*`` names.
+
+    Without a ``svix-id`` header, the headers are returned unchanged.
+    """
     if "svix-id" not in headers:
         return headers
     return {f"webhook-{name}": headers.get(f"svix-{name}", ()) for name in _SIGNED}
