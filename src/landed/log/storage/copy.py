@@ -68,7 +68,10 @@ class CopiedHead(NamedTuple):
 
 
 class CopiedSequence(NamedTuple):
-    """The highest sequence number that one client has used on one aggregate. It is never 0."""
+    """The highest sequence number that one client has used on one aggregate. It is never 0.
+
+    Clients number their events so that the log can detect duplicates, so a copy must preserve this.
+    """
 
     number: int
     client: bytes
@@ -97,13 +100,19 @@ class ReadableLog(Protocol):
         """The log's name for use in messages. Contains no credentials."""
 
     def entries(self, after: int) -> Iterator[CopiedEntry]:
-        """Yield all trims, deletes and readable batches after a position."""
+        """Yield the log's appends, trims and deletes after position ``after``, in order.
+
+        Appends whose events have since been trimmed or deleted are skipped.
+        """
 
     def heads(self) -> Iterator[CopiedHead]:
         """Yield each aggregate's current version and status, ordered by aggregate number."""
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Yield each client's highest sequence number, ordered by aggregate and client."""
+        """Yield the highest sequence number that each client has used on each aggregate.
+
+        The log uses these to detect duplicate writes. They are ordered by aggregate and client.
+        """
 
 
 class CopySource(ReadableLog, Protocol):
@@ -111,11 +120,11 @@ class CopySource(ReadableLog, Protocol):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
 
     @property
     def frozen(self) -> ShardingSettings:
-        """The log's sharding settings."""
+        """The number of shards and the routing rule, both fixed when the log was created."""
 
     def count(self) -> int:
         """Return the approximate number of records, for progress reporting."""
@@ -140,21 +149,28 @@ class CopyTarget(ReadableLog, Protocol):
         """Store the copied log records in one transaction."""
 
     def clear_heads(self) -> None:
-        """Delete the aggregate versions and client sequence numbers of an interrupted copy."""
+        """Delete the aggregate versions and client sequence numbers copied by an earlier run.
+
+        The source may have changed since that run was interrupted, so they are copied again.
+        """
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
         """Store the current version and status of these aggregates in one transaction."""
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Store the clients' highest sequence numbers in one transaction."""
+        """Store each client's highest sequence number, which is used to detect duplicate writes.
+
+        All records are written in one transaction.
+        """
 
     def remove_unreadable(self) -> None:
-        """Delete batches that were trimmed or deleted in the source since an earlier attempt."""
+        """Delete events that an interrupted run copied and the source has since removed."""
 
     def publish(self) -> LogIdentity:
-        """Atomically turn the copy into a usable log, and return its identity.
+        """Mark the copy as complete, so that it can be opened as a log. This is atomic.
 
-        The log id stays the same and the restore epoch is incremented.
+        Return the log's id, which is the same as the source's, and its restore epoch. That counter
+        is incremented so that clients treat the copy like a restored backup.
         """
 
 
@@ -226,7 +242,7 @@ def check_same_log(found: LogIdentity, wanted: LogIdentity, name: str) -> None:
 
 
 class _Steps:
-    """A record counter that reports progress."""
+    """A counter of processed records that reports each increase to a progress callback."""
 
     def __init__(self, progress: CopyProgress, what: str, total: int) -> None:
         self._progress = progress
@@ -245,7 +261,7 @@ def _chunks(records: Iterator[_T]) -> Iterator[list[_T]]:
 
 
 def _compare(source: CopySource, target: CopyTarget, steps: _Steps) -> CopyResult:
-    """Read both logs in full and compare them, independently of the copy phase."""
+    """Read the source and the copy in full, and return the record counts and any differences."""
     both = _Comparison(steps)
     both.compare("the entry at position {}", source.entries(0), target.entries(0), 1, 14)
     position = both.last_position
@@ -279,9 +295,10 @@ class _Comparison:
     def compare(
         self, what: str, ours: Iterator[_Record], theirs: Iterator[_Record], key: int, compared: int
     ) -> None:
-        """Compare two ordered record streams.
+        """Compare the source's records with the copy's, and add mismatches to ``differences``.
 
-        The first ``key`` fields identify a record. The first ``compared`` fields must be equal.
+        Both iterators must be sorted. The first ``key`` fields of a record identify it, and its
+        first ``compared`` fields must be equal on both sides.
         """
         count = self.last_position = 0
         for one, other in _side_by_side(ours, theirs, key):

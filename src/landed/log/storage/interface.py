@@ -36,7 +36,10 @@ from landed.log.protocol.codec import decode_events, encode_events
 
 
 class AggregateState:
-    """The writer's cache entry for one aggregate, shared with the store."""
+    """An in-memory cache entry with one aggregate's committed and uncommitted versions.
+
+    The writer validates new writes against it without querying the database.
+    """
 
     __slots__ = (
         "accepted",
@@ -88,7 +91,10 @@ ResponseCallback = Callable[[LogResponse], None]
 
 
 class LogIdentity(NamedTuple):
-    """The identity of a log. Projections use it to detect a replaced or restored log."""
+    """A log's unique id and a counter of how often it was restored from a backup.
+
+    Readers save both with their position, to detect that the log was replaced or restored.
+    """
 
     log_id: UUID
     restore_epoch: int
@@ -100,23 +106,23 @@ class Engine(Protocol):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
 
     @property
     def position(self) -> int:
-        """Position of the latest durable feed entry, or 0 for an empty log."""
+        """The position of the last committed entry in the log, or 0 if the log is empty."""
 
     @property
     def is_stopped(self) -> bool:
-        """Whether the engine has stopped permanently because a commit's outcome is unknown.
+        """Whether the engine has stopped because it cannot tell if its last commit succeeded.
 
-        All pending changes then receive ``Unknown``. A server closes its connections instead of
-        forwarding these responses. See rule C7 in docs/rules.
+        It does not restart. All pending writes receive the response ``Unknown``, and a server
+        closes its connections instead of forwarding these responses. See rule C7 in docs/rules.
         """
 
     @property
     def not_leader(self) -> NotLeader | None:
-        """The response to send while another node is the leader, or None if this node is."""
+        """A response that redirects clients to the cluster's leader, or None on the leader."""
 
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
         """Submit a request. ``done`` is called exactly once, on the event loop, with the response.
@@ -128,9 +134,9 @@ class Engine(Protocol):
         """
 
     def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
-        """Submit a single-event write.
+        """Submit a write that appends one event, and call ``done`` with the response.
 
-        A faster equivalent of ``submit(write.as_write(), done)``.
+        This is a faster equivalent of ``submit(write.as_write(), done)``.
         """
 
     async def close(self) -> None:
@@ -138,7 +144,10 @@ class Engine(Protocol):
 
 
 class Staged(Struct, frozen=True, gc=False):
-    """A validated change to one aggregate, with its version assigned and ready to be stored."""
+    """A validated append, trim or delete on one aggregate that is waiting to be committed.
+
+    Its version and its position in the log are already assigned.
+    """
 
     key: AggregateKey
     kind: FeedKind
@@ -160,7 +169,7 @@ class Staged(Struct, frozen=True, gc=False):
 
     @property
     def client_id(self) -> ClientId:
-        """The client that made the change."""
+        """The id of the client that sent this append, trim or delete."""
         return self.head.last_client
 
     @property
@@ -175,7 +184,7 @@ class Staged(Struct, frozen=True, gc=False):
 
     @property
     def batch(self) -> Batch | None:
-        """A new ``Batch`` with the appended events, or None for a trim or delete."""
+        """The appended events with their version, author and time. None for a trim or delete."""
         if (events := self.events) is None:
             return None
         head = self.head
@@ -200,20 +209,23 @@ class LogStore(Protocol):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
 
     def open(self) -> tuple[int, int]:
-        """Open or create the log.
+        """Open the log, creating it if it does not exist.
 
-        Return the highest position ever used and the last server time.
+        Return the highest log position ever used and the timestamp of the last change, in
+        milliseconds since the Unix epoch.
         """
 
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Load the stored versions of aggregates and the highest sequence numbers of clients.
+        """Load the stored state that is needed to validate writes.
 
-        Keys that were never written are omitted from the result.
+        The result has the current version of each aggregate in ``keys``. For each (aggregate,
+        client) in ``pairs`` it has the client's highest sequence number, which is used to detect
+        duplicate writes. Keys that were never written are omitted.
         """
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
@@ -251,12 +263,16 @@ class LogStore(Protocol):
         """
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Return the log's entries after a position, omitting trimmed and deleted events."""
+        """Return one page of the changes to all aggregates after position ``read.after``.
+
+        The page is limited to about ``budget`` bytes. Trimmed and deleted events are omitted.
+        """
 
     def reclaim(self) -> int:
-        """Remove some trimmed or deleted event batches from storage, and return how many.
+        """Free storage by removing some events that were already trimmed or deleted.
 
-        See rule C13 in docs/rules.
+        Return the number of batches removed. A batch holds the events that one write appended to
+        one aggregate. See rule C13 in docs/rules.
         """
 
     def close(self) -> None:

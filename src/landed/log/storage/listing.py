@@ -34,9 +34,9 @@ def list_page(
 ) -> None:
     """Call ``done`` with one page of the list of organizations, types or aggregates.
 
-    The pagination cursor is a position in the log.
-
-    Shard 0 lists everything, regardless of the number of shards, because clients query all shards.
+    The list is built by scanning the log, so the pagination cursor is a position in the log.
+    Clients query every shard. Shard 0 returns the whole list, and other shards respond with
+    ``Misrouted``.
     """
     if request.shard:
         done(Misrouted(True, 1, "everything is listed on shard 0"))
@@ -78,9 +78,10 @@ def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
 def _current(
     entries: Sequence[FeedEntry], responses: Sequence[LogResponse], *, is_last: bool
 ) -> tuple[ListedAggregate, ...]:
-    """Return the aggregates whose latest change is on this page, so that each is listed once.
+    """Build the rows of one page of the aggregate list from log entries and current metadata.
 
-    The last page also includes aggregates that changed after it was read.
+    An aggregate is listed on the page that holds its latest change, so that it appears only once.
+    The last page also includes aggregates that changed again after the page was read.
     """
     return tuple(
         ListedAggregate(

@@ -53,7 +53,7 @@ async def open_memory(
 
 
 class _Entry(NamedTuple):
-    """A feed entry without its events."""
+    """A record of one append, trim or delete in the log. Its events are stored separately."""
 
     position: int
     key: AggregateKey
@@ -98,7 +98,11 @@ class MemoryStore:
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Load aggregate versions and client sequence numbers. See ``LogStore.load``."""
+        """Return the versions of aggregates and the highest sequence numbers of clients.
+
+        The writer uses them to detect version conflicts and duplicate writes. Keys that were never
+        written are omitted.
+        """
         with self._lock:
             return Stored(
                 {key: self._heads[key] for key in keys if key in self._heads},
@@ -106,11 +110,11 @@ class MemoryStore:
             )
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Return True. This store has nothing to prepare."""
+        """Return True without doing anything. An in-memory commit needs no preparation."""
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Store a set of changes atomically."""
+        """Apply a list of validated appends, trims and deletes to the in-memory log atomically."""
         with self._lock:
             for staged in group:
                 self._take(staged)
@@ -179,10 +183,10 @@ class MemoryStore:
         raise StorageDamagedError(f"Version {version} of aggregate {read.key} is missing.")
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Return the entries after a position. See ``LogStore.feed``.
+        """Return one page of the changes to all aggregates after position ``read.after``.
 
         Raises:
-            StorageDamagedError: A batch that should be readable is missing.
+            StorageDamagedError: Events are missing although they were not trimmed or deleted.
         """
         entries: list[FeedEntry] = []
         spent = 0
@@ -201,7 +205,7 @@ class MemoryStore:
         return FeedPage(tuple(entries), next_after, True)
 
     def _feed_entry(self, entry: _Entry) -> FeedEntry | None:
-        """Return the feed entry, or None if its batch is no longer readable."""
+        """Return a log record with its events, or None if they were trimmed or deleted."""
         if entry.kind is not FeedKind.WRITTEN:
             return FeedEntry(entry.position, entry.key, entry.kind, None, entry.version)
         head = self._heads.get(entry.key, NEVER)
@@ -219,7 +223,7 @@ class MemoryStore:
         return FeedEntry(entry.position, entry.key, entry.kind, batch, entry.version)
 
     def reclaim(self) -> int:
-        """Remove some trimmed or deleted event batches, and return how many."""
+        """Free memory by dropping up to 1,000 trimmed or deleted event batches. Return how many."""
         dropped = 0
         with self._lock:
             while self._dead and dropped < _RECLAIM_SLICE:

@@ -64,7 +64,7 @@ class CacheLoader:
         clock: Clock,
         inline_ms: float,
     ) -> None:
-        """Create a loader.
+        """Create a loader that fills the cache ``uncommitted`` from ``store``.
 
         ``loaded`` is called after each lookup with the error, if any, and the corrupt aggregates.
         Lookups run on the event loop while they take less than ``inline_ms``, because a thread
@@ -95,10 +95,11 @@ class CacheLoader:
         return is_cold
 
     def request(self, keys: Iterable[AggregateKey], pairs: Iterable[_KeyAndClient]) -> None:
-        """Schedule a lookup for the end of this loop iteration, or after the current lookup.
+        """Schedule loading of aggregate versions and client sequence numbers into the cache.
 
-        Keys in the current lookup are skipped. Otherwise a key could be loaded, changed and evicted
-        while its second lookup runs, and that lookup would restore stale state.
+        The lookup starts in the next event loop iteration, or after the running lookup. Keys that
+        the running lookup already covers are skipped. Otherwise a key could be loaded, changed and
+        evicted during its second lookup, which would then restore stale state.
         """
         for key in keys:
             if key.packed not in self._busy_keys:
@@ -122,7 +123,11 @@ class CacheLoader:
             future.add_done_callback(self._finish)
 
     def _load(self, keys: list[AggregateKey], pairs: list[_KeyAndClient]) -> tuple[Stored, Damaged]:
-        """Load all keys at once. If some data is corrupt, load each aggregate separately."""
+        """Query the store, and return the loaded state and an error for each corrupt aggregate.
+
+        If the combined query hits corrupt data, each aggregate is loaded separately so that the
+        others still succeed.
+        """
         began_ms = self._clock.monotonic_ms()
         try:
             return self._store.load(keys, pairs), {}
@@ -228,7 +233,7 @@ class RecentEntries:
 
 
 class _PageRead(NamedTuple):
-    """A read that must query the store, with the aggregate's state when the read was validated."""
+    """A queued request for a page of events, with the aggregate's version when it was queued."""
 
     read: Read
     head: Head
@@ -237,7 +242,7 @@ class _PageRead(NamedTuple):
 
 
 class _Waiter(NamedTuple):
-    """A long-polling feed read and its timer."""
+    """A long-poll request that is waiting for new log entries, with its callback and timeout."""
 
     read: FeedRead
     done: ResponseCallback
@@ -245,9 +250,10 @@ class _Waiter(NamedTuple):
 
 
 class LogReader:
-    """The handler of read requests.
+    """The part of ``GroupCommitWriter`` that serves read requests, from committed data only.
 
-    It uses cached metadata, and queries the store only for events.
+    Aggregate versions come from the writer's cache. Events are read from the store on a thread
+    pool.
     """
 
     def __init__(
@@ -283,11 +289,14 @@ class LogReader:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no reads are in progress. Long-polling feed reads do not count."""
+        """Whether no reads are queued or running. Long polls that are just waiting do not count."""
         return not (self._cold or self._queued or self._running)
 
     def submit(self, request: Read | GetDetails | FeedRead, done: ResponseCallback) -> None:
-        """Submit a read. It sees every change that has already been acknowledged."""
+        """Start a read request, and call ``done`` with its response.
+
+        The read sees every write that has already been acknowledged.
+        """
         if isinstance(request, FeedRead):
             self._feed(request, done)
             return
@@ -381,7 +390,7 @@ class LogReader:
         self._on_finished()
 
     def _is_outdated(self, read: Read, head: Head) -> bool:
-        """Return whether a concurrent trim or delete may have removed part of the page."""
+        """Return whether a trim or delete during this read may have removed some of its events."""
         try:
             now = self._uncommitted.visible(read.key)
         except CacheMiss:
@@ -411,7 +420,10 @@ class LogReader:
         waiter.done(FeedPage((), waiter.read.after, True))
 
     def published(self, group: Group) -> None:
-        """Buffer the entries of a new commit, and respond to the feed reads that wait for them."""
+        """Make a finished commit available to readers of the change feed.
+
+        Its entries are added to the in-memory buffer, and long polls that wait for them are woken.
+        """
         self._recent.add(group)
         self.position = position = group.staged[-1].position
         together: dict[FeedRead, list[ResponseCallback]] = {}
@@ -424,7 +436,7 @@ class LogReader:
             self._fetch(read, callbacks)
 
     def end_waiting(self) -> None:
-        """Complete all long-polling feed reads with an empty page."""
+        """Send an empty page to every long poll that is waiting for new entries, at shutdown."""
         for waiter_id in list(self._waiters):
             self._expire(waiter_id)
 
@@ -464,11 +476,11 @@ class LogReader:
         self._on_finished()
 
     def _up_to(self, visible: int, read: FeedRead, page: FeedPage) -> FeedPage:
-        """Remove from a feed page the entries that were not yet visible when it was requested.
+        """Return ``page`` without the log entries after position ``visible``.
 
-        Otherwise a client could see a batch in the feed that it cannot read yet. Also, just after a
-        commit that recreates a deleted aggregate, the store could mistake the new batch for a
-        deleted one and skip it.
+        ``visible`` is the last position that readers could see when the query began. A later entry
+        could refer to events that the client cannot read yet. Also, just after a commit that
+        recreates a deleted aggregate, the store could mistake the new events for deleted ones.
         """
         if page.next_after <= visible:
             return page._replace(is_at_end=page.is_at_end and page.next_after >= self.position)

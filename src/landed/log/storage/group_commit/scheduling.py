@@ -46,22 +46,22 @@ class FlushGate:
 
     @property
     def is_open(self) -> bool:
-        """Whether flushes start without a pause or delay."""
+        """Whether commits start immediately. False while a test pauses or delays them."""
         return not (self._is_held or self.slow_s)
 
     def hold(self) -> None:
-        """Pause flushing until ``release``. Accepted changes stay uncommitted."""
+        """Pause commits until ``release``, so that a test can observe uncommitted writes."""
         self._is_held = True
 
     def release(self) -> None:
-        """Resume flushing."""
+        """Allow commits again after ``hold``, and start the one that was waiting, if any."""
         self._is_held = False
         held, self._held = self._held, None
         if held is not None:
             held()
 
     def enter(self, loop: asyncio.AbstractEventLoop, flush: Callable[[], None]) -> None:
-        """Call ``flush`` immediately, or later if a test has paused or delayed flushing."""
+        """Start a commit by calling ``flush``: now, or later if a test pauses or delays commits."""
         if self._is_held:
             self._held = flush
         elif self.slow_s:
@@ -70,7 +70,7 @@ class FlushGate:
             flush()
 
     def raise_if_failing(self) -> None:
-        """Fail the flush if a test has requested it. Runs on the commit thread.
+        """Raise an error if a test has asked for the next commit to fail.
 
         Raises:
             StorageError: The injected failure. Nothing was stored.
@@ -114,9 +114,9 @@ class CommitTiming:
     """
 
     def __init__(self, limit_ms: float) -> None:
-        """Create a tracker.
+        """Create a tracker that considers commits fast while they take less than ``limit_ms``.
 
-        Commits shorter than ``limit_ms`` are fast, and 0 means that none are.
+        With a limit of 0, no commit is fast.
         """
         self._limit_ms = limit_ms
         self.recent_ms = UNKNOWN_MS
@@ -127,7 +127,10 @@ class CommitTiming:
         return self.recent_ms < self._limit_ms
 
     def is_fast_for(self, changes: int) -> bool:
-        """Return whether recent durations are within the CPU time expected for ``changes``."""
+        """Return whether recent commits were fast, with a limit scaled to the number of changes.
+
+        The limit is ``limit_ms`` per 64 changes, and at most 16 times ``limit_ms``.
+        """
         return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
 
     def record(self, ms: float) -> None:
@@ -335,7 +338,7 @@ class Reclaimer:
 
 
 class WaitingChange(NamedTuple):
-    """A submitted change that has not been validated yet."""
+    """A write, trim or delete that is queued for validation, with its response callback."""
 
     change: Mutation
     done: ResponseCallback
@@ -344,7 +347,7 @@ class WaitingChange(NamedTuple):
 
 
 class WaitingPlain(Struct, frozen=True):
-    """A queued write of one event, stored in the compact form that is faster to validate."""
+    """A request to append one event that is queued for validation, with its response callback."""
 
     change: PlainWrite
     done: ResponseCallback
@@ -355,10 +358,10 @@ _W = TypeVar("_W", bound=Waiting)
 
 
 class WaitingChanges(Generic[_W]):
-    """A FIFO queue of changes, with counters for backpressure.
+    """A FIFO queue of the write, trim and delete requests that are waiting to be validated.
 
-    The counters include changes that wait for a lookup, changes that wait for revalidation, and
-    accepted changes that are not yet durable.
+    It counts requests and bytes for backpressure. The counts also include requests that are held
+    back for a second validation, and accepted requests that are not yet committed.
     """
 
     def __init__(self, limits: Limits) -> None:
@@ -391,9 +394,9 @@ class WaitingChanges(Generic[_W]):
     def take_affecting(
         self, keys: Container[AggregateKey]
     ) -> list[tuple[ResponseCallback, AggregateKey]]:
-        """Remove the changes that affect ``keys``.
+        """Remove the queued requests that involve any of the aggregates in ``keys``.
 
-        Return each one's callback and first such key.
+        For each removed request, return its response callback and its first matching key.
         """
         taken = []
         for arrival in self.take_all():
@@ -404,13 +407,19 @@ class WaitingChanges(Generic[_W]):
         return taken
 
     def needed(self) -> Iterator[WriterOfAggregate]:
-        """Yield the (aggregate, client) pairs whose state is needed to validate the queue."""
+        """Yield the (aggregate key, client id) pairs of all queued requests.
+
+        The cache must not evict these entries, because the requests will be validated against them.
+        """
         for arrival in self.waiting:
             for key in keys_of(arrival.change):
                 yield key.packed, arrival.change.client_id.int
 
     def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
-        """Hold back a change, to validate it again once the pending commit succeeds or fails."""
+        """Hold back a request whose result depends on the uncommitted changes in ``group``.
+
+        It is validated again once that commit has succeeded or failed.
+        """
         group.deferred.append((change, done))
         self._count(change)
 

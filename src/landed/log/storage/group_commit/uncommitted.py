@@ -47,10 +47,11 @@ SLACK: Final = 16
 
 
 def evict_oldest(cache: dict[_K, _V], bound: int) -> dict[_K, _V]:
-    """Return the cache if it is near its limit, otherwise a copy with the newest ``bound`` entries.
+    """Shrink an LRU cache by returning a copy with only its newest ``bound`` entries.
 
-    Deleting the oldest entries in place would leave empty slots, which double the dictionary's size
-    and slow down finding the oldest entry.
+    The cache itself is returned until it exceeds ``bound`` by more than 1/16. Deleting entries in
+    place would leave empty slots, which double the dictionary's size and slow down finding the
+    oldest entry.
     """
     if len(cache) <= bound + bound // SLACK:
         return cache
@@ -77,7 +78,7 @@ class ClientIdCache:
         self._known: dict[int, ClientId] = {}
 
     def shared(self, write: Write) -> Write:
-        """Return the write with its client id replaced by the interned object."""
+        """Return the write with its client id replaced by a cached equal, to save memory."""
         client_id = write.client_id
         known = self._known.setdefault(client_id.int, client_id)
         if known is client_id:
@@ -135,13 +136,17 @@ class Group:
 
     @property
     def heads(self) -> dict[bytes, Head]:
-        """The version and status of each changed aggregate after this commit, by key bytes."""
+        """The version and status that each changed aggregate will have after this commit.
+
+        The dictionary is keyed by the aggregate key in bytes.
+        """
         return {staged.key.packed: staged.head for staged in self.staged}
 
     def highest_seq(self, pair: WriterOfAggregate) -> int | None:
-        """Return a client's highest sequence number on an aggregate in this commit, or None.
+        """Return the highest sequence number that a client uses on an aggregate in this commit.
 
-        Computed lazily and incrementally, because most commits never need it.
+        ``pair`` is (aggregate key, client id). Return None if this commit has no such write. The
+        value is computed on demand, because most commits never need it.
         """
         seqs = self._seqs
         for staged in self.staged[self._gathered :]:
@@ -192,7 +197,10 @@ class Group:
 
 @lru_cache(4096)
 def appended(version: int) -> Appended:
-    """Return the response to a single-aggregate write. Cached, as most versions are small."""
+    """Return the success response for a write that brought one aggregate to ``version``.
+
+    The objects are cached, because most versions are small numbers.
+    """
     return _new(Appended, ((version,),))
 
 
@@ -204,9 +212,9 @@ def size_of(events: Sequence[Event]) -> int:
 
 
 def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
-    """Assign consecutive numbers after ``event_seq``, replacing the client's values.
+    """Return copies of the events, numbered consecutively from ``event_seq + 1``.
 
-    See rule W11 in docs/rules.
+    Any ``event_seq`` that the client sent is overwritten. See rule W11 in docs/rules.
     """
     numbered = []
     for client_seq, _, event_id, event_ms, type_major, type_minor, value, iv in events:
@@ -217,7 +225,7 @@ def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
 
 
 def largest_value(limits: Limits) -> int:
-    """Return the largest payload for which a single-event write cannot exceed the size limit."""
+    """Return the payload size in bytes up to which a one-event write needs no size check."""
     return limits.max_request_size // 3 - EVENT_OVERHEAD
 
 
@@ -255,18 +263,21 @@ _WRITTEN: Final = FeedKind.WRITTEN
 
 
 class CacheMiss(Exception):  # noqa: N818  # control flow, not an error
-    """Signal that validation needs state that is not cached. Nothing was changed."""
+    """Raised when an aggregate's version or a client's sequence number is not in the cache.
+
+    Nothing was changed. The caller loads the value from the database and tries again.
+    """
 
 
 class UncommittedState:
-    """The writer's cache of aggregate versions and client sequence numbers.
+    """An in-memory cache that lets the writer validate writes while earlier ones are uncommitted.
 
-    Each aggregate has an ``accepted`` state, which includes uncommitted changes, and a ``visible``
-    state, which does not. Both are immutable, so an aggregate has uncommitted changes exactly when
-    ``accepted is not visible``.
+    It holds two versions of each aggregate. ``accepted`` includes uncommitted changes and is used
+    for validation. ``visible`` does not, and is used for reads. An aggregate has uncommitted
+    changes exactly when ``accepted is not visible``.
 
-    Each known highest sequence number is stored in one place: in the ``AggregateState`` for the
-    last writer, and in ``_sequences`` for other clients.
+    It also holds each client's highest sequence number, to detect duplicate writes. That number is
+    in the ``AggregateState`` for the last client that wrote, and in ``_sequences`` for the others.
     """
 
     def __init__(self, *, heads_max: int, sequences_max: int) -> None:
@@ -293,7 +304,10 @@ class UncommittedState:
         return state.accepted
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
-        """Return the client's highest committed sequence, or 0. Raises CacheMiss."""
+        """Return the highest sequence number that a client has committed to an aggregate, or 0.
+
+        Validation uses it to detect duplicate writes. Raises ``CacheMiss`` if it is not cached.
+        """
         highest_seq = self._known_seq(key.packed, client_id.int)
         if highest_seq is None:
             raise CacheMiss
@@ -307,7 +321,10 @@ class UncommittedState:
         return self._sequences.get((packed, client), 0 if is_new else None)
 
     def in_flight(self, key: AggregateKey, client_id: ClientId) -> int | None:
-        """Return the client's highest uncommitted sequence, or None."""
+        """Return the highest sequence number in a client's uncommitted writes to an aggregate.
+
+        Return None if the client has no such writes.
+        """
         state = self._states.get(key.packed)
         if state is None or state.accepted is state.visible:
             return None
@@ -336,10 +353,10 @@ class UncommittedState:
         return state is not None and state.accepted is not state.visible
 
     def depends_on_uncommitted(self, rejection: Rejection, change: Mutation) -> bool:
-        """Return whether a rollback of uncommitted changes could invalidate a rejection.
+        """Return whether a rejection might turn out wrong if a pending commit fails.
 
-        Version conflicts are always final, because the rejected write appended nothing. See rule
-        W19 in docs/rules.
+        For example, a write may be rejected because of a delete that is not committed yet. Version
+        conflicts are always treated as final. See rule W19 in docs/rules.
         """
         may_change = isinstance(rejection, AggregateClosed | AggregateMissing | TrimBeyondEnd)
         return may_change and any(map(self.has_pending, keys_of(change)))
@@ -347,7 +364,7 @@ class UncommittedState:
     # --- changes
 
     def begin(self, group: Group) -> None:
-        """Start collecting newly accepted changes in ``group``, which is committed as a unit."""
+        """Register ``group``, the set of changes for an upcoming commit, as uncommitted."""
         self._pending.append(group)
 
     def accept_plain(
@@ -455,9 +472,10 @@ class UncommittedState:
     def _update_other_client(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, seq: int
     ) -> None:
-        """Update the cached highest sequence number of a client that is not the last writer.
+        """Update a client's cached highest sequence number after its write was committed.
 
-        See rules I5 and I18 in docs/rules.
+        This handles a client other than the one that ``state`` tracks. If the client's earlier
+        number is unknown, nothing is cached. See rules I5 and I18 in docs/rules.
         """
         highest_seq = self._sequences.pop((key.packed, client_id.int), None)
         if highest_seq is None:
@@ -469,7 +487,10 @@ class UncommittedState:
     def _cache_sequence(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, highest_seq: int
     ) -> None:
-        """Cache a client's highest sequence, moving the previous client's to ``_sequences``."""
+        """Store a client's highest sequence number in the aggregate's cache entry.
+
+        The entry has room for one client, so another client's number is moved to ``_sequences``.
+        """
         if state.client is not None and state.client != client_id.int:
             self._sequences[key.packed, state.client] = state.highest_seq
         state.client = client_id.int
@@ -490,7 +511,11 @@ class UncommittedState:
     def uncached_parts(
         self, request: Mutation | PlainWrite
     ) -> tuple[list[AggregateKey], list[tuple[AggregateKey, ClientId]]]:
-        """Return the keys and (key, client) pairs to load before a change can be validated."""
+        """Return the cache entries that must be loaded before a request can be validated.
+
+        The first list has the aggregates whose version is missing. The second has the (aggregate,
+        client) pairs whose highest sequence number is missing.
+        """
         if isinstance(request, PlainWrite):
             state, client_id = self._states.get(request.packed_key), request.client_id
             key = request.key if state is None else state.key
@@ -509,9 +534,9 @@ class UncommittedState:
         return keys, pairs
 
     def _use(self, state: AggregateState) -> None:
-        """Mark an aggregate as recently used.
+        """Mark an aggregate as recently used, so that it is evicted from the cache last.
 
-        Once per lookup suffices, as only lookups add entries.
+        This is done at most once between database lookups, because only lookups add entries.
         """
         if state.used_in != self._lookups:
             state.used_in = self._lookups
@@ -521,7 +546,10 @@ class UncommittedState:
         return key.packed in self._states
 
     def begin_lookup(self) -> None:
-        """Start tracking the commits that finish during a database lookup, which may miss them."""
+        """Note that a database lookup has started, and record commits until it ends.
+
+        The lookup may not see those commits, so ``finish_lookup`` merges them into its results.
+        """
         self._published = []
 
     def cancel_lookup(self) -> None:

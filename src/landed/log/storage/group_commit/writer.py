@@ -161,12 +161,12 @@ class GroupCommitWriter:
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
         return self._store.identity
 
     @property
     def position(self) -> int:
-        """Position of the latest durable and visible feed entry, or 0 for an empty log."""
+        """The position of the last committed entry in the log, or 0 if the log is empty."""
         return self._reads.position
 
     @property
@@ -198,9 +198,10 @@ class GroupCommitWriter:
     def submit_plain(
         self, write: PlainWrite, done: ResponseCallback, whole: Write | None = None, /
     ) -> None:
-        """Submit a write of one event, in the compact form that is faster to validate.
+        """Submit a write that appends one event, and call ``done`` with the response.
 
-        Pass ``write.as_write()`` as ``whole`` if it is already available.
+        This is faster than ``submit``. If you already have the same write as a ``Write`` object,
+        pass it as ``whole`` to avoid building it again.
         """
         arrivals, is_large = self._arrivals, len(write.event[VALUE]) > self._value_max
         if self._stopped or self._closed or is_large or arrivals.is_full():
@@ -230,16 +231,20 @@ class GroupCommitWriter:
             self._shut_down()
 
     async def reclaim(self) -> int:
-        """Remove some trimmed or deleted event batches from storage, and return how many.
+        """Free storage by removing some event batches that were already trimmed or deleted.
 
-        See rule C13 in docs/rules.
+        Return the number of batches removed. See rule C13 in docs/rules.
         """
         return await self._reclaimer.run()
 
     # --- validation
 
     def _cached_timestamp(self) -> int:
-        """Return a timestamp, cached for one loop iteration because reading the clock is costly."""
+        """Return the current time in milliseconds, for timestamping writes.
+
+        While a commit is pending, the value is saved for reuse in this event loop iteration,
+        because reading the clock is costly.
+        """
         if not self._is_flushing:
             return self._time.stamp()  # probably a single write
         self._now_ms = self._time.stamp()
@@ -276,12 +281,12 @@ class GroupCommitWriter:
         self._wait(WaitingChange(change, done, is_revalidation=False))
 
     def _wait(self, arrival: WaitingChange) -> None:
-        """Queue a change behind other waiting changes and request the state that it needs."""
+        """Queue a write, trim or delete, and load any state needed to validate it."""
         self._arrivals.wait(arrival)
         self._loader.request_for(arrival.change)
 
     def _validate(self, change: Mutation, done: ResponseCallback, *, is_revalidation: bool) -> None:
-        """Validate a change and, if it is valid, add it to the next commit.
+        """Validate a write, trim or delete, and either add it to the next commit or reject it.
 
         Raises ``CacheMiss`` if the state that it needs is not cached. See rule W16 in docs/rules.
         """
@@ -317,9 +322,10 @@ class GroupCommitWriter:
             self._respond([(done, rejection)])
 
     def _acknowledge_noop_trim(self, trim: Trim, done: ResponseCallback) -> None:
-        """Acknowledge a repeated trim, but only after the original trim has been committed.
+        """Respond to a trim request whose events an earlier trim has already removed.
 
-        See rules C5 and T3 in docs/rules.
+        If the earlier trim is not committed yet, the request waits for that commit and is validated
+        again. See rules C5 and T3 in docs/rules.
         """
         visible = self._uncommitted.visible(trim.key)
         if visible.lifecycle is Lifecycle.LIVE and trim.keep_from <= visible.first_version:
@@ -372,9 +378,9 @@ class GroupCommitWriter:
     # --- staging and flushing
 
     def _stage_plain(self, write: PlainWrite, done: ResponseCallback) -> bool:
-        """Try to validate a single-event write by a shortcut and add it to the next commit.
+        """Try the fast validation for a one-event write, and add the write to the next commit.
 
-        Return False if the write needs full validation.
+        Return False, changing nothing, if the write must go through full validation instead.
         """
         now_ms = self._now_ms or self._cached_timestamp()
         staged = self._uncommitted.accept_plain(write, now_ms, self._position + 1, self._jump_max)
@@ -414,7 +420,7 @@ class GroupCommitWriter:
             self._begin_flushing()
 
     def _open_group(self) -> Group:
-        """Return the set of changes for the next commit, starting a new set if it is full."""
+        """Return the ``Group`` that collects changes for a commit, creating one if needed."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
             group = self._forming = Group()
@@ -423,10 +429,10 @@ class GroupCommitWriter:
         return group
 
     def _begin_flushing(self) -> None:
-        """Schedule a flush for the end of this loop iteration.
+        """Schedule a commit of the accepted changes for the next event loop iteration.
 
-        Changes that arrive together share a flush, and a single write is not delayed. See rule C4
-        in docs/rules.
+        Writes that arrive together then share one commit, and a single write does not wait for a
+        timer. See rule C4 in docs/rules.
         """
         self._is_flushing = True
         self._delay.begin()
@@ -498,9 +504,10 @@ class GroupCommitWriter:
         self._revalidate(groups)
 
     def _stop(self, error: BaseException) -> None:
-        """Stop permanently after a commit with an unknown outcome.
+        """Stop the writer permanently, because it cannot tell whether its last commit succeeded.
 
-        See rule C7 in docs/rules.
+        All pending writes and later requests get the response ``Unknown``. See rule C7 in
+        docs/rules.
         """
         self._stopped = Unknown(
             f"The engine stopped because the outcome of its last commit is unknown: {error}"
@@ -526,7 +533,10 @@ class GroupCommitWriter:
         self._arrivals.bytes -= group.bytes
 
     def _respond(self, responses: Iterable[tuple[ResponseCallback, LogResponse]]) -> None:
-        """Call the callbacks in order. Exceptions go to the event loop's exception handler."""
+        """Pass each response to its callback, in order.
+
+        If a callback raises, the exception goes to the event loop's exception handler.
+        """
         for done, response in responses:
             try:
                 done(response)

@@ -186,10 +186,10 @@ def _flushes(monitor: str) -> bool | None:
 
 
 def describe_data_loss(flushing: Mapping[str, bool | None]) -> str:
-    """Return why acknowledged writes could be lost on power failure, or an empty string.
+    """Return a warning if the NATS servers may lose writes on power failure, otherwise "".
 
-    One responding server is enough, because the others may be restarting. See rule J9 in
-    docs/rules.
+    ``flushing`` says whether each server flushes to disk before acknowledging. The warning is
+    returned if any server does not, or if none responded. See rule J9 in docs/rules.
     """
     if lazy := [monitor for monitor, flushes in flushing.items() if flushes is False]:
         return (
@@ -205,7 +205,9 @@ def describe_data_loss(flushing: Mapping[str, bool | None]) -> str:
 
 
 def check_flushing(address: StreamAddress) -> None:
-    """Check that the servers flush before acknowledging, unless data loss is accepted.
+    """Check that the NATS servers flush writes to disk before acknowledging them.
+
+    The check is skipped if the ``accept_data_loss`` option is set.
 
     Raises:
         ConfigurationError: They do not, or none responded. The message includes the fix.

@@ -18,7 +18,10 @@ from landed.log.storage.sqlite.copy import FileSource, FileTarget
 
 @contextmanager
 def stream_source(address: StreamAddress) -> Iterator[FileSource]:
-    """Update the local file from the stream and yield it as a copy source.
+    """Open a JetStream log as the source of a copy. This is a context manager.
+
+    It brings this node's SQLite replica up to date with the stream, and yields a reader for that
+    file.
 
     Raises:
         ConfigurationError: A leader is active, or the stream does not exist.
@@ -58,7 +61,10 @@ def stream_source(address: StreamAddress) -> Iterator[FileSource]:
 
 @contextmanager
 def stream_target(address: StreamAddress) -> Iterator[FileTarget]:
-    """Yield a copy target that fills the local file and then creates the stream from it.
+    """Open a new JetStream log as the destination of a copy. This is a context manager.
+
+    The yielded object writes to a local SQLite file. Its ``publish`` method uploads that file and
+    creates the stream.
 
     Raises:
         ConfigurationError: The stream already exists, or the servers can lose acknowledged writes.
@@ -87,7 +93,7 @@ class _StreamTarget(FileTarget):
         self._address = address
 
     def publish(self) -> LogIdentity:
-        """Publish the file as a snapshot, then create the stream, which completes the copy."""
+        """Finish the copy by uploading the SQLite file as a snapshot and creating the stream."""
         frozen = self._frozen
         identity = super().publish()
         self.close()

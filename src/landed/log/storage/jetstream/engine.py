@@ -50,7 +50,7 @@ NODES_S = 0.5
 
 
 class StreamHealth(NamedTuple):
-    """The result of a health check."""
+    """The status of a JetStream log's NATS servers, stream and nodes, with any problems found."""
 
     flushes: dict[str, bool | None]
     """Whether each server flushes before acknowledging, by monitoring address. None if unknown."""
@@ -99,7 +99,11 @@ def check_health(address: StreamAddress) -> StreamHealth:
 
 
 def query_nodes(servers: Servers, address: StreamAddress) -> list[dict[str, Any]]:
-    """Return the status of each running node, sorted by address."""
+    """Ask all running Landed nodes of this log for their status, and return it by address.
+
+    Each item of the sorted list is a dictionary with the node's ``address``, ``file``,
+    ``position``, stream ``sequence`` and ``writes``, which is True for the leader.
+    """
     replies = servers.request_many(
         status_subject(address), b"", lambda reply: "Status" in reply.headers, within_s=NODES_S
     )
@@ -115,7 +119,10 @@ def status_subject(address: StreamAddress) -> str:
 
 
 class SnapshotProcess:
-    """The leader's snapshot subprocess. At most one runs at a time, and killing it is safe."""
+    """A manager of the subprocess that uploads a snapshot of the leader's SQLite file.
+
+    At most one subprocess runs at a time, and killing it is safe.
+    """
 
     def __init__(
         self, store: JetStreamStore, address: StreamAddress, on_event: EventCallback
@@ -228,12 +235,12 @@ class JetStreamEngine:
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
         return self._store.identity
 
     @property
     def position(self) -> int:
-        """Position of the latest entry on this node."""
+        """The position of the last log entry that this node has stored."""
         return self._store.position if self._writer is None else self._writer.position
 
     @property
@@ -246,7 +253,7 @@ class JetStreamEngine:
 
     @property
     def not_leader(self) -> NotLeader | None:
-        """The response to send while this node is a follower, or None while it is the leader."""
+        """A response that redirects clients to the leader, or None if this node is the leader."""
         if self._writer is not None and self._store.ended is None:
             return None
         writer = self._store.writer
@@ -262,10 +269,10 @@ class JetStreamEngine:
             self._writer.submit(request, partial(self._respond, done))
 
     def _respond(self, done: ResponseCallback, response: LogResponse) -> None:
-        """Pass on a response, or send ``NotLeader`` if another node may have become the leader.
+        """Pass a response to ``done``, or ``NotLeader`` if another node may have taken over.
 
-        Changes that were pending when another node took over were not stored, and also get
-        ``NotLeader``. See rules J4 and J2 in docs/rules.
+        This prevents a former leader from serving stale reads. Writes that were pending during a
+        takeover were not stored, and also get ``NotLeader``. See rules J4 and J2 in docs/rules.
         """
         if type(response) is not Appended:
             store = self._store
@@ -276,11 +283,11 @@ class JetStreamEngine:
         done(response)
 
     def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
-        """Submit a single-event write. Equivalent to ``submit``."""
+        """Submit a write that appends one event, and call ``done`` with the response."""
         self.submit(write.as_write(), done)
 
     async def close(self) -> None:
-        """Complete pending requests, step down and close the file. Idempotent."""
+        """Finish pending requests, give up leadership and close the local file. Idempotent."""
         self._closing.set()
         if self._role is not None:
             await asyncio.shield(self._role)
@@ -302,7 +309,10 @@ class JetStreamEngine:
                 await self._sleep(self._address.lease_s)
 
     async def _follow(self) -> bool:
-        """Replicate the stream until this node becomes the leader (True) or is closed (False)."""
+        """Act as a follower: copy new commits to the local file, and watch for a missing leader.
+
+        Return True once this node has become the leader, or False if the engine is closing.
+        """
         lease_s = self._address.lease_s
         newest_since_s = reclaimed_s = boot_time_s()
         while not self._closing.is_set():
@@ -338,15 +348,19 @@ class JetStreamEngine:
         return store.claim()
 
     def _nodes_ahead(self) -> str:
-        """Return the file name of a node that has changes that the stream has lost.
+        """Return the file path of a node whose log is longer than this node's, or "" if none is.
 
-        Return an empty string if there is no such node. See rule J7 in docs/rules.
+        After this node has caught up with the stream, such a node shows that the stream lost data.
+        See rule J7 in docs/rules.
         """
         nodes = query_nodes(self._servers, self._address)
         return next((n["file"] for n in nodes if n["position"] > self._store.position), "")
 
     async def _write(self) -> None:
-        """Act as leader until another node takes over or a commit's outcome is unknown."""
+        """Serve requests as the leader, while renewing the leadership and taking snapshots.
+
+        Return when another node takes over, a commit's outcome is unknown, or the engine closes.
+        """
         lease_s, store = self._address.lease_s, self._store
         writer = GroupCommitWriter(
             store, limits=self._limits, clock=self._clock, on_event=self._on_event

@@ -35,7 +35,7 @@ class SequenceOwner(Enum):
 
 
 class Outcome(Enum):
-    """The outcome of publishing a message."""
+    """The conclusion about whether JetStream stored a published message."""
 
     LANDED = auto()
     DEPOSED = auto()
@@ -89,24 +89,24 @@ _COMMITS: Final = (Appended, Trimmed, Deleted, Unknown)
 
 
 def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether a node may try to become the leader.
+    """Return whether the leader has been silent long enough for this node to try to take over.
 
     See rule J3 in docs/rules.
 
     Args:
         newest_since_s: When the node last saw a new message.
         now_s: The current time on the same clock.
-        lease_s: The lease duration.
+        lease_s: The seconds of silence after which the leader may be replaced.
     """
     return now_s - newest_since_s >= lease_s
 
 
 def may_respond(response: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether a response is safe to send, given that leadership may have changed.
+    """Return whether the leader may send a response without risk that it is out of date.
 
-    A commit's result is always valid. A read or rejection is valid only within one lease from the
-    start of this node's last commit, because no other node can write until then. See rule J4 in
-    docs/rules.
+    The result of a commit can always be sent. A read result or rejection can be sent only within
+    90% of ``lease_s`` after this node's last commit began, because another node may take over after
+    ``lease_s``. See rule J4 in docs/rules.
     """
     return isinstance(response, _COMMITS) or now_s - committed_s < RESPONSE_SHARE * lease_s
 

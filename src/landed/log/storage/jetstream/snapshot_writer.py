@@ -24,7 +24,10 @@ from landed.log.storage.sqlite.maintenance import verify
 
 
 def make_snapshot(servers: Servers, address: StreamAddress) -> Snapshot:
-    """Back up and verify a node's file, publish it as a snapshot, and purge older data.
+    """Upload a verified copy of this node's SQLite file to JetStream as a snapshot of the log.
+
+    Stream messages and snapshots from before the previous snapshot are then deleted. Return the new
+    snapshot's metadata.
 
     Raises:
         StorageDamagedError: The file is corrupt, so it was not published.
@@ -60,7 +63,10 @@ def _publish(servers: Servers, address: StreamAddress, copy: Path) -> Snapshot:
 
 
 def _opened_once(copy: Path, metadata: dict[str, str]) -> tuple[int, int]:
-    """Open and close the snapshot file, so that a node that restores it needs no recovery."""
+    """Open and close the snapshot file, so that a node that restores it needs no recovery.
+
+    Return the position and timestamp of its last log entry.
+    """
     limits = Limits(num_shards=int(metadata["num_shards"]), routing_rule=metadata["routing_rule"])
     store = SqliteStore(copy, limits=limits, replica_of=UUID(metadata["landed_log_id"]))
     ends = store.open()

@@ -188,9 +188,9 @@ class AheadOfStreamError(IncompatibleStorageError):
 
 
 def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
-    """Return the sequence of the last message whose changes are in the file.
+    """Return the sequence number of the last JetStream message that a local file contains.
 
-    See rule J7 in docs/rules.
+    The node resumes replication after that message. See rule J7 in docs/rules.
 
     Args:
         stream: The log's stream.
@@ -250,7 +250,10 @@ _CLOCK: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
 def boot_time_s() -> float:
-    """Return monotonic seconds, including time during suspend, when leases also expire."""
+    """Return a monotonic time in seconds that, on Linux, also advances during suspend.
+
+    A leader that wakes from suspend then knows that its leadership may have expired.
+    """
     return time.clock_gettime(_CLOCK)
 
 
@@ -279,9 +282,10 @@ class MissingMessagesError(StorageError):
 
 
 class JetStreamStore:
-    """A ``LogStore`` for one node of a JetStream log.
+    """Log storage that commits to a JetStream stream and serves reads from a local SQLite file.
 
-    Followers use ``follow`` and ``claim``. All changes to the file are made under one lock.
+    Each node has one. A follower calls ``follow`` to update its file, and ``claim`` to become the
+    leader. All changes to the file are made under one lock.
     """
 
     def __init__(self, servers: Servers, address: StreamAddress, *, limits: Limits) -> None:
@@ -317,7 +321,7 @@ class JetStreamStore:
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
         assert self._identity is not None, "call open() first"
         return self._identity
 
@@ -410,9 +414,10 @@ class JetStreamStore:
         return state
 
     def _catch_up(self, last: int) -> None:
-        """Apply all messages up to sequence ``last``, without skipping any.
+        """Apply the stream's messages to the local file, up to sequence number ``last``.
 
-        See rule J5 in docs/rules.
+        If a message is unavailable, the file is replaced with a newer snapshot if there is one.
+        Otherwise ``MissingMessagesError`` is raised. See rule J5 in docs/rules.
         """
         reads = 0
         while self.sequence < last:
@@ -432,7 +437,10 @@ class JetStreamStore:
                 time.sleep(0.01 * reads)
 
     def _restore_snapshot(self) -> bool:
-        """Replace the file with the latest snapshot if that is newer. Return whether it was."""
+        """Replace the local file with the latest snapshot, if the snapshot is newer.
+
+        Return whether the file was replaced.
+        """
         snapshot = self._snapshots.newest()
         if snapshot is None or snapshot.position <= self.position:
             return False
@@ -442,7 +450,10 @@ class JetStreamStore:
         return True
 
     def _apply(self, stored: StoredMessage) -> bool:
-        """Apply one message. Return False if an earlier message is missing."""
+        """Write the changes in one stream message to the local file.
+
+        Return False, changing nothing, if the file lacks an earlier message.
+        """
         message = decode(stored.data)
         # A message may already be in the file if a server lacked it when the file was opened.
         if message.position > self.position:
@@ -491,20 +502,26 @@ class JetStreamStore:
             return True
 
     def renew(self, after_s: float) -> None:
-        """Renew the lease with an empty message if there was no commit for ``after_s`` seconds."""
+        """Publish an empty message as a heartbeat, so that this node remains the leader.
+
+        Nothing is published if this node committed within the last ``after_s`` seconds.
+        """
         with self._lock:
             if self.ended is None and boot_time_s() - self.committed_s >= after_s:
                 self._commit(())
 
     def open(self) -> tuple[int, int]:
-        """Become the leader, then return the last position and server time."""
+        """Make this node the leader, and return the last log entry's position and timestamp."""
         while not self._is_writer:
             self.follow()
             self.claim()
         return self.position, self._last_ms
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Return True without doing anything, because the stream is written before the file."""
+        """Return True without doing anything.
+
+        The local file cannot be written in advance, because a commit must reach the stream first.
+        """
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
@@ -627,7 +644,7 @@ class JetStreamStore:
         return self.file.read(read, head, budget)
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Return feed entries from the local file."""
+        """Return a page of the changes to all aggregates, in log order, from the local file."""
         return self.file.feed(read, budget)
 
     def reclaim(self) -> int:
@@ -636,7 +653,7 @@ class JetStreamStore:
             return self.file.reclaim()
 
     def close(self) -> None:
-        """Step down and close the file. Idempotent. ``follow`` reopens it."""
+        """Give up leadership and close the local file. Idempotent. ``follow`` reopens the file."""
         with self._lock:
             if self._is_writer and self.ended is None:
                 with suppress(StorageError):  # the other nodes then wait for the lease to expire

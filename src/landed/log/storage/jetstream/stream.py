@@ -45,7 +45,7 @@ _T = TypeVar("_T")
 
 
 class Reply(NamedTuple):
-    """A reply from a server or node."""
+    """The headers and body of a reply to a NATS request."""
 
     headers: dict[str, str]
     data: bytes
@@ -107,7 +107,11 @@ class Servers(OwnedByProcess):
     def request_many(
         self, subject: str, data: bytes, is_last: Callable[[Reply], bool], *, within_s: float
     ) -> list[Reply]:
-        """Send a request and return the replies received before ``is_last`` or the timeout."""
+        """Send one NATS request and return a list of its replies.
+
+        Collection stops after ``within_s`` seconds, or at the first reply for which ``is_last``
+        returns True. That reply is not included.
+        """
         with suppress(NatsError, OSError, TimeoutError, FutureTimeoutError):
             return self._do(self._gather(subject, data, is_last, within_s), 2 * within_s)
         return []
@@ -228,7 +232,7 @@ _NOT_FOUND: Final = 10059
 
 
 class StreamState(NamedTuple):
-    """The state of a stream, as reported by its leader."""
+    """A JetStream stream's message range, message count and configuration."""
 
     first: int
     """Sequence of the oldest retained message."""
@@ -239,19 +243,19 @@ class StreamState(NamedTuple):
 
     @property
     def metadata(self) -> dict[str, str]:
-        """The log's id and sharding settings."""
+        """The metadata that Landed stored on the stream, such as the log id and shard count."""
         return dict(self.config.get("metadata") or {})
 
 
 class StoredMessage(NamedTuple):
-    """A message and its stream sequence."""
+    """The body of a JetStream message and its sequence number in the stream."""
 
     sequence: int
     data: bytes
 
 
 class Stream:
-    """A named JetStream stream."""
+    """A blocking client that creates, reads and publishes to one JetStream stream."""
 
     def __init__(self, servers: Servers, name: str, subjects: list[str]) -> None:
         self._servers = servers
@@ -312,7 +316,11 @@ class Stream:
     def publish(
         self, data: bytes, *, expected_last: int, within_s: float, subject: str = ""
     ) -> PublishResult:
-        """Publish a message only if the stream's last sequence is ``expected_last``."""
+        """Append a message to the stream, provided that its last sequence number is unchanged.
+
+        JetStream rejects the message unless that number is ``expected_last``, so two nodes cannot
+        both append after the same message. Return the server's response as a ``PublishResult``.
+        """
         reply = self._servers.request(
             subject or self._subjects[0],
             data,
@@ -335,7 +343,10 @@ class Stream:
         return PublishResult.ACKNOWLEDGED
 
     def read(self, sequence: int, count: int = PAGE_MESSAGES) -> list[StoredMessage]:
-        """Return messages starting at a sequence, from any replica. The result may have gaps."""
+        """Return up to ``count`` messages, starting at a stream sequence number.
+
+        Any replica may serve the read, so messages may be missing from the result.
+        """
         request = {"seq": max(sequence, 1), "batch": count, "max_bytes": PAGE_BYTES}
         replies = self._servers.request_many(
             f"$JS.API.DIRECT.GET.{self.name}",
@@ -398,7 +409,10 @@ _DIGEST_BYTES: Final = 16
 
 
 class Snapshot(msgspec.Struct, array_like=True, frozen=True):
-    """A snapshot's manifest, published after all its parts have been read back."""
+    """The metadata of an uploaded copy of the log's SQLite file: location, hash and position.
+
+    It is published only after all parts of the file have been uploaded and read back.
+    """
 
     first: int
     """Sequence of the first part in the snapshot stream."""
@@ -432,9 +446,10 @@ class Snapshots:
         return None if found is None else _decode(found.data)
 
     def add(self, file: Path, *, position: int, sequence: int) -> Snapshot:
-        """Publish a file in parts, verify them, then publish and return the manifest.
+        """Upload a SQLite file as a new snapshot, and return the snapshot's metadata.
 
-        Parts from interrupted attempts are ignored and removed by a later purge.
+        The file is sent in several messages, which are read back and verified before the metadata
+        is published. Messages from interrupted attempts are ignored and purged later.
 
         Raises:
             StorageError: The snapshot failed. The previous snapshot is unaffected.
@@ -490,7 +505,7 @@ class Snapshots:
             draft.unlink(missing_ok=True)
 
     def purge_before(self, snapshot: Snapshot) -> None:
-        """Delete the snapshots that are older than this one's predecessor."""
+        """Delete old snapshots, retaining ``snapshot`` and the one before it."""
         self._stream.purge(snapshot.first_before)
 
     def _publish(self, data: bytes, expected_last: int, subject: str) -> None:
@@ -503,7 +518,7 @@ class Snapshots:
             )
 
     def _read(self, snapshot: Snapshot) -> Iterator[bytes]:
-        """Yield the parts in order, and verify the digest after the last one."""
+        """Download a snapshot's file and yield it in chunks. Verify its hash after the last one."""
         digest = blake2b(digest_size=_DIGEST_BYTES)
         following, end = snapshot.first, snapshot.first + snapshot.parts
         reads = 0

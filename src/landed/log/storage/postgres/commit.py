@@ -84,7 +84,7 @@ Pairs = list[tuple[AggregateKey, ClientId]]
 
 
 class ResponseTiming(Enum):
-    """When a response can be sent, and what happens to it if the commit fails."""
+    """Whether the response to a validated request must wait for the transaction to commit."""
 
     IMMEDIATE = "immediately"
     ACCEPTED = "after the commit, if it succeeds"
@@ -92,7 +92,7 @@ class ResponseTiming(Enum):
 
 
 class ChangeResult(NamedTuple):
-    """The validation result for one change."""
+    """A write, trim or delete request with its response, and when that response may be sent."""
 
     arrival: WaitingChange
     response: LogResponse
@@ -100,7 +100,10 @@ class ChangeResult(NamedTuple):
 
 
 class ValidatedGroup(NamedTuple):
-    """The validated changes for one transaction, whose aggregates are still locked."""
+    """The result of validating the requests that share one PostgreSQL transaction.
+
+    It holds each request's response, and the accepted changes that remain to be written.
+    """
 
     results: list[ChangeResult]
     uncommitted: UncommittedState
@@ -110,7 +113,10 @@ class ValidatedGroup(NamedTuple):
 
 
 def collect_pairs(changes: Iterable[Mutation]) -> Pairs:
-    """Return the distinct (aggregate, client) pairs of all writes."""
+    """Return each (aggregate key, client id) pair that occurs in the given writes, once.
+
+    These identify the stored client sequence numbers to load for duplicate detection.
+    """
     pairs = {
         (part.key, change.client_id): None
         for change in changes
@@ -286,7 +292,7 @@ pooler.
 
 
 class CommitResult(NamedTuple):
-    """The result of committing one transaction of changes."""
+    """The outcome of a commit: an error if it failed, otherwise the last log position written."""
 
     error: StorageError | None
     """The error if the commit failed or its outcome is unknown."""
@@ -307,7 +313,10 @@ class _LockTimeoutError(Exception):
 
 
 class Committer:
-    """The component that validates and commits changes. It uses one thread and one connection."""
+    """A writer that validates requests and commits them to PostgreSQL, many per transaction.
+
+    It uses one thread and one connection.
+    """
 
     def __init__(
         self,
@@ -503,7 +512,8 @@ class Committer:
     ) -> tuple[list[Any], list[bool]]:
         """Begin a transaction, then lock and load the aggregates, in one round trip.
 
-        Return the loaded rows, and which of the locks were acquired.
+        It waits for the advisory locks in ``waited``, and tries those in ``tried`` without waiting.
+        Return the loaded rows, and whether each lock in ``tried`` was acquired.
         """
         self.connect()
         assert self.identity is not None
@@ -534,7 +544,11 @@ class Committer:
         return rows[-1], [row[0] for row in rows[-2]] if tried else []
 
     def _decode_loaded(self, rows: Sequence[Any], pairs: Pairs) -> tuple[int, Stored]:
-        """Decode the loaded rows into the starting log position and the aggregates' state."""
+        """Decode the rows that ``_begin`` loaded.
+
+        Return the log position after which this transaction's entries start, and the stored
+        aggregate versions and client sequence numbers.
+        """
         xid, shift, is_here = rows[0][:3]
         if not is_here:
             raise _ServerChangedError
@@ -651,7 +665,11 @@ def _ms(seconds: float) -> bytes:
 def _with_busy(
     arrivals: Sequence[WaitingChange], results: Sequence[ChangeResult]
 ) -> list[ChangeResult]:
-    """Return the results in order of arrival, with ``Busy`` for each skipped change."""
+    """Return one result per request, in order of arrival.
+
+    A request that has no entry in ``results``, because its aggregate could not be locked, gets the
+    response ``Busy``.
+    """
     validated = iter(results)
     following = next(validated, None)
     every = []

@@ -150,7 +150,10 @@ class SourceTables:
         self._exchange = StatementPipeline(self._connection, prepares=False)
 
     def entries(self, after: int) -> Iterator[CopiedEntry]:
-        """Yield all trims, deletes and readable batches after a position."""
+        """Yield the log's appends, trims and deletes after position ``after``, in order.
+
+        Appends whose events have since been trimmed or deleted are skipped.
+        """
         while rows := self._query(_ENTRIES, _int(after)):
             for row in rows:
                 yield _entry_of(row)
@@ -166,7 +169,10 @@ class SourceTables:
             after = rows[-1][1]
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Yield each client's highest sequence number, ordered by aggregate and client."""
+        """Yield the highest sequence number that each client has used on each aggregate.
+
+        The log uses these to detect duplicate writes. They are ordered by aggregate and client.
+        """
         after = (_int(0), bytes(16))
         while rows := self._query(_SEQUENCES, *after):
             for row in rows:
@@ -184,7 +190,11 @@ class SourceTables:
         )
 
     def _found(self) -> tuple[LogIdentity, ShardingSettings, bool] | None:
-        """Return the log's identity, its settings and whether it is complete, or None."""
+        """Read the ``landed_log`` row, or return None if the database has no log.
+
+        Return the log's identity, its sharding settings, and a flag that is False for an unfinished
+        copy.
+        """
         row = self._connection.execute(
             "SELECT to_regclass('landed.landed_log') IS NOT NULL"
         ).fetchone()
@@ -210,7 +220,10 @@ class SourceTables:
 
 
 class TablesSource(SourceTables):
-    """A ``CopySource`` for a PostgreSQL log. Writers block or get ``Busy`` until ``close``."""
+    """A PostgreSQL log that is opened as the source of a copy.
+
+    It holds a table lock until ``close``, so writers wait or get the response ``Busy``.
+    """
 
     def __init__(self, dsn: Dsn) -> None:
         """Lock out writers and take a snapshot of the log.
@@ -236,13 +249,16 @@ class TablesSource(SourceTables):
         return found[:2]
 
     def count(self) -> int:
-        """Return the total number of records."""
+        """Return the number of rows to copy, for progress reporting."""
         row = self._call("reading", lambda: self._connection.execute(_COUNT).fetchone())
         return 0 if row is None else int(row[0])
 
 
 class TablesTarget(SourceTables):
-    """A ``CopyTarget`` for PostgreSQL. A concurrent copy to the same database times out."""
+    """A PostgreSQL database that a log is being copied into.
+
+    It holds an advisory lock, so a second copy into the same database waits and then times out.
+    """
 
     def __init__(self, dsn: Dsn) -> None:
         """Lock the database for copying and check that it has no log. ``begin`` creates the tables.
@@ -270,7 +286,10 @@ class TablesTarget(SourceTables):
             )
 
     def begin(self, identity: LogIdentity, frozen: ShardingSettings) -> int:
-        """Create the tables if needed, and return the last position already copied."""
+        """Create the log's tables, or resume an interrupted copy of the same log.
+
+        Return the last log position that was already copied, or 0 for a new copy.
+        """
         migrate(self._connection, PART, STEPS)
         self._frozen = frozen
         return self._call("preparing", lambda: self._prepare(identity, frozen))
@@ -310,7 +329,10 @@ class TablesTarget(SourceTables):
         )
 
     def clear_heads(self) -> None:
-        """Delete the aggregate versions and client sequence numbers of an interrupted copy."""
+        """Delete the aggregate versions and client sequence numbers copied by an earlier run.
+
+        The source may have changed since that run was interrupted, so they are copied again.
+        """
 
         def forget() -> None:
             with self._connection.transaction():
@@ -325,7 +347,10 @@ class TablesTarget(SourceTables):
         self._add(_ADD_HEADS, encode_heads({one.key: one.head for one in heads}, numbers))
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Store the clients' highest sequence numbers in one transaction."""
+        """Insert each client's highest sequence number, which is used to detect duplicate writes.
+
+        All rows are written in one transaction.
+        """
         self._add(
             _ADD_SEQUENCES,
             encode_sequences({(one.number, one.client): one.highest_seq for one in sequences}),
@@ -336,10 +361,11 @@ class TablesTarget(SourceTables):
         self._call("writing to", lambda: self._connection.execute(_DEAD))
 
     def publish(self) -> LogIdentity:
-        """Mark the copy as complete and return its identity.
+        """Mark the copy as complete, so that it can be opened, and return its ``LogIdentity``.
 
-        ``sync_identity`` then treats it as a restored log: it increments the epoch and moves new
-        positions above the existing ones. After a crash at this point, the next open does so.
+        The copy is then treated like a restored backup: its restore counter is incremented, and new
+        entries get positions above the copied ones. If the process crashes between the two steps,
+        the next open performs the second.
         """
         self._call(
             "finishing the copy in",

@@ -78,7 +78,11 @@ _LASTING: Final = (
 
 
 def _rejection_for(error: BaseException) -> Busy | NotLoaded:
-    """Return the response for a change that was not stored: ``Busy`` if a retry may succeed."""
+    """Convert a storage error into the response for a write that was not stored.
+
+    Return ``NotLoaded`` for lasting problems such as corruption or bad configuration. Otherwise
+    return ``Busy``, which tells the client to retry.
+    """
     return NotLoaded(str(error)) if isinstance(error, _LASTING) else Busy()
 
 
@@ -155,18 +159,18 @@ class PostgresEngine:
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
         assert self._committer.identity is not None, "call open() first"
         return self._committer.identity
 
     @property
     def position(self) -> int:
-        """The latest feed position that this process has committed or read, or 0."""
+        """The highest log position that this process has written or read, or 0 if there is none."""
         return self._position
 
     @property
     def is_stopped(self) -> bool:
-        """Always False, because every commit reads the current state from the database."""
+        """Always False. This engine reconnects after a failed commit instead of stopping."""
         return False
 
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
@@ -190,7 +194,7 @@ class PostgresEngine:
             self._readers.submit(request, done)
 
     def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
-        """Submit a single-event write. Equivalent to ``submit``."""
+        """Submit a write that appends one event, and call ``done`` with the response."""
         self.submit(write.as_write(), done)
 
     async def close(self) -> None:
@@ -219,16 +223,21 @@ class PostgresEngine:
             self._readers.shut_down()
 
     async def reclaim(self) -> int:
-        """Remove some trimmed or deleted event batches from storage, and return how many.
+        """Free storage by deleting some event batches that were already trimmed or deleted.
 
-        See rule C13 in docs/rules.
+        Return the number of batches removed. See rule C13 in docs/rules.
         """
         return await self._reclaimer.run()
 
     # --- queuing changes
 
     def _rejection(self, change: Mutation) -> Rejection | None:
-        """Return the rejection for a change that cannot be queued, otherwise None."""
+        """Check a write, trim or delete before queuing it. Return an error response or None.
+
+        A request is rejected if it fails the shard routing check, is too large, or duplicates a
+        write in a slow commit. It gets ``Busy`` if the queue is full or the running commit is
+        stuck.
+        """
         if not isinstance(change, Trim) and len(change.parts) != 1:
             rejection = check_routing(change, self._limits)
             if rejection is not None:
@@ -240,7 +249,11 @@ class PostgresEngine:
         return self._in_flight(change) if self._is_slow else None
 
     def _in_flight(self, change: Mutation) -> SequenceInFlight | None:
-        """Return ``SequenceInFlight`` if the client's sequence number is being committed."""
+        """Detect a retry of a write that is still being committed.
+
+        Return the ``SequenceInFlight`` response if the running transaction already contains this
+        client's sequence number, otherwise None.
+        """
         if self._uncommitted is None or not isinstance(change, Write):
             return None
         try:
@@ -272,7 +285,7 @@ class PostgresEngine:
         future.add_done_callback(self._on_run_finished)
 
     def _take(self) -> list[WaitingChange]:
-        """Dequeue as many changes as the limits allow in one transaction."""
+        """Remove and return the oldest queued requests, as many as fit in one transaction."""
         arrivals, limits = self._arrivals, self._limits
         group: list[WaitingChange] = []
         size = parts = 0
@@ -294,7 +307,11 @@ class PostgresEngine:
         return group
 
     def _run(self, group: list[WaitingChange]) -> tuple[ValidatedGroup, CommitResult | None]:
-        """Validate and commit changes on the commit thread, unless a test pauses the commit."""
+        """Validate a list of requests and commit the valid ones. Runs on the commit thread.
+
+        Return the validation results and the commit's result. The latter is None if a test has
+        paused or delayed commits.
+        """
         validated = self._committer.validate_group(group)
         if not validated.group.staged:
             return validated, CommitResult(None, 0)
@@ -304,7 +321,10 @@ class PostgresEngine:
         return validated, self._committer.commit(validated)
 
     def _on_validated(self, validated: ValidatedGroup) -> None:
-        """Send the responses that do not depend on the commit."""
+        """Respond early to requests whose result does not depend on the running commit.
+
+        An example is a write that was rejected with a version conflict.
+        """
         self._uncommitted = validated.uncommitted
         self._respond(v for v in validated.results if v.timing is ResponseTiming.IMMEDIATE)
 
@@ -335,7 +355,11 @@ class PostgresEngine:
             )
 
     def _complete(self, validated: ValidatedGroup, outcome: CommitResult) -> None:
-        """Send each change's response, according to the outcome of the commit."""
+        """Respond to the requests of a finished transaction, and start the next transaction.
+
+        If the commit failed, accepted requests get an error. Requests whose result depended on them
+        are queued to be validated again.
+        """
         error = outcome.error
         results = validated.results
         if error is None:
@@ -365,7 +389,7 @@ class PostgresEngine:
         self._respond(iter(failed))
 
     def _fail(self, error: BaseException) -> None:
-        """Fail the changes of a transaction that broke off during validation and wrote nothing."""
+        """Send an error response to every request in a transaction that failed before writing."""
         group = self._running
         self._on_event(
             "writer.load_failed", {"error": str(error) or repr(error), "changes": len(group)}
@@ -393,9 +417,10 @@ class PostgresEngine:
             self._loop.call_soon(self._begin)
 
     def _on_slow(self) -> None:
-        """Reject queued retries of the writes in a commit that is taking a long time.
+        """Handle a commit that has run for 50 ms by rejecting queued retries of its writes.
 
-        See rules I9 and I20 in docs/rules.
+        The retries get the response ``SequenceInFlight`` instead of waiting for the commit. See
+        rules I9 and I20 in docs/rules.
         """
         self._is_slow = True
         self._slow_timer = self._loop.call_later(self._limits.commit_wait_s, self._on_stuck)
@@ -414,7 +439,7 @@ class PostgresEngine:
             self._arrivals.wait(arrival)
 
     def _on_stuck(self) -> None:
-        """Reject all queued changes with ``Busy``, because the commit is overdue."""
+        """Respond ``Busy`` to all queued requests, because the running commit is too slow."""
         self._is_stuck = True
         waiting = self._arrivals.take_all()
         self._on_event(
@@ -425,7 +450,10 @@ class PostgresEngine:
         )
 
     def _respond(self, results: Iterable[ChangeResult]) -> None:
-        """Call the callbacks in order. If one raises, the rest run in the next loop iteration."""
+        """Pass each response to its request's callback, in order.
+
+        If a callback raises, the remaining ones run in the next event loop iteration.
+        """
         left: Iterator[ChangeResult] = iter(results)
         try:
             for result in left:

@@ -123,7 +123,7 @@ _BIGINT_MAX: Final = 2**63 - 1
 
 
 def page_call(read: Read, budget: int) -> BoundStatement:
-    """Return the statement that reads one page of an aggregate."""
+    """Build the SQL query for one page of an aggregate's events, of about ``budget`` bytes."""
     filters = read.filters
     high = filters.from_version + VERSIONS_MAX - 1
     if filters.to_version is not None:
@@ -160,10 +160,11 @@ def details_call(key: AggregateKey) -> BoundStatement:
 def decode_page(
     read: Read, rows: Sequence[Sequence[Any]]
 ) -> Page | BelowFirstVersion | AggregateMissing:
-    """Verify and decode the rows of a page query, and return the response.
+    """Convert the rows of a ``page_call`` query into a page of an aggregate's events.
 
-    Every batch that passes the batch filters counts toward the budget, even if the event filters
-    remove all its events.
+    Return an error response instead if the aggregate does not exist, or if the requested versions
+    were trimmed. Event filters are applied here, after the query has limited the page's size, so a
+    page can be empty although more pages follow.
 
     Raises:
         StorageDamagedError: A row is corrupt or a version is missing.
@@ -208,13 +209,18 @@ def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details 
 
 
 def feed_call(read: FeedRead, budget: int) -> BoundStatement:
-    """Return the statement that reads a feed page, plus one row to detect whether more follow."""
+    """Build the SQL query for one page of the changes to all aggregates, in log order.
+
+    It selects one extra row to detect whether another page follows.
+    """
     rows = min(max(read.limit, 1), ROWS_MAX) + 1
     return BoundStatement(_FEED, (_int(read.after), _int(rows), _int(budget)))
 
 
 def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
-    """Verify and decode the rows of a feed query. The page ends before a corrupt entry.
+    """Convert the rows of a ``feed_call`` query into a page of changes to all aggregates.
+
+    Trimmed and deleted events are omitted. If a row fails its checksum, the page ends before it.
 
     Raises:
         StorageDamagedError: The first entry is corrupt.
@@ -281,7 +287,7 @@ ReadRequest = Read | GetDetails | FeedRead
 
 
 class _Waiter(NamedTuple):
-    """A long-polling feed read."""
+    """A long-poll request that is waiting for new log entries, with its callback and timeout."""
 
     read: FeedRead
     done: ResponseCallback
@@ -289,7 +295,10 @@ class _Waiter(NamedTuple):
 
 
 class Readers:
-    """The handler of read requests. Reads that arrive together share threads and round trips."""
+    """A pool of threads and PostgreSQL connections that executes the log's read requests.
+
+    Reads that arrive together are batched to save round trips.
+    """
 
     def __init__(
         self,
@@ -300,10 +309,10 @@ class Readers:
         on_finished: Callable[[], None],
         on_position: Callable[[int], None],
     ) -> None:
-        """Create the reader pool.
+        """Create the pool without connecting.
 
-        ``on_finished`` is called after reads complete. ``on_position`` receives the last position
-        of each feed page.
+        ``on_finished`` is called after each batch of reads. ``on_position`` is called with the last
+        log position that a read of the change feed returned.
         """
         self._sessions = sessions
         self._limits = limits
@@ -324,11 +333,14 @@ class Readers:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no reads are in progress. Long-polling feed reads do not count."""
+        """Whether no reads are queued or running. Long polls that are just waiting do not count."""
         return not (self._queued or self._running)
 
     def submit(self, request: ReadRequest, done: ResponseCallback) -> None:
-        """Submit a read. It sees every change that has already been acknowledged."""
+        """Queue a read request, and call ``done`` with its response.
+
+        The read sees every write that has already been acknowledged.
+        """
         if isinstance(request, FeedRead):
             request = request._replace(limit=max(request.limit, 1))
             wait_s = min(request.wait_ms / 1000, self._limits.feed_wait_max_s)
@@ -337,12 +349,12 @@ class Readers:
         self._enqueue(request, done)
 
     def published(self) -> None:
-        """Check for new entries on behalf of long-polling feed reads, after a commit."""
+        """Query the log again for all waiting long polls, because a commit has just finished."""
         if self._waiters:
             self._poll_feed()
 
     def end_waiting(self) -> None:
-        """Complete all long-polling feed reads with an empty page."""
+        """Send an empty page to every long poll that is waiting for new entries, at shutdown."""
         self._is_ending = True
         if self._poll is not None:
             self._poll.cancel()
@@ -444,7 +456,10 @@ class Readers:
     def _on_feed_response(
         self, read: FeedRead, done: ResponseCallback, until: float, response: LogResponse
     ) -> None:
-        """Deliver a feed response, or keep waiting if it is empty and the wait has not expired."""
+        """Pass a page of log entries to ``done``, or keep the long poll open if there are none.
+
+        The poll stays open until event loop time ``until``, or until shutdown.
+        """
         left = until - self._loop.time()
         if self._is_ending or not _is_nothing(read, response) or left <= 0:
             done(response)
@@ -456,7 +471,7 @@ class Readers:
             self._poll = self._loop.call_later(self._limits.feed_poll_s, self._poll_feed)
 
     def _poll_feed(self) -> None:
-        """Query the feed once for each distinct waiting request."""
+        """Check for new log entries on behalf of waiting long polls. Equal polls share a query."""
         if self._poll is not None:
             self._poll.cancel()
             self._poll = None

@@ -225,7 +225,10 @@ class EntryRow(NamedTuple):
 
 
 def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[bytes]:
-    """Encode the log records of one commit as one array per column of ``ENTRY_COLUMNS``."""
+    """Convert validated changes into the query parameters that insert them into the log.
+
+    Return one binary PostgreSQL array per column of ``landed_log_entries``.
+    """
     rows: list[tuple[int, ...]] = []
     clients: list[bytes] = []
     users: list[bytes | None] = []
@@ -267,7 +270,10 @@ def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[b
 
 
 def encode_heads(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[bytes]:
-    """Encode aggregates' versions and statuses as one array per column of ``HEAD_COLUMNS``."""
+    """Convert aggregates' versions and statuses into the query parameters that store them.
+
+    Return one binary PostgreSQL array per column of ``landed_log_heads``.
+    """
     rows: list[tuple[int, ...]] = []
     clients: list[bytes] = []
     users: list[bytes | None] = []
@@ -292,7 +298,11 @@ def encode_heads(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[by
 
 
 def encode_sequences(sequences: dict[tuple[int, bytes], int]) -> list[bytes]:
-    """Encode the clients' highest sequence numbers as one array per table column."""
+    """Convert clients' highest sequence numbers into the query parameters that store them.
+
+    Return one binary PostgreSQL array per column of ``landed_log_sequences``, the table that is
+    used to detect duplicate writes.
+    """
     rows = [
         (number, client, highest_seq - HALF, _sequence_check(number, client, highest_seq - HALF))
         for (number, client), highest_seq in sequences.items()
@@ -380,7 +390,10 @@ def _flags(head: Head) -> int:
 def entry_check(
     fields: Sequence[int], client: bytes, user: bytes | None, body: bytes | None
 ) -> int:
-    """Return an entry's checksum. ``fields`` are the columns before ``row_check``, in order."""
+    """Return the CRC-32 of a row of ``landed_log_entries``, shifted to fit a signed integer.
+
+    ``fields`` are the values of the columns before ``row_check``, in order.
+    """
     packed = _ENTRY.pack(
         *fields[:10], 0 if body is None else 1, client, user is not None, user or _NO_ID
     )

@@ -56,7 +56,7 @@ _FAILED: Final = (ExecStatus.FATAL_ERROR, ExecStatus.BAD_RESPONSE, ExecStatus.NO
 
 
 class Statement:
-    """A statement with numbered parameters (``$1``)."""
+    """An SQL statement with numbered parameters (``$1``), and the name it is prepared under."""
 
     __slots__ = ("name", "sql")
 
@@ -168,7 +168,7 @@ class StatementPipeline:
         return 1 + is_new
 
     def _receive(self, count: int, within_s: float | None) -> list[PGresult]:
-        """Wait for ``count`` results and the pipeline sync."""
+        """Read the ``count`` results of the statements sent, up to the end-of-pipeline marker."""
         pgconn = self._pgconn
         results: list[PGresult] = []
         while True:
@@ -267,11 +267,12 @@ class _Found(NamedTuple):
 
 
 def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIdentity:
-    """Return the log's id and restore epoch, recording any database failover or restore.
+    """Check whether the database was restored or failed over, and return the log's identity.
 
-    The ``landed_log`` row records which server the log was last used on, and is created if it is
-    missing. If the server has changed, the same transaction increases the offset that is added to
-    new log positions, so that they are higher than all earlier ones.
+    The identity is the log's UUID and its restore epoch, a counter that this function increments
+    when it detects a restore. The ``landed_log`` row records which server the log was last used on,
+    and is created if it is missing. If the server has changed, the offset that is added to new log
+    positions is increased, so that they are higher than all earlier ones.
 
     This is called for each new write connection, and when a write detects a failover or restore.
     See rule G3 in docs/rules.
@@ -381,7 +382,7 @@ _WEAK_COMMITS: Final = ("local", "remote_write")
 
 
 class Sessions:
-    """A factory for connections to one log."""
+    """A factory for the read and write connections to the PostgreSQL database that holds a log."""
 
     def __init__(
         self, dsn: Dsn, *, limits: Limits, on_event: EventCallback, accept_data_loss: bool = False
@@ -440,7 +441,10 @@ class Sessions:
         return connection
 
     def stop_preparing(self) -> None:
-        """Disable prepared statements after a pooler has lost one."""
+        """Stop using prepared statements on new connections.
+
+        This is called when a connection pooler such as PgBouncer turns out not to support them.
+        """
         if self.prepares:
             self.prepares = False
             self._on_event(
@@ -448,7 +452,12 @@ class Sessions:
             )
 
     def _commits_of(self, server: ServerSettings) -> str:
-        """Return the ``synchronous_commit`` value to use. Weak replica modes become "on"."""
+        """Return the ``synchronous_commit`` setting to use for writes to this server.
+
+        This is the server's own setting, except that "local" and "remote_write" are raised to "on".
+        Raises ``ConfigurationError`` if the server can lose committed data and that was not
+        allowed.
+        """
         if server.unsafe_settings and not self._accepts_loss:
             raise ConfigurationError(
                 f"The server can lose acknowledged writes ({', '.join(server.unsafe_settings)}). "

@@ -98,7 +98,10 @@ class SourceFile:
         return self._opened
 
     def entries(self, after: int) -> Iterator[CopiedEntry]:
-        """Yield all trims, deletes and readable batches after a position."""
+        """Yield the log's appends, trims and deletes after position ``after``, in order.
+
+        Appends whose events have since been trimmed or deleted are skipped.
+        """
         for entry, found in self._entries(after):
             is_batch = entry.kind == FeedKind.WRITTEN
             if not is_batch or self._is_readable(entry):
@@ -127,9 +130,11 @@ class SourceFile:
             yield CopiedHead(row.number, row.key.packed, row.head, row.last_position)
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Yield each client's highest sequence number, ordered by aggregate and client.
+        """Yield the highest sequence number that each client has used on each aggregate.
 
-        A value in the aggregate's own record takes precedence over the ``sequences`` table.
+        The log uses these to detect duplicate writes. They are ordered by aggregate and client. For
+        an aggregate's last writer, the number in the aggregate's own record overrides the
+        ``sequences`` table.
         """
         own = (
             (encode_pair(row.number, row.last_writer), 0, row.highest_seq, row.last_writer)
@@ -176,7 +181,10 @@ class SourceFile:
 
 
 class FileSource(SourceFile):
-    """A ``CopySource`` for a closed log file. It holds the log's lock until ``close``."""
+    """A SQLite log file that is opened as the source of a copy.
+
+    It locks the file until ``close``, so no other process can open the log.
+    """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         """Lock and open the log without modifying it.
@@ -205,12 +213,12 @@ class FileSource(SourceFile):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch."""
+        """The log's UUID and its restore epoch, which counts restores from a backup."""
         return _identity_of(self._settings)
 
     @property
     def frozen(self) -> ShardingSettings:
-        """The log's sharding settings."""
+        """The number of shards and the routing rule, both fixed when the log was created."""
         return ShardingSettings(int(self._settings["num_shards"]), self._settings["routing_rule"])
 
     def count(self) -> int:
@@ -226,7 +234,10 @@ class FileSource(SourceFile):
 
 
 class FileTarget(SourceFile):
-    """A ``CopyTarget`` for a new log file. It holds the path's lock until ``close``."""
+    """A new SQLite file that a log is being copied into.
+
+    The data goes to a temporary file until ``publish``. The path is locked until ``close``.
+    """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         """Lock the path and check that it is unused. ``begin`` creates the file.
@@ -274,16 +285,16 @@ class FileTarget(SourceFile):
         self._insert(INSERT_PACK, pack(map(_drafted, entries)))
 
     def clear_heads(self) -> None:
-        """Delete the aggregate versions and client sequence numbers of an interrupted copy."""
+        """Delete the aggregate versions and client sequence numbers copied by an earlier run.
+
+        The source may have changed since that run was interrupted, so they are copied again.
+        """
         with Transaction(self._connection):
             for table in ("aggregates", "heads", "sequences", "anchors"):
                 self._connection.execute(f"DELETE FROM {table}")
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
-        """Store the current version and status of these aggregates.
-
-        The last writer's sequence number is left out. The next write to the aggregate fills it in.
-        """
+        """Store the current version and status of the copied aggregates in one transaction."""
         rows = [
             HeadRow(h.number, AggregateKey.from_packed(h.key), h.head, h.last_position, None, 0)
             for h in heads
@@ -292,7 +303,10 @@ class FileTarget(SourceFile):
             create_heads(self._connection, rows)
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Store the clients' highest sequence numbers in one transaction."""
+        """Store each client's highest sequence number, which is used to detect duplicate writes.
+
+        All rows are written in one transaction.
+        """
         self._insert(
             UPSERT_SEQUENCE,
             [
@@ -310,7 +324,11 @@ class FileTarget(SourceFile):
             drop(self._connection, [one.position for one in batches if not self._is_readable(one)])
 
     def publish(self) -> LogIdentity:
-        """Flush the temporary file, rename it to the target path and return its identity."""
+        """Finish the copy by renaming the temporary file to the target path.
+
+        Return the log's id and its restore epoch. That counter is one higher than the source's, so
+        that clients treat the copy like a restored backup.
+        """
         with Transaction(self._connection):
             self._connection.execute("DELETE FROM anchors")
             self._connection.executemany(INSERT_ANCHOR, self._anchors())

@@ -86,9 +86,9 @@ class FileLock(OwnedByProcess):
         self.own()
 
     def release(self) -> None:
-        """Release the lock.
+        """Release the lock. Calling this again does nothing.
 
-        Idempotent. The file remains, as another process may already lock it.
+        The lock file is not deleted, because another process may already have locked it.
         """
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
@@ -295,14 +295,16 @@ def connect(
 
 
 def _set_durable(connection: sqlite3.Connection) -> None:
-    """Enable a flush on every commit. These settings apply per connection."""
+    """Make SQLite flush every commit on this connection to disk."""
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA fullfsync = ON")
     connection.execute("PRAGMA checkpoint_fullfsync = ON")
 
 
 def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
-    """Check the schema version and return the log's settings.
+    """Check the file's schema version and return its ``meta`` table as a dictionary.
+
+    The keys include ``log_id``, ``num_shards`` and ``routing_rule``.
 
     Raises:
         StorageError: The file system does not support a write-ahead log.
@@ -345,10 +347,11 @@ def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
 
 
 def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
-    """Flush the recovered write-ahead log before its commits become visible.
+    """Flush SQLite's write-ahead log to disk when the log file is opened, then checkpoint it.
 
-    A killed process may have written a commit without flushing it. The checkpoint is skipped if the
-    disk is full, so that reads still work. See rule C10 in docs/rules.
+    A killed process may have written a commit without flushing it. Clients must not see that commit
+    until it is durable. The checkpoint is skipped if the disk is full, so that reads still work.
+    See rule C10 in docs/rules.
 
     Raises:
         StorageError: The flush failed.
@@ -434,10 +437,11 @@ _INDEX_LAST: Final = slice(16, 20)
 
 
 def check_wal_recovery(path: Path) -> None:
-    """Check that SQLite's recovery did not discard durable commits.
+    """Check that SQLite has not silently dropped commits from a corrupt write-ahead log.
 
-    Each commit is flushed before the next one starts. A current frame that follows a discarded
-    commit therefore proves that the commit was durable and is now corrupt.
+    After a crash, SQLite ignores everything from the first bad frame onward. Each commit is flushed
+    before the next one starts. If more frames follow an ignored commit, that commit was therefore
+    durable and is now corrupt.
 
     Call this before opening a write connection, because closing one deletes the write-ahead log.
 

@@ -226,12 +226,12 @@ def decode_id(column: bytes) -> UUID:
 
 @lru_cache(4096)
 def encode_id(number: int) -> bytes:
-    """Return the column value for a UUID given as ``UUID.int``."""
+    """Convert a UUID, given as an integer, to the 16 bytes that are stored in the file."""
     return number.to_bytes(16)
 
 
 def corruption_message(what: str) -> str:
-    """Return the error message for a corrupt record. The advice follows the semicolon."""
+    """Return an error message that says ``what`` is corrupt and how to check the log."""
     return (
         f"{what} is corrupt; stop the log and run `landed log verify PATH` to check for "
         "further damage"
@@ -273,7 +273,7 @@ class PackedEntry(NamedTuple):
     body_check: int
 
     def batch(self) -> Batch:
-        """Return the entry as a ``Batch`` without events."""
+        """Return this entry's version, client, user and timestamp as a ``Batch`` with no events."""
         return Batch(
             self.version,
             ClientId(decode_id(self.client)),
@@ -431,7 +431,10 @@ class DecodedPack:
         return map(self._entry, self._rows)
 
     def after(self, position: int) -> Iterator[tuple[PackedEntry, object]]:
-        """Yield the entries after a position, each with its unverified payload if it was fetched."""
+        """Yield (metadata, payload) for each log entry in this row after ``position``.
+
+        The payload is None if the query did not select it. The caller must verify its checksum.
+        """
         at = 0
         for row in self._rows:
             end = at + row[14]
@@ -440,7 +443,10 @@ class DecodedPack:
             at = end
 
     def find(self, position: int) -> tuple[PackedEntry, object] | None:
-        """Return the entry at a position with its unverified payload, or None."""
+        """Return (metadata, payload) of the log entry at ``position``, or None if it is not here.
+
+        The payload is None if the query did not select it. The caller must verify its checksum.
+        """
         distance = position - self.first
         at = 0
         for row in self._rows:
@@ -451,7 +457,10 @@ class DecodedPack:
         return None
 
     def without(self, positions: set[int]) -> Pack | None:
-        """Return the row without the given entries, or None if no entries remain."""
+        """Encode this row again without the log entries at ``positions``.
+
+        Return None if no entries remain.
+        """
         kept, bodies, at = [], [], 0
         for row in self._rows:
             end = at + row[14]
@@ -503,7 +512,7 @@ class DecodedPack:
 
 
 def check_body(entry: PackedEntry, body: object) -> bytes:
-    """Verify and return the payload of an entry.
+    """Check a log entry's encoded events against their size and checksum, and return them.
 
     Raises:
         StorageDamagedError: The payload is corrupt.
@@ -524,9 +533,10 @@ def check_body(entry: PackedEntry, body: object) -> bytes:
 def find_entry(
     connection: sqlite3.Connection, position: int, *, with_body: bool = False
 ) -> tuple[PackedEntry, object] | None:
-    """Return the verified entry at a position and its unverified payload, or None.
+    """Return (metadata, payload) of the log entry at ``position``, or None if there is none.
 
-    The payload is None unless ``with_body`` is set and it is small.
+    The payload is None unless ``with_body`` is set and it is small. Only the metadata's checksum is
+    verified here.
 
     Raises:
         StorageDamagedError: The row that holds the entry is corrupt.
@@ -536,7 +546,10 @@ def find_entry(
 
 
 def find_body(connection: sqlite3.Connection, position: int) -> object:
-    """Return an entry's unverified payload of any size, or None if it does not exist."""
+    """Return the encoded events of the log entry at ``position``, or None if there is none.
+
+    The caller must verify them with ``check_body``.
+    """
     row = connection.execute(_META, (position,)).fetchone()
     if row is None:
         return None
@@ -548,21 +561,26 @@ def find_body(connection: sqlite3.Connection, position: int) -> object:
 def packs_from(
     connection: sqlite3.Connection, position: int, *, with_bodies: bool = False
 ) -> Iterator[Sequence[Any]]:
-    """Yield raw rows of log entries, starting with the row that contains ``position``.
+    """Yield rows of the ``packs`` table, starting with the row that contains ``position``.
 
-    ``with_bodies`` includes small payloads. The caller verifies each row with ``DecodedPack`` and
-    decides how to handle corruption.
+    Each row holds several log entries. ``with_bodies`` includes small payloads. The caller verifies
+    each row with ``DecodedPack`` and decides how to handle corruption.
     """
     yield from connection.execute(_BOTHS if with_bodies else _METAS, (position,))
 
 
 def whole_packs(connection: sqlite3.Connection, position: int) -> Iterator[Sequence[Any]]:
-    """Yield raw rows of log entries with all payloads, from the row that contains ``position``."""
+    """Yield rows of the ``packs`` table with all payloads, starting at log ``position``.
+
+    Each row holds several log entries, so the first row may include earlier ones.
+    """
     yield from connection.execute(_ALL, (position,))
 
 
 def newest_packs(connection: sqlite3.Connection) -> Iterator[DecodedPack]:
-    """Yield the decoded rows of log entries, newest first and without payloads.
+    """Yield the decoded rows of the ``packs`` table, newest first and without payloads.
+
+    Each row holds several consecutive log entries.
 
     Raises:
         StorageDamagedError: A row is corrupt.
@@ -582,7 +600,9 @@ def newest_position(connection: sqlite3.Connection) -> int:
 
 
 def drop(connection: sqlite3.Connection, positions: Iterable[int]) -> None:
-    """Delete log entries from the rows that hold them, in the current transaction.
+    """Delete the log entries at ``positions``, in the current transaction.
+
+    A table row holds several entries, so it is rewritten, or deleted if it becomes empty.
 
     Raises:
         StorageDamagedError: A row is corrupt.
@@ -770,9 +790,10 @@ def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None
 
 
 def _chunks_of(connection: sqlite3.Connection, numbers: Iterable[int]) -> dict[int, bytearray]:
-    """Build the table rows for these aggregates. Each row holds the state of several.
+    """Load the ``heads`` table rows that hold these aggregates, as buffers to modify.
 
-    The space for a missing aggregate is filled with zeros, which fail the checksum when read.
+    Each row has fixed-size slots for several aggregates. Slots that do not exist yet are filled
+    with zeros, which fail the checksum when read.
     """
     chunks = sorted({number // _SLOTS for number in numbers})
     found = dict(connection.execute(f"{_STATES} ({', '.join('?' * len(chunks))})", chunks))

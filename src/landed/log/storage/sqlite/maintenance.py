@@ -211,7 +211,10 @@ class _Check:
         return self._dirty.get(row.key.packed, row)
 
     def _check_link(self, entry: PackedEntry, row: HeadRow) -> None:
-        """Check that a readable batch, other than the first, links to the previous version."""
+        """Report a problem if a batch of events does not link to the aggregate's previous version.
+
+        Trimmed and deleted batches, and the oldest retained one, are not checked.
+        """
         head = row.head
         if (
             head.lifecycle is not Lifecycle.LIVE
@@ -283,14 +286,14 @@ _RECORD = (
 
 
 class Change(NamedTuple):
-    """A value before and after a repair."""
+    """The value of a counter before and after a manual repair of the log file."""
 
     before: int
     after: int
 
 
 class RecordedRepair(NamedTuple):
-    """An entry in the repair audit log."""
+    """An audit record of a manual repair: what was changed, when, why and by whom."""
 
     at_ms: int
     action: str
@@ -311,12 +314,13 @@ def lower_sequence(
     at_ms: WallMs,
     by: str = "",
 ) -> Change:
-    """Lower a client's highest sequence after an erroneously high value has blocked its writes.
+    """Lower the highest sequence number that the log has stored for a client on an aggregate.
 
-    Sequences above ``to`` can be used again, including those of trimmed or deleted batches. ``to``
-    cannot be lower than the sequence of a readable batch.
+    The log rejects lower numbers as duplicates, so one number that is too high by mistake blocks
+    the client's later writes. Numbers above ``to`` can then be used again, including those of
+    trimmed or deleted events. ``to`` cannot be below the number of an event that is still readable.
 
-    One transaction changes the sequence and records the repair.
+    One transaction changes the number and records the repair.
 
     Args:
         path: Path of the closed log.
@@ -379,9 +383,10 @@ def lower_sequence(
 def raise_restore_epoch(
     path: str | PathLike[str], *, reason: str, at_ms: WallMs, by: str = ""
 ) -> Change:
-    """Increment the restore epoch, so that projections detect that the log was restored.
+    """Record that the log file was restored from a backup, by incrementing its restore epoch.
 
-    One transaction changes the epoch and records the repair.
+    Projections compare this counter with the value that they saved, to detect that history may have
+    changed. One transaction changes the counter and records the repair.
 
     Returns:
         The epoch before and after the repair.
@@ -422,7 +427,7 @@ def repairs(path: str | PathLike[str]) -> list[RecordedRepair]:
 
 @contextmanager
 def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
-    """Lock a closed log and yield a write connection to it."""
+    """Lock a log file that no process has open, and yield a write connection for repairs."""
     real = resolve(path)
     if not real.exists():
         raise ConfigurationError(

@@ -119,9 +119,11 @@ def find_heads_by_key(
 def _nearest(
     connection: sqlite3.Connection, side: str, keys: Sequence[bytes]
 ) -> Iterator[tuple[bytes, int, bytes, bytes]]:
-    """Yield each key with the closest aggregate row on one side of it in the index.
+    """Find the aggregate row that is closest to each key in the key index.
 
-    The caller must verify the rows' checksums.
+    ``side`` is ``_FROM`` to search at or after the key, or ``_BEFORE`` to search before it. Yield
+    (searched key, row's number, row's key, row's encoded state). The caller must verify the
+    checksums.
     """
     if len(keys) == 1:  # the simple query is twice as fast
         for row in connection.execute(_FOR_ONE[side], keys).fetchall():
@@ -170,7 +172,10 @@ def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterat
 
 
 def find_highest_seq(connection: sqlite3.Connection, aggregate: int, client: bytes) -> int:
-    """Return a client's highest sequence from the ``sequences`` table, or 0 if it has no row.
+    """Return the highest sequence number that a client has used on an aggregate, or 0.
+
+    This reads only the ``sequences`` table. The current number of the aggregate's last writer is
+    stored with the aggregate's version instead.
 
     Raises:
         StorageDamagedError: The row or one of its neighbours is corrupt.
@@ -213,10 +218,11 @@ def read_page(
     budget: int,
     dirty: Mapping[bytes, HeadRow],
 ) -> Page | BelowFirstVersion | AggregateMissing:
-    """Return one page of an aggregate's events. See ``LogStore.read``.
+    """Read one page of an aggregate's events from the SQLite file, applying the filters.
 
-    ``dirty`` holds the aggregate states that are not yet saved to the file. Every batch that passes
-    the batch filters counts toward ``budget``, even if the event filters remove all its events.
+    ``budget`` limits the payload bytes that are read, including events that the filters then
+    remove. ``dirty`` holds the aggregate versions that are not yet saved to the file. If the events
+    were trimmed or deleted during the read, an error response is returned.
     """
     filters = read.filters
     stored = dirty.get(read.key.packed) or find_head(connection, read.key.packed)
@@ -261,8 +267,9 @@ def walk_generation(
 ) -> Iterator[FoundEntry]:
     """Yield an aggregate's event batches from version ``low`` to ``head.version``.
 
-    Each item is a verified entry and its unverified payload. The payload is None unless
-    ``with_bodies`` is set and it is small.
+    Only the generation of ``head`` is read. A new generation starts when a deleted aggregate is
+    recreated. Each item is a batch's metadata and its payload, whose checksum the caller must
+    verify. The payload is None unless ``with_bodies`` is set and it is small.
     """
     while low <= head.version:
         chunk = _chunk(connection, stored, head.generation, low=low, with_bodies=with_bodies)
@@ -278,10 +285,11 @@ def _chunk(
     low: int,
     with_bodies: bool,
 ) -> list[FoundEntry]:
-    """Return consecutive batches from version ``low``, in ascending order.
+    """Return a run of an aggregate's event batches, starting at version ``low``.
 
-    Each batch points to the previous one, so the search runs backwards. It starts at the next batch
-    that is indexed (an anchor), or at the latest batch.
+    Each batch links to the previous one, and only every 64th version is indexed. The search
+    therefore starts at the next indexed version, or at the latest batch, and follows the links back
+    to ``low``. The result is in ascending order.
     """
     anchor = connection.execute(_ANCHOR, (stored.number, generation, low)).fetchone()
     position = stored.last_position if anchor is None else anchor[1]
@@ -311,7 +319,10 @@ def _chunk(
 
 
 def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool:
-    """Return whether ``entry`` is a valid predecessor of ``newer``."""
+    """Return whether ``entry`` can be the batch before ``newer`` in aggregate ``number``.
+
+    False means that the link between the two batches is corrupt.
+    """
     if entry.aggregate != number or entry.kind != FeedKind.WRITTEN:
         return False
     if newer is None:
@@ -375,10 +386,11 @@ def _with_events(connection: sqlite3.Connection, entry: PackedEntry, body: objec
 def read_feed(
     connection: sqlite3.Connection, read: FeedRead, budget: int, dirty: Mapping[bytes, HeadRow]
 ) -> FeedPage:
-    """Return the log's entries after a position. See ``LogStore.feed``.
+    """Return one page of the changes to all aggregates after position ``read.after``.
 
-    The page ends before a corrupt row. An error is raised if that row is the first, or if it
-    contains ``read.after``, because a corrupt position may have misdirected the search.
+    Trimmed and deleted events are omitted, and the page ends before a corrupt row. An error is
+    raised if that row is the first, or if it contains ``read.after``, because a corrupt position
+    may have misdirected the search.
     """
     entries: list[FeedEntry] = []
     heads: dict[int, HeadRow] = {}
@@ -417,7 +429,7 @@ def _entries_after(
 
 
 def _is_served(entry: PackedEntry, head: Head) -> bool:
-    """Return whether the feed includes this entry. Trimmed and deleted batches are omitted."""
+    """Return whether readers should see a log entry. False for trimmed or deleted events."""
     return entry.kind != FeedKind.WRITTEN or (
         head.lifecycle is Lifecycle.LIVE
         and entry.generation == head.generation
@@ -449,10 +461,11 @@ FindHighestSeq = Callable[[int, bytes], int]
 
 
 def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
-    """Recompute aggregates' versions and statuses from the entries after position ``until``.
+    """Recompute the versions of the aggregates that changed after log position ``until``.
 
-    If saving them was interrupted, some stored rows already include these entries. Replaying them
-    again is safe, because entries hold absolute values.
+    Versions are saved lazily, so they can be out of date after a crash. Return the current version
+    and status of each such aggregate, by key. Replaying entries that a saved version already
+    includes is safe, because entries hold absolute values.
 
     Raises:
         StorageDamagedError: A row is corrupt.
@@ -476,9 +489,10 @@ def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
 
 
 def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
-    """Return an aggregate's version and status after one log entry, without revalidating it.
+    """Apply one log entry to an aggregate's version and status, and return the result.
 
-    ``row`` may already include the entry. The result is the same once all entries are applied.
+    Crash recovery uses this to replay entries. ``row`` may already include the entry. The result is
+    the same once all entries are applied.
     """
     number, last_position = row.number, row.last_position
     client, highest_seq = row.last_writer, row.highest_seq
@@ -519,10 +533,10 @@ def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) ->
 
 
 def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow]) -> tuple[int, int]:
-    """Check the latest entries. Return the last position and server time, or (0, 0).
+    """Check the log's newest entries for corruption when the file is opened.
 
-    New positions and versions continue from these entries, so the log must not open if they are
-    corrupt.
+    New writes continue from these entries, so the log must not open if they are corrupt. Return the
+    last entry's position and timestamp, or (0, 0) for an empty log.
 
     Raises:
         StorageDamagedError: An entry is corrupt or disagrees with the stored aggregate version.

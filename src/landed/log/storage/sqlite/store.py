@@ -91,7 +91,10 @@ class SqliteStore(OwnedByProcess):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's id and restore epoch. Available after ``open``."""
+        """The log's UUID and its restore epoch, which counts restores from a backup.
+
+        It is available after ``open``.
+        """
         assert self._identity is not None, "call open() first"
         return self._identity
 
@@ -147,9 +150,10 @@ class SqliteStore(OwnedByProcess):
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Load aggregate versions and client sequence numbers, using only index lookups.
+        """Return the versions of aggregates and the highest sequence numbers of clients.
 
-        See rule I17 in docs/rules.
+        The writer uses them to detect version conflicts and duplicate writes. Only index lookups
+        are needed. See rule I17 in docs/rules.
 
         Raises:
             StorageDamagedError: A row is corrupt.
@@ -158,7 +162,10 @@ class SqliteStore(OwnedByProcess):
         return self._reading(lambda connection: _load(connection, keys, pairs, dirty))
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Write the changes and leave the transaction open. See ``LogStore.prepare``."""
+        """Write the changes in a transaction that stays open until ``commit`` is called.
+
+        Return False, without waiting, if another application has locked the file.
+        """
         assert self._appender is not None, "call open() first"
         return self._appender.prepare(group)
 
@@ -178,7 +185,7 @@ class SqliteStore(OwnedByProcess):
         return self._reading(lambda connection: read_page(connection, read, head, budget, dirty))
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Return the entries after a position. See ``LogStore.feed``."""
+        """Return one page of the changes to all aggregates after position ``read.after``."""
         dirty = self._dirty.rows
         return self._reading(lambda connection: read_feed(connection, read, budget, dirty))
 
@@ -206,7 +213,7 @@ class SqliteStore(OwnedByProcess):
         self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """Detach from the parent's open files in a forked child."""
+        """Give up the inherited SQLite files after a fork, leaving them to the parent process."""
         if self._files is not None:
             self._files.leave()
 

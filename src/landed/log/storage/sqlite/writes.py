@@ -85,9 +85,10 @@ class DirtyHeads:
     """The position up to which the heads in the file are current."""
 
     def __init__(self, rows: dict[bytes, HeadRow], *, until: int, changes_max: int) -> None:
-        """Start with the unsaved states in ``rows``.
+        """Start tracking with ``rows``, the aggregate versions that the file does not have yet.
 
-        The saved states lag behind the log by at most about ``changes_max`` entries.
+        The saved versions are current up to log position ``until``. They are allowed to lag behind
+        the log by about ``changes_max`` entries.
         """
         self.rows = self._changed = rows
         self.until = until
@@ -99,14 +100,15 @@ class DirtyHeads:
         self._due = 0
 
     def add(self, rows: dict[bytes, HeadRow]) -> None:
-        """Record the aggregate states that a commit has changed."""
+        """Record the new aggregate versions from a commit as not yet saved to the file."""
         self._changed.update(rows)
 
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
-        """Return the aggregate states to save with a commit of ``changes`` changes, or None.
+        """Choose the unsaved aggregate versions to write with the next commit, or return None.
 
-        ``position`` is the last durable position. Saving starts as late as ``changes_max`` allows.
-        The states count as unsaved until ``mark_clean`` is called.
+        ``changes`` is the size of that commit, and ``position`` is the last committed log position.
+        Saving starts as late as ``changes_max`` allows. The versions count as unsaved until
+        ``mark_clean`` is called.
         """
         if not self._queue:
             behind = position + changes - self.until
@@ -122,7 +124,10 @@ class DirtyHeads:
         )
 
     def everything(self, position: int) -> DirtyHeadBatch:
-        """Return all unsaved aggregate states, as of the committed log ``position``."""
+        """Return all unsaved aggregate versions, so that one transaction can save them.
+
+        ``position`` is the last committed log position.
+        """
         self._begin(dict(self.rows), position)
         return DirtyHeadBatch(self._queue, position)
 
@@ -136,7 +141,10 @@ class DirtyHeads:
             self._queue = []
 
     def _begin(self, rows: dict[bytes, HeadRow], position: int) -> None:
-        """Start saving ``rows`` gradually. Later changes wait until these are all saved."""
+        """Start a pass that saves the aggregate versions in ``rows`` over several commits.
+
+        Versions that change from now on are left for the next pass.
+        """
         self._queue = sorted(rows.values(), key=_NUMBER)
         self._at = 0
         self._pass_until = position
@@ -199,7 +207,7 @@ class Appender:
         self._waits = True
 
     def set_waiting(self, *, waits: bool) -> None:
-        """Set whether the connection waits for another application's lock."""
+        """Set whether SQLite waits or fails when another application has locked the file."""
         if waits != self._waits:  # running the pragma for every commit would slow single writes
             self._connection.execute(WAIT_AGAIN if waits else NEVER_WAIT).fetchall()
             self._waits = waits
@@ -220,10 +228,10 @@ class Appender:
         return self._prepared is not None
 
     def append(self, group: Sequence[Staged]) -> None:
-        """Write the changes, unless ``prepare`` already has, and commit them.
+        """Write validated appends, trims and deletes to the file, and commit them.
 
-        One transaction stores every log entry, new aggregate, replaced client sequence number,
-        index entry and range of batches to remove. It also saves some aggregate states that earlier
+        If ``prepare`` has already written them, this only commits. The transaction covers the log
+        entries and all related bookkeeping rows. It may also save aggregate versions that earlier
         commits changed.
 
         Raises:
@@ -266,12 +274,12 @@ class Appender:
         return draft, heads_due
 
     def write_back(self) -> None:
-        """Save all pending aggregate states, so that the next open need not recompute them.
+        """Save the aggregate versions that so far exist only in memory, in one transaction.
 
-        One transaction stores all of them and the new ``heads_until`` position.
+        The next open then does not have to recompute them from the log's entries.
 
         Raises:
-            StorageError: As for ``append``. The states remain pending.
+            StorageError: The transaction failed. The versions remain unsaved.
         """
         if self._dirty.until == self._position:
             return
@@ -291,9 +299,9 @@ class Appender:
 
     @property
     def written_back_until(self) -> int:
-        """The log position up to which the saved aggregate states are current.
+        """The log position up to which the aggregate versions in the file are up to date.
 
-        Entries up to this position may be removed.
+        Crash recovery replays only later entries, so it no longer needs those up to this position.
         """
         return self._dirty.until
 
@@ -315,7 +323,10 @@ class Appender:
         return draft
 
     def _entries(self, group: Sequence[Staged], draft: GroupRows) -> Iterator[EntryFields]:
-        """Yield the log entries of one commit, and add its rows for other tables to ``draft``."""
+        """Yield the log entry to insert for each change in a commit.
+
+        As a side effect, the rows that the changes need in other tables are added to ``draft``.
+        """
         heads, client_id, client = draft.heads, None, b""
         for staged in group:
             key, head, events, state = staged.key, staged.head, staged.appended, staged.state
@@ -367,7 +378,10 @@ class Appender:
             )
 
     def _find(self, staged: Staged, draft: GroupRows) -> HeadRow:
-        """Load the row of an uncached aggregate, or assign it a number if it is new."""
+        """Return the version record of the aggregate that ``staged`` changes.
+
+        If the change creates the aggregate, an empty record with a new internal number is returned.
+        """
         key, head = staged.key.packed, staged.head
         known = self._dirty.rows.get(key)
         if known is not None:
@@ -385,10 +399,10 @@ class Appender:
         return row
 
     def _change_writer(self, row: HeadRow, client: bytes, draft: GroupRows) -> int:
-        """Handle a write by a different client than the aggregate's last writer.
+        """Return the highest sequence number of a client that becomes an aggregate's last writer.
 
-        The previous client's highest sequence number moves to the ``sequences`` table, and the new
-        client's is returned.
+        The aggregate's own record has room for only one client's number. The previous writer's
+        number is therefore added to ``draft``, to be saved in the ``sequences`` table.
         """
         number, displaced = row.number, row.last_writer
         if displaced is not None:
@@ -403,7 +417,7 @@ class Appender:
         )
 
     def _end(self, staged: Staged, row: HeadRow, draft: GroupRows) -> EntryFields:
-        """Return the entry for a trim or delete, and record the range of batches to reclaim."""
+        """Build the log entry for a trim or delete, and schedule removal of the affected events."""
         head = staged.head
         number, last_position = row.number, row.last_position
         is_trim = staged.kind is FeedKind.TRIMMED
@@ -444,7 +458,10 @@ class Appender:
             write(INSERT_DEAD, draft.dead)
 
     def _write_heads(self, heads_due: DirtyHeadBatch) -> None:
-        """Save pending aggregate states, and advance ``heads_until`` once all are saved."""
+        """Write a batch of unsaved aggregate versions to the file, in the current transaction.
+
+        The last batch of a pass also stores the log position up to which versions are now current.
+        """
         write_heads(self._connection, heads_due.rows)
         if heads_due.until is not None:
             name, value, row_check = meta_row(HEADS_UNTIL, str(heads_due.until))
@@ -609,10 +626,11 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
 
 
 def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry], int]:
-    """Return the next trimmed or deleted entries to remove, and where to continue (0 if done).
+    """Find the next event batches to remove, by following one trimmed or deleted range backwards.
 
-    A range ends at the first batch or at one that was already removed. It also ends at a corrupt
-    entry, whose link cannot be trusted, so earlier batches are never reclaimed.
+    Return their entries and the position to continue from, which is 0 when the range is finished. A
+    range ends at the first batch or at one that was already removed. It also ends at a corrupt
+    entry, whose link cannot be trusted.
     """
     obsolete: list[PackedEntry] = []
     position = dead.start
