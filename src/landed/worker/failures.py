@@ -112,7 +112,7 @@ class FailureLogEntry:
         """Log the failure with its traceback."""
         # A log handler may be unable to encode characters that no database stores.
         shown = self.cause if is_storable(str(self.cause)) else None
-        logger.error("%s fails on %s: %s", handler, self.about, self.error, exc_info=shown)
+        logger.error("%s failed for %s: %s", handler, self.about, self.error, exc_info=shown)
 
 
 def describe_failure(error: BaseException, function: str) -> Failure:
