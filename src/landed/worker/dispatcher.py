@@ -90,6 +90,7 @@ class QueueRunner(ABC, Generic[T]):
         self._on_event = on_event
         self._leases: set[Claim] = set()
         self._abandoned: list[Claim] = []
+        self._is_claiming = False
         self._is_loading = False
         self._is_isolated = False
         self._backlog: set[str] | None = set()
@@ -190,7 +191,7 @@ class QueueRunner(ABC, Generic[T]):
 
     def _can_refill(self) -> bool:
         """Return whether this worker has room for due tasks that did not fit into its last claim."""
-        if self._backlog == set() or (request := self._request()) is None:
+        if self._is_claiming or self._backlog == set() or (request := self._request()) is None:
             return False
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
 
@@ -383,6 +384,9 @@ class Dispatcher:
         for runner in self._runners:
             if (request := runner._request()) is not None:
                 requests[runner.name] = request
+                # Capacity that becomes free during the claim is checked after it. A wake-up for it
+                # would cause a second claim at once, which this runner could not use.
+                runner._is_claiming = True
             else:
                 runner._remember_backlog(None, ())
         claimed = Claimed([], None)
@@ -393,6 +397,9 @@ class Dispatcher:
                 claimed = await _claim(self._database, requests, self._runners[0].owner)
         except Exception as e:  # noqa: BLE001  # the next poll follows
             report_failure(self._on_event, "dispatcher", e)
+        finally:
+            for runner in self._runners:
+                runner._is_claiming = False
         by_queue: dict[str, list[Claim]] = defaultdict(list)
         for claim in claimed.claims:
             by_queue[claim.queue].append(claim)
@@ -408,7 +415,11 @@ class Dispatcher:
             elif runner._backlog != set():
                 waits.append(runner.paused_for_s())
                 self._refill(runner)  # tasks may have finished during the claim
-        if not by_queue and clock() - started_s > _SLOW_CLAIM_S:
+        if by_queue:
+            await asyncio.sleep(0)  # a runner that loads without a query can join the next claim
+        elif clock() - started_s > _SLOW_CLAIM_S and not any(
+            runner._can_refill() for runner in self._runners
+        ):
             await self._run.sleep(min(clock() - started_s, self._run.poll_s) / 2)
         return min(wait_s for wait_s in waits if wait_s is not None)
 

@@ -174,12 +174,29 @@ class HandlerError(Exception):
         self.cause = cause
 
 
+class _ReturnPacer:
+    """Spaces out the return of connections, so that the next handler takes each one from the pool.
+
+    Handlers often finish together, because PostgreSQL commits them in one group. SQLAlchemy closes each
+    returned connection beyond ``pool_size``, and the next handlers would have to open new ones.
+    """
+
+    def __init__(self) -> None:
+        self._lock = asyncio.Lock()
+
+    async def wait(self) -> None:
+        """Let one caller continue in every second iteration of the event loop."""
+        async with self._lock:
+            await asyncio.sleep(0)
+
+
 async def run_in_session(
     task: LoadedTask,
     app_context: AppContext,
     *,
     timeout_s: float,
     on_event: EventCallback,
+    pacer: _ReturnPacer,
 ) -> bool:
     """Run an async handler in a new session, and commit its changes with the task's done mark.
 
@@ -200,6 +217,11 @@ async def run_in_session(
         attach_tx(sync, Tx(db, cause=task.call.cause, event=task.call.event, session=sync))
         return outer, transaction, is_new
 
+    async def close() -> None:
+        if outer is not None and is_postgres(outer.conn.dialect):
+            await pacer.wait()
+        await _close(session, lambda: outer)
+
     try:
         async with asyncio.timeout(timeout_s):
             begun, transaction, is_new = await session.run_sync(begin)
@@ -216,7 +238,7 @@ async def run_in_session(
         raise (as_retry(e) or failure_of(e, is_committing=is_committing)) from e
     finally:
         # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
-        await asyncio.shield(asyncio.ensure_future(_close(session, lambda: outer)))
+        await asyncio.shield(asyncio.ensure_future(close()))
     return is_new
 
 
@@ -289,6 +311,7 @@ class HandlerCaller:
     def __init__(self, database: WorkerDatabase, *, on_event: EventCallback) -> None:
         self._database = database
         self._on_event = on_event
+        self._pacer = _ReturnPacer()
 
     async def run(self, task: LoadedTask, *, timeout_s: float) -> bool:
         """Run the handler and commit. Return ``False`` if an earlier commit had already done the work.
@@ -307,6 +330,7 @@ class HandlerCaller:
                     self._database.context,
                     timeout_s=timeout_s,
                     on_event=self._on_event,
+                    pacer=self._pacer,
                 )
             else:
                 has_run = await self._run_on_thread(task, timeout_s)

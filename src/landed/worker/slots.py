@@ -15,6 +15,12 @@ from landed.worker.registry import Handler
 
 _RESERVE_FROM: Final = 3
 """With at least this many shared slots, one is reserved for functions that have nothing running."""
+_DEPTH: Final = 2
+"""Tasks claimed per shared slot, so that a free slot does not wait for a claim."""
+_QUICK_DEPTH: Final = 4
+"""The same for quick tasks. A busy event loop runs about one of them per slot during a claim."""
+_QUICK_S: Final = 0.4
+"""Tasks that take longer are not claimed far ahead, since another worker could start them sooner."""
 
 
 @dataclass(eq=False)
@@ -22,6 +28,8 @@ class _Function:
     concurrency: int | None
     """``None`` if the function uses the shared slots."""
     task_names: list[str] = field(default_factory=list)
+    depth: int = _DEPTH
+    """Depends on the duration of the function's last task."""
     running: int = 0
     last_start: int = 0
     waiters: deque[asyncio.Future[bool]] = field(default_factory=deque)
@@ -83,8 +91,7 @@ class Slots:
         }
         shared = [count for function, count in counts.items() if function.concurrency is None]
         active = sum(map(bool, shared))
-        # Twice as many as can run, so that a free slot does not wait for a claim.
-        prefetch = 2 * self._concurrency
+        prefetch = self._concurrency * max((function.depth for function in counts), default=_DEPTH)
         total = max(0, prefetch - sum(shared)) + min(len(shared), prefetch)
         limits: dict[str, int] = {}
         for function, count_ in counts.items():
@@ -92,8 +99,9 @@ class Slots:
                 room = max(0, function.concurrency - count_)
                 total += room
             else:
-                share = max(2, prefetch // (active + (not count_)))
-                room = share - count_ if count_ <= share // 2 else 0  # refill in batches
+                share = max(2, function.depth * self._concurrency // (active + (not count_)))
+                refill_at = share * (function.depth - 1) // function.depth  # refill in batches
+                room = share - count_ if count_ <= refill_at else 0
             limits |= dict.fromkeys(function.task_names, room)
         return ClaimRequest(limit=total if any(limits.values()) else 0, limits=limits)
 
@@ -104,12 +112,17 @@ class Slots:
         Yield ``False`` if the task may not start.
         """
         function = self._functions[id(handler.limits)]
-        granted: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+        loop = asyncio.get_running_loop()
+        granted: asyncio.Future[bool] = loop.create_future()
         function.waiters.append(granted)
         self._waiting[function] = None
         self._grant()
         try:
-            yield await granted
+            has_slot = await granted
+            started_s = loop.time()
+            yield has_slot
+            if has_slot and function.concurrency is None and not self._is_serial:
+                function.depth = _QUICK_DEPTH if loop.time() - started_s < _QUICK_S else _DEPTH
         finally:
             if not granted.cancelled():
                 self._count(function, -1)
