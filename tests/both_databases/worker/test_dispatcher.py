@@ -22,7 +22,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed, ReceivedEvent
 from landed.db import notifications
 from landed.providers import Stripe
-from landed.worker import queue
+from landed.worker import queue, slots
 from landed.worker.queue import ClaimRequest, QueueEntry
 from tests.both_databases.conftest import LedgerDb
 from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
@@ -362,6 +362,34 @@ async def test_a_quick_job_starts_while_slow_ones_fill_their_slots(ledger_db: Le
         await until(lambda: app.recorded)
         assert len(started) == 3
         release.set()
+
+
+@on_postgres
+async def test_jobs_that_finish_together_pass_on_their_connections(ledger_db: LedgerDb):
+    app = App(ledger_db.url, pool_size=3, max_overflow=10)
+    together, backends = asyncio.Barrier(8), []
+
+    @app.landed.job
+    async def meet(db: AsyncSession, n: int) -> None:
+        backends.append(await db.scalar(text("SELECT pg_backend_pid()")))
+        await together.wait()
+
+    async with app.started():
+        await app.enqueue(meet, *range(16))
+        async with app.working(concurrency=9):  # one slot is reserved for ``record``
+            await until(lambda: len(backends) == 16)
+    assert len(set(backends)) == 8
+
+
+async def test_only_quick_functions_are_claimed_far_ahead(monkeypatch):
+    handler: Any = SimpleNamespace(limits=SimpleNamespace(concurrency=None), destinations=["job"])
+    limiter = slots.Slots([handler], 8, is_serial=False)
+    assert limiter.request({}).limit_of("job") == 16
+    for quick_s, expected in (NEVER_S, 32), (0, 16):
+        monkeypatch.setattr(slots, "_QUICK_S", quick_s)
+        async with limiter.occupy(handler):
+            pass
+        assert limiter.request({}).limit_of("job") == expected
 
 
 @on_postgres
