@@ -139,7 +139,10 @@ def release_quarantine(
     source_config: SourceConfig,
     routes: Routes,
 ) -> ActionResult:
-    """Release a quarantined event to its handlers, audited as ``quarantine.release``."""
+    """Pass a quarantined event (received but held for review) to its handlers.
+
+    The action is recorded in the audit log as ``quarantine.release``.
+    """
 
     def work() -> tuple[Details, Details]:
         released = quarantined_events.release(
@@ -180,8 +183,8 @@ def release_previewed(
         found = quarantined_events.preview(db.conn, source_config.namespace, reason=reason)
         if found.digest != digest:
             raise ActionRejectedError(
-                f"The set has changed since the preview and has {len(found.receipt_ids)} "
-                "events now. Review it again."
+                "The set of quarantined events has changed since the preview and has "
+                f"{len(found.receipt_ids)} events now. Review it again."
             )
         for receipt_id in found.receipt_ids:
             quarantined_events.release(
@@ -199,7 +202,10 @@ def release_previewed(
 
 
 def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> ActionResult:
-    """Reject a quarantined event permanently, audited as ``quarantine.reject``."""
+    """Permanently reject a quarantined event (received but held for review).
+
+    The action is recorded in the audit log as ``quarantine.reject``.
+    """
 
     def work() -> tuple[Details, Details]:
         quarantined_events.reject(db, receipt_id, by=action.actor, why=action.reason)

@@ -255,5 +255,7 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
     newest = run_context.app_context.new_id()
     source = HandledEvents(run_context.engine, plan.namespace, plan.selection, not_after=newest)
     if not source.total:
-        raise ActionRejectedError("The event was not handled, or its payload was erased.")
+        raise ActionRejectedError(
+            f"Cannot replay event {receipt_id}: it was not handled, or its payload was erased."
+        )
     return plan, source

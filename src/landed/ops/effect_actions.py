@@ -59,7 +59,7 @@ def release(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.held_by is None:
-            raise _rejection(effect, "release", "It is not held.")
+            raise _rejection(effect, "release", "It is not held, so there is nothing to release.")
         _flag(db.conn, effect, held_by=None, held_reason=None)
         _close(db, action, effect)
         if effect.state in (EffectState.PENDING, EffectState.RETRY):
@@ -75,10 +75,18 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
     def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Trigger.REQUEUE, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
-            raise _rejection(effect, "requeue", "Only a parked effect can be retried manually.")
+            raise _rejection(
+                effect,
+                "requeue",
+                "Only a parked effect (one whose automatic retries have stopped) can be retried "
+                "manually.",
+            )
         if effect.is_contradicted:
             raise _rejection(
-                effect, "requeue", "There is proof that it was executed. Run a lookup instead."
+                effect,
+                "requeue",
+                "There is proof that it was executed, so a retry could execute it twice. "
+                "Run a lookup instead, to get its outcome from the provider.",
             )
         _move(
             db.conn,
@@ -131,11 +139,11 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Cancel an effect (outgoing call) now if it was not executed, or else as soon as that is sure.
+    """Cancel an effect (outgoing call), provided that the provider has not executed it.
 
-    If its outcome is unknown, a worker asks the provider to block its idempotency key (a
-    tombstone). If an attempt is in progress, the effect is cancelled once that attempt proves not
-    to have been executed.
+    An effect that is known not to have been executed is cancelled immediately. If its outcome is
+    unknown, a worker first asks the provider to block its idempotency key. If an attempt is in
+    progress, the effect is cancelled only if that attempt turns out not to have been executed.
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
@@ -156,7 +164,8 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
                     "cancel",
                     (
                         f"It may already have been executed, and {effect.recipient} does not "
-                        "support tombstones. Run a lookup or resolve the effect manually."
+                        "support tombstones (blocking an idempotency key). Run a lookup or "
+                        "resolve the effect manually."
                     ),
                 )
             _flag(db.conn, effect, is_cancel_requested=True)
@@ -182,7 +191,9 @@ def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> Acti
         )
         if not can_look_up:
             raise _rejection(
-                effect, "reconcile", "Only an effect with an unknown outcome is looked up."
+                effect,
+                "reconcile",
+                "Only an effect with an unknown outcome can be looked up at the provider.",
             )
         _due(db, effect, reconcile_queue(effect.recipient))
         return _states(effect, effect.state)
@@ -212,11 +223,17 @@ def resolve_manually(
         approved_by: The second operator, who must differ from the actor.
     """
     if approved_by is not None and approved_by == action.actor:
-        raise ActionRejectedError("The approver must be someone other than the actor.")
+        raise ActionRejectedError(
+            f"The approver must be someone other than the actor, but both are {approved_by!r}."
+        )
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if not evidence.strip():
-            raise _rejection(effect, "decide", "The decision needs evidence.")
+            raise _rejection(
+                effect,
+                "decide",
+                "The decision needs evidence, such as a bank statement or a support ticket.",
+            )
         happening = Trigger.DECIDED_SUCCEEDED if has_acted else Trigger.DECIDED_ABSENT
         verdict = decide(happening, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
@@ -265,8 +282,8 @@ def _act(
 def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> None:
     if not moved(conn, effect, to, values):
         raise ActionRejectedError(
-            f"Effect {effect.effect_id} was {effect.state.value} and has changed since. "
-            "Review it again."
+            f"Effect {effect.effect_id} was {effect.state.value} and has changed since it was "
+            "read, so the action was not applied. Review it again."
         )
 
 

@@ -59,7 +59,10 @@ class Housekeeper(ConditionalLoop):
         return self.alert_age_s <= _ALERT_RED_S
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return the SQL condition for waking this loop: an effect expired, or a replay is running."""
+        """Return a SQL condition that is true when maintenance may be needed.
+
+        It is true if an effect (outgoing call) is past its deadline or a replay is running.
+        """
         is_replaying = exists().where(replays.c.state == "running")
         return exists().where(completion.is_expired(parts.at)) | is_replaying
 

@@ -637,9 +637,9 @@ def _for_key(incident: IncidentRow) -> Mapping[str, Any]:
 
 
 def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
-    """Return a display row with the provider's event id, such as ``[("Event", "evt_1")]``.
+    """Return the provider's event id as a display row, such as ``[("Event", "evt_1")]``.
 
-    The list is empty unless the event is shown under another name, such as ``order/77``.
+    Return an empty list if the event has no id, or if that id is already its display name.
     """
     return [("Event", row.event_id)] if row.subject and row.event_id else []
 

@@ -578,9 +578,9 @@ class IncidentList:
     # --- Loading and formatting
 
     def _groups(self, after: Position | None, limit: int) -> Sequence[Row[Any]]:
-        """Return the oldest groups of incident rows that share a cause.
+        """Return a page of open incident rows, grouped by cause, oldest first.
 
-        To avoid counting all rows, try the oldest rows' causes first.
+        For speed, only the causes of the oldest rows are counted, unless the page is then short.
         """
         oldest = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.opened_at)
         if after is not None:
@@ -729,7 +729,10 @@ def _has_timeline(incident: RowMapping) -> bool:
 
 
 def format_timeline(lines: Iterable[TimelineEntry], now_us: int) -> list[Json]:
-    """Return timeline entries as JSON, oldest first. Those without a time describe the present."""
+    """Return timeline entries as JSON, oldest first.
+
+    Entries without a timestamp come last and are given the time ``now_us``.
+    """
     return [
         {
             "at": moment(line.at_us or now_us),

@@ -61,8 +61,8 @@ def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
 def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
     """Return the queue rows that must exist for unfinished tasks and quarantined events.
 
-    A quarantined event, or a task whose retries have stopped, gets a row only if it has an ordering
-    key. That row is never run, and makes later work with the same key wait.
+    Quarantined events and tasks whose retries have stopped need a row only if they have an ordering
+    key. Such a row is a placeholder that blocks later work with the same key.
     """
     rows = conn.execute(
         select(

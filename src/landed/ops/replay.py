@@ -520,10 +520,10 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """Process a replay's items one per transaction, and pause it at the first that exceeds a limit.
+    """Process a replay's items one per transaction, pausing the replay at its planned limit.
 
-    This is used after a whole batch exceeded one of the plan's maximum counts. See rule H31 in
-    docs/rules.
+    This is the fallback after a whole batch exceeded a maximum count in the replay's plan. The
+    items that fit within the limit are still processed. See rule H31 in docs/rules.
     """
     for number, take in enumerate(items):
         try:
@@ -541,9 +541,10 @@ def _take_singly(
 
 
 def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
-    """Return the reason to pause a replay after this batch, or ``None``.
+    """Return why a replay must pause after this batch, or ``None`` if it can continue.
 
-    See rule H34 in docs/rules.
+    It pauses if an event is already stored with a different payload, or if a backfill has
+    quarantined too many events. See rule H34 in docs/rules.
     """
     conflicts = sum(isinstance(item, ConflictingReceipt) for item in taken)
     if conflicts:
@@ -576,9 +577,9 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
 
 
 def _is_live_late(db: AppConnection) -> bool:
-    """Return whether live events are waiting too long for their handlers.
+    """Return whether new (not replayed) events are waiting too long for their handlers.
 
-    See rule H32 in docs/rules.
+    Replays wait while this is true. See rule H32 in docs/rules.
     """
     waiting = db.conn.execute(
         select(queue.c.subject_id)
@@ -620,7 +621,7 @@ class ReplayAgent(ConditionalLoop):
         self._started: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return the SQL condition that a replay exists which a worker can run."""
+        """Return a SQL condition that is true if there is a replay for a worker to run."""
         del parts
         return exists().where(runs.is_for_workers(list(sources_of(self._run_context.registry))))
 

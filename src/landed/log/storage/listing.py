@@ -32,11 +32,10 @@ from landed.log.storage.interface import Engine, submit_all
 def list_page(
     request: ListRequest, engine: Engine, done: Callable[[LogResponse | Listed], None]
 ) -> None:
-    """Call ``done`` with one page of the list of organizations, types or aggregates.
+    """Call ``done`` with one page of the log's organizations, aggregate types or aggregates.
 
-    The list is built by scanning the log, so the pagination cursor is a position in the log.
-    Clients query every shard. Shard 0 returns the whole list, and other shards respond with
-    ``Misrouted``.
+    The list is built by scanning the log, so the pagination cursor is a log position. Shard 0
+    lists everything. A request for any other shard gets the response ``Misrouted``.
     """
     if request.shard:
         done(Misrouted(True, 1, "everything is listed on shard 0"))

@@ -180,7 +180,9 @@ class MemoryStore:
             return AggregateMissing(read.key)
         if read.filters.from_version < now.first_version:
             return BelowFirstVersion(read.filters.from_version, now.first_version)
-        raise StorageDamagedError(f"Version {version} of aggregate {read.key} is missing.")
+        raise StorageDamagedError(
+            f"The in-memory log is corrupt. Version {version} of aggregate {read.key} is missing."
+        )
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
         """Return one page of the changes to all aggregates after position ``read.after``.
@@ -218,7 +220,8 @@ class MemoryStore:
         batch = self._generations.get((entry.key, entry.generation), {}).get(entry.version)
         if batch is None:
             raise StorageDamagedError(
-                f"Version {entry.version} of aggregate {entry.key} is missing."
+                f"The in-memory log is corrupt. Version {entry.version} of aggregate {entry.key} "
+                "is missing."
             )
         return FeedEntry(entry.position, entry.key, entry.kind, batch, entry.version)
 

@@ -144,7 +144,7 @@ class _Call(NamedTuple):
 
 
 class _Worker:
-    """One simulated thread. Its futures complete in the order in which it ran the calls."""
+    """A simulated worker thread. Its calls deliver their results in the order that they ran."""
 
     __slots__ = ("news_at",)
 
@@ -374,7 +374,8 @@ class SimLoop(base_events.BaseEventLoop):
                 self._turns += 1
                 if self._turns > _TURNS_MAX:
                     raise SimulationStuckError(
-                        f"Busy loop: {_TURNS_MAX} iterations ran without time passing."
+                        f"Busy loop: {_TURNS_MAX} iterations ran without time passing. Look for a "
+                        "task that loops without waiting."
                     )
             else:
                 self._advance()
@@ -525,7 +526,10 @@ class SimLoop(base_events.BaseEventLoop):
                 left = _list_tasks(pending)
                 self._sweep(pending)
                 if is_clean and pending:
-                    raise RunFailedError(f"The simulation ended with tasks left behind: {left}")
+                    raise RunFailedError(
+                        f"The simulation ended with tasks left behind: {left}. Await or cancel them "
+                        "before the main coroutine returns."
+                    )
         for reference in self._tasks:
             task = reference()
             if task is not None and task._log_traceback:

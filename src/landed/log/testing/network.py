@@ -310,7 +310,7 @@ class SimTransport(asyncio.Transport):
         self._loop.call_at(due, self._land, context=self.peer.context)
 
     def _pump(self, taken: int) -> None:
-        """Send buffered bytes after the peer has read ``taken`` bytes."""
+        """Record that the peer has read ``taken`` bytes, and send buffered bytes that now fit."""
         self._untaken -= taken
         if not self._outbox or self._lost:
             return
@@ -701,10 +701,10 @@ class Network:
             )
 
     def meddle(self, sender: SimTransport, data: bytes) -> bool:
-        """Decide at random whether to lose, cut short or split this TCP segment.
+        """Inject a random network fault into the sending of ``data``, or do nothing.
 
-        Its response may be lost instead. Return ``True`` if a fault was injected. The caller must
-        then not send the segment itself.
+        A fault loses, truncates or splits the data, or loses the response to it. Return ``True``
+        if a fault was injected. The caller must then not send the data itself.
         """
         faults, rng = self.faults, self._rng
         if sender.is_dialler:

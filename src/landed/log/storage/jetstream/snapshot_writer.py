@@ -46,7 +46,10 @@ def _publish(servers: Servers, address: StreamAddress, copy: Path) -> Snapshot:
     stream = Stream(servers, address.name, [f"landed.{address.name}"])
     state = stream.state()
     if state is None:
-        raise StorageError(f"Stream {address.name} currently has no leader.")
+        raise StorageError(
+            f"JetStream stream {address.name} currently has no leader. Check that a majority of "
+            "the NATS servers are reachable."
+        )
     back_up(address.file, copy)
     position, last_ms = _opened_once(copy, state.metadata)
     report = verify(copy)

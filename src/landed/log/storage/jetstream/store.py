@@ -213,13 +213,16 @@ def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: in
     following = bisect_right(all_left, position, key=lambda each: message(each).position)
     if following == len(all_left) and (not all_left or message(state.last).position < position):
         raise AheadOfStreamError(
-            f"the file ends at position {position}, after the end of the stream"
+            f"the local log file ends at position {position}, after the end of the stream"
         )
     newest = bisect_left(all_left, position, key=lambda each: message(each).position)
     if newest < following:
         found = message(all_left[newest])
         if found.rows and found.rows[-1].server_ms != last_ms:
-            raise AheadOfStreamError(f"the stream has a different change at position {position}")
+            raise AheadOfStreamError(
+                "the local log file and JetStream disagree: the stream has a different change "
+                f"at position {position}"
+            )
     return state.first + following - 1
 
 
@@ -348,11 +351,14 @@ class JetStreamStore:
                 self._open_file()
             state = self._stream.state()
             if state is None:
-                raise StorageError(f"Stream {self._stream.name} currently has no leader.")
+                raise StorageError(
+                    f"JetStream stream {self._stream.name} currently has no leader. Check that "
+                    "a majority of the NATS servers are reachable."
+                )
             if state.last < self.sequence:
                 raise AheadOfStreamError(
                     f"{self._address.file} contains message {self.sequence}, but the stream "
-                    f"ends at {state.last}."
+                    f"ends at {state.last}. The NATS servers have lost acknowledged messages."
                 )
             is_new |= self.sequence < state.last
             self._catch_up(state.last)
@@ -430,8 +436,9 @@ class JetStreamStore:
                 reads = 0
             if reads == READS_MAX:
                 raise MissingMessagesError(
-                    f"no server has message {before + 1} of the stream {self._stream.name}, which ends at "
-                    f"{last}; the next snapshot closes the gap"
+                    f"no server has message {before + 1} of the stream {self._stream.name}, "
+                    f"which ends at {last}. This node can catch up once another node "
+                    "publishes a newer snapshot."
                 )
             if reads:
                 time.sleep(0.01 * reads)
@@ -618,7 +625,10 @@ class JetStreamStore:
             time.sleep(min(0.02 * tries, WAIT_MAX_S))
 
     def _find_owner(self, message: GroupMessage) -> SequenceOwner:
-        """Find out which node's message holds the sequence number that ``message`` tried to use."""
+        """Find out whether a publish succeeded, by reading the stream's next message.
+
+        Return whether that message is ``message``, belongs to another node, or was not found.
+        """
         sequence = self.sequence + 1
         stored = self._stream.read(sequence, 1)
         if not stored or stored[0].sequence != sequence:

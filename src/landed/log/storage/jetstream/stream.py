@@ -375,7 +375,7 @@ class Stream:
         return max(found, default=None)
 
     def purge(self, below: int) -> bool:
-        """Delete the messages before a sequence, and return whether that succeeded."""
+        """Delete the messages with a sequence number under ``below``. Return True on success."""
         if below <= 1:
             return True
         found = self._api("STREAM.PURGE", {"seq": below})
@@ -482,7 +482,7 @@ class Snapshots:
         return snapshot
 
     def fetch(self, snapshot: Snapshot, file: Path) -> None:
-        """Download a snapshot and atomically replace a closed file with it.
+        """Download a snapshot and atomically replace ``file``, which must not be open.
 
         Raises:
             StorageError: The download failed. The file is unchanged.

@@ -136,17 +136,18 @@ def validate_group(
     limits: Limits,
     position: int,
 ) -> ValidatedGroup:
-    """Validate changes in order, each against the state that includes earlier accepted ones.
+    """Validate the writes, trims and deletes of one transaction, and return the results.
+
+    Requests are validated in order, so each one sees the changes accepted before it.
 
     Args:
-        arrivals: The changes. All their aggregates must be locked.
-        keys: The aggregates that they affect.
+        arrivals: The requests. All their aggregates must be locked.
+        keys: The aggregates that the requests affect.
         pairs: The (aggregate, client) pairs of the writes.
         stored: The state that was read under the locks.
-        time: The timestamp source. A timestamp is never earlier than the aggregate's last one,
-            which another process may have assigned.
+        time: The timestamp source. An aggregate's timestamps never decrease.
         limits: This process's limits.
-        position: The feed position after which the group's entries start.
+        position: The log position after which the new entries start.
     """
     uncommitted = UncommittedState(heads_max=len(keys), sequences_max=len(pairs))
     uncommitted.begin_lookup()
@@ -206,10 +207,9 @@ _STUCK_MAX: Final = 1_000
 
 
 def _columns(first: int, kinds: Sequence[str]) -> str:
-    """Return a select list that turns array parameters into columns.
+    """Return a SQL select list with one ``unnest($n::type[])`` column per type in ``kinds``.
 
-    In the select list, ``unnest`` calls advance together. In FROM, the server would materialize
-    each array first, which costs a single write more than its inserts.
+    Parameters are numbered from ``first``. ``unnest`` is faster in the select list than in FROM.
     """
     return ", ".join(f"unnest(${at}::{kind}[])" for at, kind in enumerate(kinds, first))
 
@@ -555,7 +555,8 @@ class Committer:
         transaction_number = xid + shift
         if transaction_number > TRANSACTIONS_MAX:
             raise StorageError(
-                "This log cannot accept more writes, because it has exhausted its feed positions."
+                "This log cannot accept more writes, because it has exhausted its feed positions "
+                f"(transaction number {transaction_number} exceeds {TRANSACTIONS_MAX})."
             )
         heads: dict[AggregateKey, Head] = {}
         sequences: dict[tuple[AggregateKey, ClientId], int] = {}

@@ -363,9 +363,9 @@ class TablesTarget(SourceTables):
     def publish(self) -> LogIdentity:
         """Mark the copy as complete, so that it can be opened, and return its ``LogIdentity``.
 
-        The copy is then treated like a restored backup: its restore counter is incremented, and new
-        entries get positions above the copied ones. If the process crashes between the two steps,
-        the next open performs the second.
+        The copy is treated like a restored backup: its restore counter is incremented, and new
+        entries get positions above the copied ones. If a crash interrupts that update, it is
+        finished when the log is next opened.
         """
         self._call(
             "finishing the copy in",

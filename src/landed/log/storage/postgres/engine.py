@@ -232,11 +232,11 @@ class PostgresEngine:
     # --- queuing changes
 
     def _rejection(self, change: Mutation) -> Rejection | None:
-        """Check a write, trim or delete before queuing it. Return an error response or None.
+        """Return an error response if a write, trim or delete cannot be queued, otherwise None.
 
-        A request is rejected if it fails the shard routing check, is too large, or duplicates a
-        write in a slow commit. It gets ``Busy`` if the queue is full or the running commit is
-        stuck.
+        A request is rejected if it breaks the sharding rules, is too large, or retries a write
+        that a slow transaction is still committing. The response is ``Busy`` if the queue is
+        full or the running commit is stuck.
         """
         if not isinstance(change, Trim) and len(change.parts) != 1:
             rejection = check_routing(change, self._limits)

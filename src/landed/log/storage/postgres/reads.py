@@ -187,7 +187,10 @@ def decode_page(
             break
         entry = decode_entry(row[HEAD_WIDTH + 1 :])
         if entry.batch is None:
-            raise StorageDamagedError(f"A batch of aggregate {read.key} has no events.")
+            raise StorageDamagedError(
+                f"The log is corrupt: version {entry.version} of aggregate {read.key} has no "
+                "events. Restore the log from a backup."
+            )
         found += 1
         if found == len(rows) and (row[HEAD_WIDTH] > found or found == ROWS_MAX):
             following = entry.version + 1 if entry.version < end else None
@@ -253,7 +256,8 @@ def _head(key: AggregateKey, row: Sequence[Any]) -> Head:
     found = decode_head(row[:HEAD_WIDTH])
     if found.key != key:
         raise StorageDamagedError(
-            "The log is corrupt: the index entry of an aggregate key points to another aggregate."
+            f"The log is corrupt: the index entry of aggregate {key} points to another aggregate. "
+            "Restore the log from a backup."
         )
     return found.head
 

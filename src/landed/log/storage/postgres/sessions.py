@@ -267,19 +267,15 @@ class _Found(NamedTuple):
 
 
 def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIdentity:
-    """Check whether the database was restored or failed over, and return the log's identity.
+    """Detect a database restore or failover, and return the log's UUID and restore counter.
 
-    The identity is the log's UUID and its restore epoch, a counter that this function increments
-    when it detects a restore. The ``landed_log`` row records which server the log was last used on,
-    and is created if it is missing. If the server has changed, the offset that is added to new log
-    positions is increased, so that they are higher than all earlier ones.
-
-    This is called for each new write connection, and when a write detects a failover or restore.
-    See rule G3 in docs/rules.
+    The current server is compared with the one recorded in the ``landed_log`` row, which is
+    created if it is missing. A restore increments the counter. After a restore or a failover,
+    new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/rules.
 
     Raises:
-        IncompatibleStorageError: The sharding settings differ, the log is an incomplete
-            copy, or its positions are exhausted.
+        IncompatibleStorageError: The sharding settings differ, the log is an incomplete copy, or
+            its positions are exhausted.
         StorageError: The database failed.
     """
     try:

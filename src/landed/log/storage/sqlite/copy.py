@@ -338,7 +338,10 @@ class FileTarget(SourceFile):
             self._connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
             self._connection.close()
             if self._draft.with_name(self._draft.name + "-wal").exists():
-                raise StorageError(f"Could not checkpoint {self._draft}. Run the copy again.")
+                raise StorageError(
+                    f"Could not checkpoint the SQLite write-ahead log of {self._draft}. "
+                    "Run the copy again."
+                )
             self._draft.rename(self._path)
             descriptor = os.open(self._path.parent, os.O_RDONLY)
             try:
@@ -346,9 +349,11 @@ class FileTarget(SourceFile):
             finally:
                 os.close(descriptor)
         except sqlite3.Error as error:
-            raise translate_error(error, f"Cannot finish {self._draft}") from error
+            raise translate_error(error, f"Cannot finish the log copy {self._draft}") from error
         except OSError as error:
-            raise StorageError(f"Cannot finish {self._draft}: {error.strerror}") from error
+            raise StorageError(
+                f"Cannot finish the log copy {self._draft}: {error.strerror}"
+            ) from error
         return self._identity
 
     def close(self) -> None:

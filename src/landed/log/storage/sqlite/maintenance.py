@@ -135,10 +135,10 @@ class _Check:
         self._dirty: dict[bytes, HeadRow] = {}
 
     def run(self, until: int) -> VerifyReport:
-        """Run all checks on the file.
+        """Run all integrity checks on the log file, and return the report.
 
-        Stored aggregate versions are current only up to position ``until``, so later entries are
-        replayed first.
+        ``until`` is the log position at which the aggregate versions were last saved. Versions
+        that changed later are recomputed from the log before they are checked.
         """
         for (text,) in self._connection.execute(f"PRAGMA integrity_check({FINDINGS_MAX})"):
             if text != "ok":
@@ -357,12 +357,14 @@ def lower_sequence(
         if not 0 <= to < highest_seq:
             raise ConfigurationError(
                 f"The highest sequence of client {client_id} on {key} is {highest_seq}. It "
-                f"can only be lowered, to 0 or more, not set to {to}."
+                "can only be lowered, so the new value must be at least 0 and less than "
+                f"{highest_seq}, not {to}."
             )
         if to < (stored := _highest_readable(connection, row, client)):
             raise ConfigurationError(
-                f"Sequence {stored} of client {client_id} is still readable on {key}, so a "
-                "lower value would allow a duplicate write. Trim or delete the batch first."
+                f"Sequence {stored} of client {client_id} is still readable on {key}, so "
+                f"lowering the number to {to} would allow a duplicate write. Trim or delete "
+                "the events with that sequence number first."
             )
         with Transaction(connection):
             if is_last:

@@ -265,11 +265,13 @@ def walk_generation(
     low: int,
     with_bodies: bool = False,
 ) -> Iterator[FoundEntry]:
-    """Yield an aggregate's event batches from version ``low`` to ``head.version``.
+    """Yield (metadata, payload) of an aggregate's event batches, starting at version ``low``.
 
-    Only the generation of ``head`` is read. A new generation starts when a deleted aggregate is
-    recreated. Each item is a batch's metadata and its payload, whose checksum the caller must
-    verify. The payload is None unless ``with_bodies`` is set and it is small.
+    ``head`` is the aggregate's state to read up to. If the aggregate was deleted and recreated,
+    only batches from the same lifetime ("generation") as ``head`` are read.
+
+    The payload is None unless ``with_bodies`` is set and the payload is small. The caller must
+    verify its checksum.
     """
     while low <= head.version:
         chunk = _chunk(connection, stored, head.generation, low=low, with_bodies=with_bodies)
@@ -302,12 +304,14 @@ def _chunk(
         entry = found[0]
         if not _follows(entry, newer, stored.number):
             raise StorageDamagedError(
-                f"The links between the batches of aggregate number {stored.number} are broken."
+                "The log file is corrupt: the links between the batches of aggregate number "
+                f"{stored.number} are broken. Restore the log from a backup."
             )
         newer = entry
         if (entry.generation, entry.version) < (generation, low):
             raise StorageDamagedError(
-                f"Version {low} of aggregate number {stored.number} is missing."
+                f"Version {low} of aggregate number {stored.number} is missing from the log file. "
+                "Restore the log from a backup."
             )
         # Skip entries of a generation that started after this read.
         if entry.generation == generation:
@@ -346,7 +350,9 @@ def _reject_stale_read(
         return AggregateMissing(read.key)
     if read.filters.from_version < now.first_version:
         return BelowFirstVersion(read.filters.from_version, now.first_version)
-    raise StorageDamagedError(f"A batch of aggregate {read.key} is missing from the file.")
+    raise StorageDamagedError(
+        f"A batch of aggregate {read.key} is missing from the file. Restore the log from a backup."
+    )
 
 
 def _has_batch_conditions(filters: ReadFilters) -> bool:
@@ -375,7 +381,8 @@ def _with_events(connection: sqlite3.Connection, entry: PackedEntry, body: objec
         events = decode_events(check_body(entry, body))
     except ValueError:
         raise StorageDamagedError(
-            f"The payload at position {entry.position} cannot be decoded."
+            f"The payload at position {entry.position} cannot be decoded. The log file is corrupt, "
+            "so restore it from a backup."
         ) from None
     return entry.batch()._replace(events=events)
 
@@ -388,9 +395,10 @@ def read_feed(
 ) -> FeedPage:
     """Return one page of the changes to all aggregates after position ``read.after``.
 
-    Trimmed and deleted events are omitted, and the page ends before a corrupt row. An error is
-    raised if that row is the first, or if it contains ``read.after``, because a corrupt position
-    may have misdirected the search.
+    Trimmed and deleted events are omitted. The page ends early at a corrupt row.
+
+    Raises:
+        StorageDamagedError: The page's first row, or the row with ``read.after``, is corrupt.
     """
     entries: list[FeedEntry] = []
     heads: dict[int, HeadRow] = {}
@@ -489,10 +497,10 @@ def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
 
 
 def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
-    """Apply one log entry to an aggregate's version and status, and return the result.
+    """Return an aggregate's version and status after applying one log entry to ``row``.
 
-    Crash recovery uses this to replay entries. ``row`` may already include the entry. The result is
-    the same once all entries are applied.
+    Crash recovery calls this for each entry in order. Entries that ``row`` already includes do
+    not affect the final result.
     """
     number, last_position = row.number, row.last_position
     client, highest_seq = row.last_writer, row.highest_seq

@@ -71,12 +71,11 @@ class DirtyHeadBatch(NamedTuple):
 class DirtyHeads:
     """The aggregate versions and statuses that have changed but are not yet saved to the file.
 
-    They are saved gradually, in passes that span several commits. After a crash they are recomputed
-    from the log's entries.
+    Each commit saves at most a few of them. After a crash they are recomputed from the log.
 
-    Only the commit thread modifies this object. Readers take a reference to ``rows`` before they
-    query the file. Items are never removed from that mapping (it is replaced when a pass starts or
-    ends), so it contains everything that the file lacked at that time.
+    Only the commit thread modifies this object. A reader must take a reference to ``rows``
+    before it queries the file. That mapping is replaced rather than emptied, so the reference
+    keeps every version that the file lacked at the time.
     """
 
     rows: Mapping[bytes, HeadRow]
@@ -104,11 +103,11 @@ class DirtyHeads:
         self._changed.update(rows)
 
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
-        """Choose the unsaved aggregate versions to write with the next commit, or return None.
+        """Return the unsaved aggregate versions to write with the next commit, or None.
 
-        ``changes`` is the size of that commit, and ``position`` is the last committed log position.
-        Saving starts as late as ``changes_max`` allows. The versions count as unsaved until
-        ``mark_clean`` is called.
+        ``changes`` is the number of changes in that commit, and ``position`` is the last committed
+        log position. Nothing is returned until the saved versions are almost ``changes_max``
+        entries behind the log. Call ``mark_clean`` after the versions are saved.
         """
         if not self._queue:
             behind = position + changes - self.until
@@ -141,9 +140,9 @@ class DirtyHeads:
             self._queue = []
 
     def _begin(self, rows: dict[bytes, HeadRow], position: int) -> None:
-        """Start a pass that saves the aggregate versions in ``rows`` over several commits.
+        """Queue the aggregate versions in ``rows`` to be saved over the next several commits.
 
-        Versions that change from now on are left for the next pass.
+        Versions that change from now on are saved after this queue is empty.
         """
         self._queue = sorted(rows.values(), key=_NUMBER)
         self._at = 0
@@ -399,10 +398,10 @@ class Appender:
         return row
 
     def _change_writer(self, row: HeadRow, client: bytes, draft: GroupRows) -> int:
-        """Return the highest sequence number of a client that becomes an aggregate's last writer.
+        """Make ``client`` an aggregate's last writer, and return its highest sequence number.
 
-        The aggregate's own record has room for only one client's number. The previous writer's
-        number is therefore added to ``draft``, to be saved in the ``sequences`` table.
+        An aggregate's record stores the sequence number of its last writer only. The previous
+        writer's number is added to ``draft``, to be saved in the ``sequences`` table.
         """
         number, displaced = row.number, row.last_writer
         if displaced is not None:
@@ -460,7 +459,8 @@ class Appender:
     def _write_heads(self, heads_due: DirtyHeadBatch) -> None:
         """Write a batch of unsaved aggregate versions to the file, in the current transaction.
 
-        The last batch of a pass also stores the log position up to which versions are now current.
+        If ``heads_due.until`` is set, it is stored as the log position that crash recovery
+        starts from.
         """
         write_heads(self._connection, heads_due.rows)
         if heads_due.until is not None:
@@ -567,19 +567,16 @@ class _Dead(NamedTuple):
 
 
 def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
-    """Remove some trimmed or deleted event batches, and release the free space.
+    """Free disk space by removing some event batches that were trimmed or deleted.
 
-    The file is shrunk when none remain. Pending aggregate states are saved first, because
-    recomputing them would need the removed batches.
-
-    One transaction removes the batches and their index entries, and stores the position to continue
-    from. An empty range is deleted in its own transaction.
+    Unsaved aggregate versions are saved first, because crash recovery cannot recompute them from
+    removed batches. The file is shrunk when nothing is left to remove.
 
     Returns:
         The number of batches removed.
 
     Raises:
-        StorageError: As for a commit.
+        StorageError: Reading or writing the file failed.
     """
     appender.set_waiting(waits=True)
     while True:
