@@ -66,9 +66,9 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Any:
 
 
 def call_directly(once: OnceFunction, args: tuple[Any, ...], given: dict[str, Any]) -> Any:
-    """Call a decorated function without HTTP, as a task queue does.
+    """Call a ``@landed.once`` function outside an HTTP request, for example from a task queue.
 
-    The call is idempotent if the function has a ``key=`` function.
+    The call is idempotent only if the decorator was given a callable as ``key=``.
     """
     if not callable(once.key):  # there is no key outside a request
         return once.function(*args, **given)

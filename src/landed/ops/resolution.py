@@ -122,7 +122,8 @@ def decide(
     _check_approval(request, is_needed=bool(option.get("needs_approver")))
     if request.expected_count not in (None, entry["count"]):
         raise ActionRejectedError(
-            f"The incident has {entry['count']} subjects now, not {request.expected_count}. Review it again."
+            f"The incident now affects {entry['count']} items, not {request.expected_count}. "
+            "Review it again."
         )
     chosen = _chosen(_of_subject(db.conn, rows, request.subject), request)
     if rows and not chosen:  # all subjects are already being retried
@@ -171,7 +172,10 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
     given = (request.approver is not None) + request.no_approver
     if not is_needed:
         if given:
-            raise ReasonMissingError("Only a decision about an unknown outcome takes an approver.")
+            raise ReasonMissingError(
+                "This resolution takes no approver, because it does not decide an unknown "
+                "outcome. Remove --approver and --no-approver."
+            )
     elif given != 1:
         raise ReasonMissingError(
             "The outcome is unknown, so this decision cannot be verified. Either name a second "
@@ -344,8 +348,8 @@ class _Resolver:
         contract = records.load(self._db.conn, effect.contract_digest)
         if contract is None or self._registry is None:
             raise ActionRejectedError(
-                "This resolution needs your application, to run the effect's done "
-                "functions. Pass --app MODULE:APP."
+                "This resolution needs your application, to run the effect's `done` "
+                "callbacks. Pass --app MODULE:APP."
             )
         declared = effects_of(self._registry).effect_types.get(
             (effect.recipient, effect.effect_type)
@@ -367,9 +371,10 @@ class _Resolver:
                 self._close([id])
 
     def _release(self, ids: Sequence[UUID]) -> None:
-        """Release the quarantined events that the handlers now accept.
+        """Release events from quarantine, so that their handlers run.
 
-        The others stay in the incident.
+        An event that is rejected again stays in quarantine. If all are rejected, the first error is
+        raised.
         """
         errors = []
         for id in ids:
@@ -408,7 +413,10 @@ class _Resolver:
             runs.start(self._db, replay_id)
 
     def _part(self, what: str) -> Action:
-        """Return the audit action for one affected item, with an id derived from the resolution's."""
+        """Return the audit log action for the affected item ``what``.
+
+        Its id is derived from the resolution's id and ``what``, so it is the same on a retry.
+        """
         id = uuid5(self._action.action_id, what)
         return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)
 

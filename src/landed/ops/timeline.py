@@ -56,8 +56,8 @@ def subjects_named(
 ) -> list[UUID]:
     """Return the ids of the effects, events and jobs that match a search, oldest first.
 
-    An event whose subject is only ``77`` also matches ``order/77``. With ``is_certain``, it matches
-    only if its type contains ``order``.
+    A search for ``order/77`` also finds events that are stored under the business key ``77`` alone.
+    With ``is_certain``, such an event is returned only if its event type contains ``order``.
     """
     return sorted(set(_named(conn, text.strip(), limit, is_certain=is_certain)))[:limit]
 
@@ -219,10 +219,11 @@ class _TimelineLoader:
         The first call loads the rows for all requested ids.
 
         Args:
-            column: The column with the subject's id.
-            id: The subject's id.
-            prefix: A prefix of the id in that column.
-            kinds: Space-separated values of other columns, needed to use an index.
+            column: The column to search for ``id``.
+            id: The id of the event, effect or job.
+            prefix: The string that precedes the id in a text column.
+            kinds: Extra filters that let the query use an index. Maps a column name to its allowed
+                values, separated by spaces.
         """
         is_text = isinstance(column.type, Text)
         if column not in self._rows:

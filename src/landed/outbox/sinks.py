@@ -106,9 +106,11 @@ class NotDelivered(NamedTuple):
 
 
 class Unavailable(NamedTuple):
-    """The destination is down for all messages. Landed pauses the outbox briefly, and does not count the attempt.
+    """The result of ``Sink.send`` when the destination is down for all messages.
 
-    An outage of more than 30 seconds opens an incident, which closes with the next delivery.
+    Landed pauses the outbox briefly, and does not count the attempt. An outage of more than 30
+    seconds
+    opens an incident. The next successful delivery closes that incident.
     """
 
     error: str

@@ -63,7 +63,8 @@ class Topic:
             )
         if options is not None and not isinstance(url_or_sink, str | None):
             raise ConfigurationError(
-                f"Outbox {name}: options= does not apply to a sink. Remove it."
+                f"Outbox {name}: options= does not apply to a sink object, only to a broker "
+                "URL. Remove options=."
             )
         self.name = name
         self._has_options = options is not None
@@ -112,7 +113,9 @@ class Topic:
 
     def _publish(self, db: Any, /, type: str, data: object, key: object = None) -> Any:
         if not (type and isinstance(type, str)):
-            raise TypeError(f'{self.name}.publish: type must be a string such as "order.placed".')
+            raise TypeError(
+                f'{self.name}.publish: type must be a string such as "order.placed". Got {type!r}.'
+            )
         if not isinstance(key, str | int | UUID | None):
             raise TypeError(f"{self.name}.publish: key must be a string, an integer or a UUID.")
         try:
@@ -214,7 +217,10 @@ class Topic:
 
 
 class _CurrentSink:
-    """A proxy for the outbox's destination, ``Topic.sink``, which is set after the registry is built."""
+    """A proxy that forwards each call to an outbox's current destination, ``Topic.sink``.
+
+    The proxy can be registered before the destination is configured.
+    """
 
     def __init__(self, topic: Topic) -> None:
         self._topic = topic

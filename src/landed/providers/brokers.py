@@ -138,7 +138,10 @@ class Address:
             if name in reserved:
                 raise self.error(f"Landed controls {name!r}. Remove it from options=.")
             if name not in inspect.signature(client).parameters:
-                raise self.error(f"{name!r} is not an option of {client.__qualname__}.")
+                raise self.error(
+                    f"{name!r} is not an option of {client.__qualname__}. Correct the name or "
+                    "remove it from options=."
+                )
 
     def tls_context(self, option: str) -> ssl.SSLContext | None:
         """Return the ``SSLContext`` for the connection, or ``None`` if the URL does not use TLS.
@@ -161,7 +164,10 @@ class Address:
         try:
             return given or ssl.create_default_context(cafile=cafile)
         except OSError as e:
-            raise self.error(f"cafile={cafile} cannot be loaded: {e}") from None
+            raise self.error(
+                f"cafile={cafile} cannot be loaded: {e}. Pass the path of a CA certificate in "
+                "PEM format."
+            ) from None
 
 
 def to_text(value: object) -> str:

@@ -210,7 +210,10 @@ class _TlsClient(Client):
 
     def _connect_command(self) -> bytes:
         if not (self._server_info.get("tls_required") or self.options["tls_handshake_first"]):
-            raise errors.Error("The URL requires TLS, but the server does not.")
+            raise errors.Error(
+                "The URL requires TLS, but the server does not. Configure the NATS server to "
+                "require TLS, or use nats:// for an unencrypted connection."
+            )
         return super()._connect_command()
 
 

@@ -288,7 +288,9 @@ class Twilio(Provider):
         if _is_json(data):
             return ProviderEvent(text(document["id"]), text(document["type"]))
         if not document:
-            raise ValueError("The body is a form without fields.")
+            raise ValueError(
+                "The Twilio webhook's body has no form fields, so its event cannot be identified."
+            )
         # Hash the signed content, not the body, whose fields an attacker could reorder.
         id = digest("".join(headers.get(QUERY, ())[:1]).encode() + self._signed(data))
         for field, subject in _TWILIO_STATUS.items():

@@ -496,8 +496,8 @@ async def _work(landed: Landed) -> int:
         # PostgreSQL's feed shows an event only after all older transactions on the server have ended.
         if asyncio.get_running_loop().time() > deadline:
             raise TimeoutError(
-                "The log's feed does not advance, so handlers cannot receive new events. Check "
-                "whether another database transaction is still open."
+                "Timed out waiting for new events in the event log to become visible to "
+                "handlers. Check whether another database transaction is still open."
             )
         await asyncio.sleep(0.01)
         done += await worker.run_until_idle()

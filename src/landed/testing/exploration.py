@@ -190,9 +190,9 @@ class Call(NamedTuple):
 
 
 class Recorded(msgspec.Struct, frozen=True):
-    """A response, with the aggregate versions that its request read and what it changed.
+    """A simulated request's response, with the aggregates that the request read and changed.
 
-    The simulation stores this in place of the bare response, to compare it with the event log.
+    The simulation later checks this record against the event log.
     """
 
     response: bytes

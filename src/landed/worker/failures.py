@@ -156,9 +156,10 @@ class FailureRecorder:
         self._abandon = abandon
 
     def keeps_crashing(self, task: LoadedTask) -> bool:
-        """Return whether a task's last worker died and the task has no attempts left.
+        """Return whether a task has no attempts left and the last worker that ran it died.
 
-        A low ``retries`` setting is ignored here, because a worker may die for an unrelated reason.
+        The task gets at least the default number of attempts, even if its ``retries`` setting is
+        lower, because a worker may die for an unrelated reason.
         """
         attempts_max = max(self._attempts_max(task), self._settings.tries_max)
         return task.claim.expired_leases > 0 and task.row.attempts >= attempts_max

@@ -175,17 +175,20 @@ class HandlerError(Exception):
 
 
 class _ReturnPacer:
-    """Spaces out the return of connections, so that the next handler takes each one from the pool.
+    """A throttle that returns database connections to the pool one at a time.
 
-    Handlers often finish together, because PostgreSQL commits them in one group. SQLAlchemy closes each
-    returned connection beyond ``pool_size``, and the next handlers would have to open new ones.
+    SQLAlchemy closes returned connections beyond ``pool_size``. When many handlers finish together,
+    the throttle lets new handlers reuse those connections instead of opening new ones.
     """
 
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
 
     async def wait(self) -> None:
-        """Let one caller continue in every second iteration of the event loop."""
+        """Wait until this caller may return its connection to the pool.
+
+        Callers continue one at a time, and other coroutines run in between.
+        """
         async with self._lock:
             await asyncio.sleep(0)
 
@@ -198,7 +201,7 @@ async def run_in_session(
     on_event: EventCallback,
     pacer: _ReturnPacer,
 ) -> bool:
-    """Run an async handler in a new session, and commit its changes with the task's done mark.
+    """Run an async handler in a new session, and mark its task as done in the same transaction.
 
     Return ``False`` if the task was already finished or rescheduled. For errors, see
     ``HandlerCaller.run``.
@@ -383,7 +386,10 @@ class _Cancellation:
 
     @contextmanager
     def covering(self, conn: Connection) -> Iterator[None]:
-        """Within the block, ``cancel`` makes every further statement on the connection fail."""
+        """Make a connection's transaction cancellable within the block.
+
+        After ``cancel`` is called, every further statement on the connection fails.
+        """
         with self._lock:
             self._check()
             if not is_postgres(conn.dialect):
@@ -616,7 +622,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
     async def work(self, item: LoadedTask) -> None:
         """Wait until the concurrency limit allows the task, then run it.
 
-        After a long wait, leave it to another worker instead.
+        If the wait was too long, the task goes back to the queue instead.
         """
         async with self._slots.occupy(item.handler) as has_slot:
             if not has_slot:

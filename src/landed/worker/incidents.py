@@ -162,15 +162,15 @@ def close_subjects(
     but: str = "",
     only: str | None = None,
 ) -> int:
-    """Close the open incidents of several events, effects or jobs, and return their number.
+    """Close the open incidents of several events, effects or jobs, and return how many were closed.
 
     Args:
-        db: The transaction that resolves them.
-        subject_ids: The subjects.
-        by: The operator. Empty if the application resolved them.
-        note: The reason.
-        but: A kind that stays open.
-        only: The one kind to close. ``None`` closes all.
+        db: The connection, in a transaction.
+        subject_ids: The ids of the events, effects or jobs.
+        by: The operator's name. Empty if the application resolved the incidents.
+        note: The reason for closing them.
+        but: A kind of incident to leave open. Ignored if ``only`` is given.
+        only: The only kind of incident to close. ``None`` closes all kinds.
     """
     is_chosen = incidents.c.kind != but if only is None else incidents.c.kind == only
     return sum(

@@ -94,14 +94,17 @@ class Task(ABC, Generic[S]):
     @overload
     def cancel(self, key: object, /) -> bool: ...
     def cancel(self, /, *args: Any) -> Any:
-        """Cancel a job or effect in the session's transaction. With an ``AsyncSession``, await the call.
+        """Cancel a job or effect in the session's transaction.
 
-        Returns ``True`` if it will never be executed. The key cannot be used again, and an effect's
-        ``done`` function is not called. Returns ``False`` if the key does not exist, or if it was or may
-        have been executed.
+        With an ``AsyncSession``, await the call.
 
-        An effect's attempt in progress is not retried if it fails, and an unknown outcome is resolved
-        with the ``tombstone`` function if there is one. ``done`` reports how these end.
+        Returns ``True`` if the job or effect will never be executed. Its key cannot be used again,
+        and an effect's ``done`` callback is not called. Returns ``False`` if the key does not
+        exist, or if the job or effect was or may have been executed.
+
+        If an effect is being sent, that attempt continues, but is not retried if it fails. If the
+        effect's outcome is unknown, Landed calls its ``tombstone`` function, if any, to block a
+        late execution. In both cases, the ``done`` callback receives the final result.
         """
         db, args = self._runtime.split_session(f"{self.name}.cancel", args)
         stored = self._stored_key(*args)
@@ -199,8 +202,9 @@ class Job(Task[JobStatus], Generic[P]):
             is_tick = [parameter.annotation in (datetime, Any) for parameter in parameters]
             if key is not None or is_tick not in ([], [True]):
                 raise ConfigurationError(
-                    f"The key of cron job {spec.name} is its tick (the scheduled time), and it gets no other argument. Write "
-                    f"`{spec.name}(db)` or `{spec.name}(db, tick: datetime)`, without key=."
+                    f"The key of cron job {spec.name} is its tick (the scheduled time), so "
+                    f"the job cannot have key= or other parameters. Write `{spec.name}(db)` "
+                    f"or `{spec.name}(db, tick: datetime)`, without key=."
                 )
             parameters = _TICK
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))

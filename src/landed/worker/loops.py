@@ -203,14 +203,17 @@ async def run_loop(
     on_work: Notify = silent,
     trigger: Trigger | None = None,
 ) -> None:
-    """Run a loop until the worker stops. A failed round is reported, and does not end the loop.
+    """Call ``loop.run_once`` repeatedly until the worker stops.
+
+    An exception is reported to ``on_event``, and the loop continues.
 
     Args:
         loop: The loop to run.
         worker_run: The running worker.
         on_event: Receives failures.
-        on_work: Called after a round that did work, which may have enqueued tasks.
-        trigger: While it is not set, the loop runs only once in the trigger's interval.
+        on_work: Called after each iteration that did work, since it may have enqueued tasks.
+        trigger: A flag that says whether there is work. While it is not set, the loop runs only
+            once per the trigger's interval.
     """
     pause_s = BACKOFF_MIN_S
     while not worker_run.is_stopping:

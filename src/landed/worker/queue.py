@@ -168,13 +168,13 @@ _PUT: Final = Each(
 
 
 def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Claimed:
-    """Lease due tasks of several queues. Paused queues are skipped.
+    """Lease due tasks from several queues and return them. Paused queues are skipped.
 
-    Of each task name, the oldest tasks are claimed. Of a group, only the first is due. If a queue's limit does
-    not cover all names, they take turns.
+    Each function's oldest tasks are claimed first, and a queue's limit is shared among its
+    functions. Among tasks that must run in order, only the first can be claimed.
 
-    On PostgreSQL this is one statement, and it makes the transaction's commit asynchronous. A claim that is lost
-    in a server crash is harmless, but nothing else may be written in the same transaction.
+    Write nothing else in the same transaction. On PostgreSQL its commit is asynchronous, so a
+    server crash may lose it.
 
     Args:
         db: The connection.
@@ -401,14 +401,18 @@ def requeue(
     queue: str | None = None,
     keep_expired_leases: bool = False,
 ) -> bool:
-    """End a lease, and make the entry due after a delay. Return ``False`` if the lease was already lost.
+    """Put a claimed task back in the queue, due after a delay.
+
+    Return ``False`` if this worker no longer holds the task's lease.
 
     Args:
         db: The connection.
-        claim: The lease.
-        delay_us: ``None`` means never. The entry then only blocks its group.
-        queue: Another queue to move the entry to.
-        keep_expired_leases: The task did not run, so it is still suspected of killing workers.
+        claim: The task's lease.
+        delay_us: The delay in microseconds. With ``None`` the task never becomes due, but still
+            blocks the tasks that are ordered after it.
+        queue: Another queue to move the task to.
+        keep_expired_leases: Keep the count of expired leases, which is used to detect a task that
+            crashes workers. Pass ``True`` if the task did not run.
     """
     at = db.now
     result = db.conn.execute(
@@ -469,10 +473,11 @@ def move(
     group_seq: int | None = None,
     is_crash: bool | None = False,
 ) -> None:
-    """Set the queue and delay of a task's or effect's entry, and end its lease.
+    """Move a task or effect to ``queue``, due after ``delay_us``, and end any lease on it.
 
-    A missing entry is created. ``is_crash=True`` counts the lease as expired, ``False`` resets that
-    count, and ``None`` keeps it.
+    Its queue entry is created if missing. ``is_crash`` updates the entry's count of expired leases,
+    which is used to detect a task that crashes workers. ``True`` counts the current lease as
+    expired, ``False`` resets the count, and ``None`` leaves it unchanged.
     """
     at = db.now
     expired_leases = {None: queue_rows.c.expired_leases, True: _EXPIRED_LEASES, False: 0}[is_crash]

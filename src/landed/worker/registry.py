@@ -264,7 +264,7 @@ class Registry:
     def handler_named(self, name: str) -> Handler | None:
         """Return the event handler with this current or former name, or ``None``.
 
-        See rule H23 in docs/rules.
+        Former names match so that tasks enqueued before a handler was renamed still run.
         """
         found = self.handlers.get(name)
         if found is not None:
@@ -277,10 +277,10 @@ class Registry:
         return [handler for handler in handlers if handler.schema_version in (None, version)]
 
     def all_handlers(self) -> list[Handler]:
-        """Return the event handlers, jobs and ``done`` functions."""
+        """Return all event handlers, jobs and ``done`` callbacks (run when an effect finishes)."""
         return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers.values()]
 
     def freeze(self) -> None:
-        """Run the ``on_freeze`` checks, which validate the registrations once all are complete."""
+        """Validate the complete set of registrations by calling each function in ``on_freeze``."""
         for check in self.on_freeze:
             check()

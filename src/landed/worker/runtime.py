@@ -61,7 +61,7 @@ _LOG: Final = logging.getLogger("landed")
 
 
 class Secrets(NamedTuple):
-    """How to load the secrets of one source, API or outbox."""
+    """The callbacks that load the secrets of one webhook source, external API or outbox."""
 
     load: Callable[[Mapping[str, str]], None]
     """Reads them from the environment. Raises ``ConfigurationError`` if one is missing."""

@@ -40,11 +40,11 @@ class _Position:
 
 
 class Scheduler:
-    """The worker loop for cron jobs.
+    """The worker loop that enqueues cron jobs at their scheduled times.
 
-    The database stores, for each job, the time up to which its ticks are enqueued. A worker reads that
-    cursor once and then follows its own position. During a rolling deploy, a worker with the old expression
-    therefore cannot move one with the new expression past a tick.
+    The database stores how far each job's schedule has been enqueued. Each worker reads that time
+    once, and then tracks its own progress in memory. This way, when a deployment changes a cron
+    expression, old workers cannot cause new workers to skip a run.
     """
 
     name = "cron"

@@ -82,8 +82,8 @@ class Slots:
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
         """Return how many more tasks of each function may be claimed.
 
-        ``held`` counts the tasks that are already claimed, by name. Tasks of functions that only
-        another release has are never claimed (rule H52).
+        ``held`` counts the tasks that are already claimed, by name. Tasks of functions that this
+        process has not registered are left for other workers.
         """
         counts = {
             function: sum(held.get(name, 0) for name in function.task_names) if held else 0

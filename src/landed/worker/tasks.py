@@ -92,8 +92,8 @@ class OutboxRow(Struct, frozen=True, gc=False):
 def add(db: AppConnection, messages: Sequence[OutboxMessage], *others: Step) -> list[UUID]:
     """Store tasks with their queue entries, and return their ids in order.
 
-    On PostgreSQL this is one statement, which includes ``others``. A duplicate destination and message id
-    raises ``IntegrityError``.
+    ``others`` are further writes to execute with them, all in one statement on PostgreSQL. Raises
+    ``IntegrityError`` if a task with the same destination and message id exists.
     """
     ids = [db.new_id() for _ in messages]
     stored = list(zip(ids, messages, strict=True))
@@ -367,8 +367,8 @@ def park(
 ) -> bool:
     """Stop retrying a task, and return whether it was still queued. The caller opens the incident.
 
-    A parked task blocks later tasks with its order key. With ``is_skipping`` it is cancelled instead, so that it
-    can never be delivered out of order.
+    The task keeps blocking later tasks that have the same ordering key. With ``is_skipping``, the
+    task is cancelled instead, and the later tasks continue.
     """
     parked = db.conn.execute(
         update(outbox)
@@ -476,11 +476,11 @@ def effect_topic(effect_type: str) -> str:
 
 
 def register(conn: Connection, declared: Iterable[Subscription]) -> None:
-    """Store which handlers this process has, so that every process enqueues tasks for them.
+    """Store this process's handler subscriptions, so that every process enqueues tasks for them.
 
-    Subscriptions of other deployed versions are retained. A function and its former names count as
-    one subscriber (a lineage), so a renamed handler does not run in both the old and the new
-    version.
+    The subscriptions of other releases of the application are kept. A renamed handler is linked to
+    its former names, so that it runs only once per event while old and new releases are both
+    deployed.
     """
     lineages = dict(conn.execute(select(subscriptions.c.function, subscriptions.c.lineage)).all())
     rows = []
@@ -536,10 +536,10 @@ class Subscribers:
                 self._lineages.setdefault(row.topic, {})[row.handler] = row.lineage
 
     def including(self, local: Sequence[str], *topics: str) -> tuple[str, ...]:
-        """Return the names of all handlers to enqueue tasks for: ``local``, then any others.
+        """Return the handler names in ``local``, followed by the other subscribers to ``topics``.
 
-        ``local`` lists this process's handlers. The others are subscribed to ``topics`` only by
-        other deployed versions. A renamed handler appears once.
+        ``local`` lists this process's handlers. The other subscribers exist only in other deployed
+        releases of the application. A renamed handler appears once.
         """
         lineages = {
             handler: lineage

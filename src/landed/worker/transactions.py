@@ -47,7 +47,7 @@ def replay_id_of(origin: str) -> UUID | None:
 
 
 def pause_replay(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
-    """Pause a replay, and return whether it was running."""
+    """Pause a replay (a backfill or reprocessing of events), and return whether it was running."""
     paused = db.conn.execute(
         update(replays)
         .where(replays.c.replay_id == replay_id, replays.c.state == "running")
@@ -76,7 +76,10 @@ def count_effect(conn: Connection, origin: str) -> None:
         .values(new_effects=replays.c.new_effects + 1)
     )
     if counted.rowcount != 1:
-        raise CeilingReachedError(f"Replay {replay_id} has reached its limit of new effects.")
+        raise CeilingReachedError(
+            f"Replay {replay_id} has reached its limit of new effects. The limit is set by "
+            "--max-effects."
+        )
 
 
 # --- The transaction in which tasks are enqueued
@@ -178,10 +181,10 @@ class OuterTransaction:
 
 
 def session_factory(sessions: Any, kind: type | None) -> Any:
-    """Return a sessionmaker whose sessions are instances of ``kind``, such as SQLModel's ``Session``.
+    """Return a sessionmaker that creates instances of ``kind``, such as SQLModel's ``Session``.
 
-    That is ``sessions`` itself if possible. Otherwise it has the same settings, and a sync one also the same
-    event listeners.
+    The result is a copy of ``sessions`` with another session class. ``sessions`` is returned
+    unchanged if it already creates such sessions, or if its class is incompatible with ``kind``.
     """
     if kind is None or issubclass(sessions.class_, kind):
         return sessions

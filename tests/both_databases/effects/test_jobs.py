@@ -222,7 +222,7 @@ async def test_a_failed_run_does_not_end_the_schedule(ledger_db):
         ({"cron": "0 0 30 2 *"}, "is invalid"),
         ({"cron": "0 0 * * *", "timezone": "Berlin"}, "timezone='Berlin' is unknown"),
         ({"timezone": "UTC"}, "require cron="),
-        ({"cron": "0 0 * * *"}, "gets no other argument"),
+        ({"cron": "0 0 * * *"}, "cannot have key= or other parameters"),
     ],
 )
 def test_an_invalid_schedule_is_rejected_at_declaration(ledger_db, options, message):

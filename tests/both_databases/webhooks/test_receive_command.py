@@ -305,7 +305,7 @@ def test_set_changed_since_its_preview_is_not_released(
     aside("i3", "i4")
     resolve = ["incidents", "resolve", "--app", "shop_later:landed", "--actor", "ann"]
     code, _, err = cli(*resolve, seen["id"], "retry", "--expect-count", "2")
-    assert (code, "has 4 subjects now" in err) == (1, True)
+    assert (code, "now affects 4 items" in err) == (1, True)
     assert decisions() == ["open"] * 4, "nothing runs"
 
     assert cli(*resolve, "i3", "discard", "--reason", "a test event")[0] == 0
