@@ -113,7 +113,11 @@ Block = Callable[[sqlite3.Connection, int, int, int, str], None]
 
 
 def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Block) -> Recovered:
-    """Repair a queue: mark committed events as synced, and give the others new sequence numbers."""
+    """Apply the fixes in ``repair`` to a queue that was copied or restored from a backup.
+
+    Events that the log already has are marked as synced. Events that it cannot have get new
+    sequence numbers. Return a summary of the changes.
+    """
     sql.execute("UPDATE counter SET next_seq = max(next_seq, ?)", (repair.highest_seq + 1,))
     sql.executemany(
         "UPDATE events SET state = ? WHERE client_seq = ?", [(SYNCED, n) for n in repair.synced]
@@ -331,11 +335,15 @@ class QueueStore(QueueFile):
     # --- sending ------------------------------------------------------------------------------
 
     def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
-        """Return the next group of queued events to send, or None if nothing can be sent.
+        """Return the next queued events of one aggregate, or None if nothing can be sent.
 
-        The events belong to one aggregate, and are marked as possibly sent. Aggregates are served
-        round-robin, starting after the row id ``after``. To save a disk flush, the same transaction
-        marks the previous request's ``confirmed`` events as synced.
+        The returned events are marked as possibly sent. Aggregates are served round-robin.
+
+        Args:
+            confirmed: Events from the previous request that the log has stored. They are marked as
+                synced in the same transaction.
+            after: The row id of the aggregate that was served last.
+            events_max: The maximum number of events to return.
         """
         with self._transaction() as sql:
             if confirmed is not None:
@@ -429,7 +437,7 @@ class QueueStore(QueueFile):
     def block(self, run: Run, *, code: int, reason: str) -> None:
         """Stop syncing an aggregate, because the log permanently rejected its next queued event.
 
-        See rule Q16 in docs/rules.
+        Call ``unblock`` to retry the event, or ``abandon`` to skip it.
         """
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
@@ -473,7 +481,7 @@ class QueueStore(QueueFile):
                 (ABANDONED, reason, client_seq, QUEUED),
             ).fetchone()
             if row is None:
-                raise QueueError(f"No queued event has the sequence {client_seq}.")
+                raise QueueError(f"No queued event has the sequence number {client_seq}.")
             sql.execute(
                 "UPDATE aggregates SET queued = queued - 1, "
                 "blocked_code = CASE WHEN blocked_seq = ?1 THEN NULL ELSE blocked_code END, "
@@ -493,10 +501,10 @@ class QueueStore(QueueFile):
             return apply_repair(sql, repair, block=self._block)
 
     def renew_identity(self) -> None:
-        """Generate a new client id if a copy of this queue was detected and all events are synced.
+        """Give this queue a new client id if it is known to share its id with a copy of the file.
 
-        The id cannot change earlier. The copy may hold the same events, and the log deduplicates
-        them only under the same client id.
+        Does nothing while events are still queued. The copy may hold the same events, and the log
+        detects duplicates only if they have the same client id.
         """
         own = ClientId(uuid4())
         with self._transaction() as sql:
@@ -530,11 +538,9 @@ class QueueStore(QueueFile):
             return status_in(sql, self._page_bytes, self.limits.disk_bytes_max)
 
     def prune(self) -> int:
-        """Delete synced events from the file and return their number.
+        """Delete synced events from the file and return how many were deleted.
 
-        The sequence counters are retained, so no sequence is reused.
-
-        See rule Q6 in docs/rules.
+        Their sequence numbers are never reused.
         """
         with self._transaction() as sql:
             return self._prune(sql)

@@ -507,9 +507,9 @@ class _Call:
             self._connection = None
 
     def abort(self) -> bool:
-        """Abort the call and return whether it may have started.
+        """Abort the database call by shutting down its socket. Return True if it may have started.
 
-        A suspended server keeps its sockets open, so only a local shutdown unblocks the thread.
+        This unblocks the calling thread even if the server has stopped responding.
         """
         with self._lock:
             self.is_aborted = True

@@ -51,10 +51,9 @@ class Dsn:
     """The database and hosts, for use in messages."""
 
     def with_settings(self, settings: Mapping[str, str]) -> Dsn:
-        """Return a copy whose sessions start with these server settings.
+        """Return a copy of this URL that applies the given PostgreSQL settings to each connection.
 
-        They are sent as startup options, which a session-sharing pooler rejects instead of leaking
-        them to other clients.
+        The settings are sent in libpq's ``options`` parameter. A connection pooler may reject it.
         """
         from psycopg.conninfo import conninfo_to_dict, make_conninfo  # noqa: PLC0415
 

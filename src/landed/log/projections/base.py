@@ -137,19 +137,20 @@ class Projection(Protocol[S]):
     async def advance(self, step: Advance[S], /) -> bool:
         """Store an aggregate's new state and version, with the command results in ``step.entries``.
 
-        An update never lowers the stored version. If a command's result is already stored, the
-        result with the higher version is retained, with the later of the two expiry times.
+        The stored version never decreases. If a command already has a stored result, the result
+        with the higher aggregate version is used, with the later expiry time.
 
         Returns:
-            False if the update does not continue from the stored version, which happens after the
-            aggregate was evicted. Nothing is stored then, and the caller must read the events again.
+            False if the stored version is below ``step.base``, for example after the aggregate was
+            evicted from the cache. Nothing is stored, and the caller must read the events again.
         """
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store the results of a write that this service committed, atomically for all its aggregates.
+        """Store the new states and command results after this service has written to the log.
 
-        The results are always stored. An aggregate's state is updated only if its stored version
-        equals the step's ``base``, and only by one version.
+        ``steps`` has one update per aggregate, and all are stored atomically. An aggregate's state
+        is updated only if its stored version is ``step.base`` and the new version is one higher.
+        The command results are stored even if the state is not.
         """
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
@@ -183,24 +184,20 @@ class ExpiringResult(NamedTuple, Generic[S]):
 
 
 def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
-    """Return how many milliseconds to retain the result of a command that was read from the log.
+    """Return how many more milliseconds to cache a command's result, or 0 or less if it expired.
 
-    The value is 0 or less if the result has expired.
-
-    The age is measured from the newest known server time. It is clamped at 0, because timestamps
-    can go backwards when the leader changes. The newest event counts as just written, which errs on
-    the side of retaining it.
+    Args:
+        batch_ms: The server's timestamp on the command's events.
+        newest_ms: The newest server timestamp seen, which is used as the current time.
+        life_ms: How long results are cached in total.
     """
     return life_ms - max(0, newest_ms - batch_ms)
 
 
 def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[S]:
-    """Combine two cache entries for the result of the same request into one.
+    """Combine two cache entries for the same request into one.
 
-    It has the later of the two expiry times. A result written by this service is preferred, and
-    then the one with the higher version.
-
-    See rule S28 in docs/rules.
+    The new entry has the result that ``choose_result`` selects, and the later expiry time.
     """
     expires_at_ms = max(known.expires_at_ms, fresh.expires_at_ms)
     return ExpiringResult(choose_result(known.recorded, fresh.recorded), expires_at_ms)
@@ -222,11 +219,7 @@ def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> Recorde
 
 
 class OwnWrites(NamedTuple):
-    """The settings for recognizing this service's own writes among the events in the log.
-
-    They are the client ids that the service writes under, and how long it caches results for
-    retries.
-    """
+    """The client ids that identify this service's writes in the log, and its result cache time."""
 
     client_id: ClientId
     """The current client id. Only its batches advance the client sequence."""
@@ -268,14 +261,14 @@ def fold_page(
 ) -> Folded[S] | VersionGap:
     """Apply consecutive event batches to an aggregate's state, and return the result.
 
-    If a version is missing, return a ``VersionGap`` instead.
+    If the batches skip a version, return a ``VersionGap`` instead.
 
     Args:
-        view: The starting state.
+        view: The aggregate's state and version before these batches.
         batches: The batches from ``view.version + 1`` onwards.
-        domain: Applies the events.
-        own_writes: This service's client ids.
-        event_id: A request to search for, or None.
+        domain: The rules that apply an event to a state.
+        own_writes: The client ids that identify this service's writes.
+        event_id: The event id of a command whose result should also be returned, or None.
 
     Raises:
         UndecodableEventError: The domain cannot decode an event.
@@ -326,10 +319,11 @@ def fold_page(
 
 
 def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S]) -> View[S] | None:
-    """Return the starting state for rebuilding an aggregate whose older events were trimmed.
+    """Return the starting state for rebuilding an aggregate whose oldest events were deleted.
 
-    Returns None if the first remaining batch does not start with a snapshot event. A snapshot does
-    not record earlier requests, so never trim a request whose retry window is still open.
+    The first remaining event must be a snapshot, which holds the whole state. Otherwise, return
+    None. Results of the deleted commands cannot be rebuilt, so do not delete the events of a
+    command that may still be retried.
     """
     if not batches or not batches[0].events or not isinstance(domain, SnapshotDomain):
         return None

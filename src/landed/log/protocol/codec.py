@@ -130,7 +130,10 @@ def _check_events(body: bytes) -> None:
     except msgspec.DecodeError:
         return  # the fallback decoder has its own limit
     if (count := sum(map(_events_in, parts))) > EVENTS_MAX:
-        raise MalformedBodyError(f"The message is too large: it has {count} events in one request.")
+        raise MalformedBodyError(
+            f"The message is too large: it has {count} events in one request. "
+            f"The limit is {EVENTS_MAX}."
+        )
 
 
 def _events_in(part: msgspec.Raw) -> int:

@@ -229,11 +229,12 @@ def _room(failure: Failure, body_max: int, *, has_correlation: bool) -> int:
 
 
 def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
-    """Return the message text of an error response: its detail fields as JSON, cut to fit.
+    """Return an error response's message: its fields as JSON, shortened to fit ``body_max``.
 
-    There is no whitespace, because the published Rust client searches for the exact bytes
-    ``"leader_address":"``. Free text is truncated first, and then whole fields are dropped. The
-    result is valid JSON unless the failure has a non-JSON message.
+    Long strings are truncated first, and then whole fields are dropped. If the failure has only
+    a plain message and no fields, that message is returned instead of JSON.
+
+    The JSON has no whitespace, because the Rust client searches it for ``"leader_address":"``.
     """
     room = _room(failure, body_max, has_correlation=has_correlation)
     fields = {name: _printable(value) for name, value in failure.fields.items()}
@@ -311,11 +312,11 @@ class Code(NamedTuple):
 
 
 def error_of(operation: Operation, response: WireResponse | Failure | NotUnderstood) -> LandedError:
-    """Return the exception for an error response.
+    """Return the exception to raise for an error response.
 
-    A write has an unknown outcome unless the code proves a rejection. That includes unlisted codes
-    and codes meant for reads. The message includes only the ``detail`` field, because other fields
-    may quote payloads. See rules A1 and A6 in docs/rules.
+    For a write, the exception reports an unknown outcome unless the error code guarantees that
+    nothing was stored. Only the response's ``detail`` field is quoted in the message, because other
+    fields may contain event data.
 
     Raises:
         TypeError: The response is a success.

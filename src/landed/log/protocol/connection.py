@@ -111,7 +111,10 @@ class ProtocolVersion(NamedTuple):
 
     @property
     def begins_with_identify(self) -> bool:
-        """Whether a connection must start with ``Identify`` and keep its version."""
+        """Whether this protocol version requires ``Identify`` as a connection's first request.
+
+        Such a connection cannot switch to another protocol version later.
+        """
         return self.encode_conflict is not None
 
 
@@ -213,7 +216,7 @@ class Received(NamedTuple):
 
 
 class ReceivedPlain(Struct, frozen=True, gc=False):
-    """A decoded single-event write. See ``Received`` for the fields."""
+    """A decoded request to append one event, with its correlation ID and size."""
 
     request: PlainWrite
     correlation: bytes | None
@@ -451,11 +454,7 @@ class ClientConnection:
 
     @property
     def has_unread(self) -> bool:
-        """Whether received bytes remain in the buffer.
-
-        They belong to the next response, or the server sent them without a request. See rule P9 in
-        docs/rules.
-        """
+        """Whether the buffer holds bytes from the server that have not been decoded yet."""
         return len(self._buffer) > 0
 
     def request(self, request: WireRequest, correlation: bytes | None) -> bytes:
@@ -546,7 +545,7 @@ class ClientConnection:
             self._decompress = decompressor(response.dictionary)
 
     def _decode_failure(self, type: int, body: bytes, operation: Operation) -> ResponseReceived:
-        """Decode a conflict, error or ProtocolError response."""
+        """Decode a response that reports a version conflict, an error or an undecodable request."""
         if type == CONFLICT_TYPES.get(operation):
             return ResponseReceived(*codec.decode_conflict(body))
         if type == ERROR_TYPE:

@@ -148,9 +148,10 @@ class Cursor:
         raise self._unexpected("a map")
 
     def _counted(self, count: int, *, bytes_each: int) -> int:
-        """Return the declared length of an array or map after checking that it is plausible.
+        """Check the declared length of an array or map, and return it.
 
-        It must fit into the remaining bytes, and the body's total must not exceed ``VALUES_MAX``.
+        The elements must fit in the remaining bytes. All arrays and maps in one message may have at
+        most ``VALUES_MAX`` elements in total.
         """
         if count * bytes_each > len(self._data) - self._pos:
             raise MalformedBodyError(
@@ -274,17 +275,15 @@ def list_of(shape: FieldType) -> FieldType:
 
 
 def map_of(key: FieldType, value: FieldType) -> FieldType:
-    """Return the schema of a map with at most ``AGGREGATES_MAX`` unique keys.
-
-    See rule M9 in docs/rules.
-    """
+    """Return the field type of a map with at most ``AGGREGATES_MAX`` entries and no duplicate keys."""
     key_type, value_type = key.fast, value.fast
 
     def read(cursor: Cursor) -> dict[Any, Any]:
         entries: dict[Any, Any] = {}
         if (count := cursor.map()) > AGGREGATES_MAX:
             raise MalformedBodyError(
-                f"The message is too large: it has {count} aggregates in one request."
+                f"The message is too large: it has {count} aggregates in one request. "
+                f"The limit is {AGGREGATES_MAX}."
             )
         for _ in range(count):
             name = key.read(cursor)

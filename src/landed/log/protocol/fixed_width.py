@@ -59,7 +59,8 @@ class Body:
         self._elements += count
         if self._elements > EVENTS_MAX:
             raise MalformedBodyError(
-                f"The message is too large: it has {self._elements} events in one request."
+                f"The message is too large: it has {self._elements} events in one request. "
+                f"The limit is {EVENTS_MAX}."
             )
         return count
 
@@ -148,7 +149,8 @@ def map_of(key: Form, value: Form) -> Form:
     def read(body: Body) -> dict[Any, Any]:
         if (count := body.count()) > AGGREGATES_MAX:
             raise MalformedBodyError(
-                f"The message is too large: it has {count} aggregates in one request."
+                f"The message is too large: it has {count} aggregates in one request. "
+                f"The limit is {AGGREGATES_MAX}."
             )
         found = {key.read(body): value.read(body) for _ in range(count)}
         if len(found) < count:

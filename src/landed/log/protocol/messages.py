@@ -387,7 +387,10 @@ class FrameBuffer:
         return body
 
     def rest(self) -> bytearray:
-        """Return the unconsumed bytes. The caller consumes frames by deleting from the front."""
+        """Return the internal buffer of unread bytes, without copying it.
+
+        To consume a frame, delete its bytes from the start of the returned buffer.
+        """
         if self._start:
             self._compact()
         return self._data

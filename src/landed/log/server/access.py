@@ -145,7 +145,7 @@ class Access:
         return not all(proof.startswith(_HASHED) for proof in self._callers)
 
     def is_current(self, caller: Caller) -> bool:
-        """Return whether the access file, as last loaded, still gives the caller the same rights."""
+        """Return whether an authenticated caller's permissions are unchanged after a reload."""
         known = self._callers.get(caller.proof)
         if known is not None and caller.has_proven_id:
             known = known._replace(client_id=caller.client_id, has_proven_id=True)

@@ -132,10 +132,7 @@ class Server:
                 session.finish()
 
     async def wait_stopped(self) -> None:
-        """Wait until the engine has stopped and no requests can be served.
-
-        See rule C7 in docs/rules.
-        """
+        """Wait until the storage engine has stopped, after which no requests can be served."""
         await self._stopped.wait()
 
     async def close(self, grace_s: float | None = None) -> None:

@@ -110,9 +110,9 @@ class PipelinedRequest(Struct, eq=False):
     response: WireResponse | Failure | None = None
 
     def done(self, response: WireResponse | Failure) -> None:
-        """Store the response, and have it sent once all earlier requests have theirs.
+        """Set this request's response, to be sent after the responses to all earlier requests.
 
-        Only the first call has an effect, because a long poll can be ended early.
+        Does nothing if the request already has a response.
         """
         if self.response is None:
             self.response = response
@@ -128,8 +128,8 @@ class PipelinedRequest(Struct, eq=False):
 class RequestPipeline:
     """The requests of one connection, executed and responded to in order.
 
-    Consecutive writes run concurrently so that they share commits, and the engine validates them in
-    order. Any other request runs alone, so each request sees the effects of earlier ones (rule G7).
+    Consecutive writes run concurrently, so that they can be committed together. Any other request
+    waits for the earlier ones to finish, and therefore sees their changes.
     """
 
     __slots__ = (
@@ -434,11 +434,10 @@ class RequestPipeline:
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
     ) -> Callable[[WireResponse | Failure], None]:
-        """Return a callback that completes a request and records how long it took.
+        """Return a callback that sets a request's response and measures how long the request took.
 
-        The time counts toward throttling the caller. ``owed_s`` is the estimate that was already
-        counted, so only the excess is added. The time is measured because the cost of a read cannot
-        be estimated from the size of the request or the response.
+        The time counts toward throttling the caller. ``owed_s`` seconds were counted in advance, so
+        only the time beyond that is added.
         """
         if self.caller is None:
             return exchange.done

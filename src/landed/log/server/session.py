@@ -498,9 +498,10 @@ class Session(asyncio.BufferedProtocol):
             self._forget()
 
     def _half_close(self) -> None:
-        """Close the write side and keep reading for a while.
+        """Close the sending side of the socket, and keep reading for a while.
 
-        Closing with unread input sends a reset, which can discard responses (wire spec 2.1).
+        Closing a socket with unread input causes a TCP reset, which could make the client lose
+        responses.
         """
         self._phase = SessionPhase.DRAINING
         self._since = self._shared.now

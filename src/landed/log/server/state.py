@@ -62,9 +62,9 @@ class PausedReader(Protocol):
 class Admission:
     """A limit on the memory used by incomplete and running requests across all connections.
 
-    Above the limit, reading pauses until completed requests free memory. If no request is running,
-    one connection at a time may finish reading its request. Memory is thus bounded by the limit
-    plus one request, and a server full of partial requests cannot deadlock.
+    Above the limit, the server stops reading from sockets until completed requests free memory.
+    If no request is running, nothing would free memory, so one connection may finish reading its
+    request. The limit can therefore be exceeded by one request.
     """
 
     held: int
@@ -174,9 +174,9 @@ class _Contention:
         self._changed_at = _NEVER
 
     def has_others(self, share: Share, now: float) -> bool:
-        """Record that a caller or organization is active, and return whether it has competition.
+        """Record activity for a caller or organization, and return whether others are active too.
 
-        It has competition if the server switched between it and another within the last second.
+        Others count as active if two different ones were served within the last second.
         """
         if share is not self._last:
             self._changed_at = _NEVER if self._last is None else now
@@ -213,13 +213,14 @@ class Shares:
 class Share:
     """A budget of processing time that keeps one caller or organization from starving others.
 
-    After its connections have used some of the server's time, they are paused for about as long.
+    After the server has worked on a caller's requests, that caller's connections are paused for
+    about the same length of time.
 
     Args:
         loop: The event loop.
-        rivals: Detects competing callers, so that a lone caller is not throttled. Without access
-            control it is ``None``, and each connection has its own budget that is always enforced.
-        above: The organization's budget, which is charged too.
+        rivals: Detects whether other callers are active, so that a lone caller is not paused. With
+            ``None``, the budget is always enforced.
+        above: The budget of the caller's organization, which is charged too.
     """
 
     __slots__ = ("_above", "_free_at", "_loop", "_rivals", "_timer", "_waiting", "connections")

@@ -79,9 +79,9 @@ class CopiedSequence(NamedTuple):
 
 
 class ShardingSettings(NamedTuple):
-    """The sharding settings, which are fixed when a log is created.
+    """A log's number of shards and its rule for assigning aggregates to them.
 
-    See rule G3 in docs/rules.
+    Neither can change.
     """
 
     num_shards: int

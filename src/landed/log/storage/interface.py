@@ -231,14 +231,14 @@ class LogStore(Protocol):
     def prepare(self, group: Sequence[Staged], /) -> bool:
         """Do the CPU-bound part of a commit in advance, without making anything visible.
 
-        Calling this is optional. If it returns, the next call is ``commit`` for the same group,
-        possibly on another thread.
+        This step is optional. Unless it raises, the caller must next call ``commit`` with the same
+        changes, possibly from another thread.
 
         Returns:
-            False if preparing would have blocked on a lock. ``commit`` then waits for the lock.
+            False if a lock was unavailable. ``commit`` then waits for the lock.
 
         Raises:
-            StorageError: As for ``commit``, which is then not called.
+            StorageError: The storage failed. Do not call ``commit``.
         """
 
     def commit(self, group: Sequence[Staged]) -> None:
@@ -257,9 +257,9 @@ class LogStore(Protocol):
     ) -> Page | BelowFirstVersion | AggregateMissing:
         """Return one page of an aggregate's events, limited to ``budget`` encoded bytes.
 
-        ``head`` is the committed state of an aggregate that exists. Only versions within its range
-        are returned, even if the store holds others. If a later trim or delete has already removed
-        the events, the corresponding rejection is returned. See rule R8 in docs/rules.
+        ``head`` gives the aggregate's committed version range, and only events in that range are
+        returned. If the events have since been trimmed or deleted, return ``BelowFirstVersion`` or
+        ``AggregateMissing``.
         """
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:

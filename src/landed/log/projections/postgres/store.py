@@ -479,9 +479,9 @@ class PostgresProjection(Generic[S]):
                 self._on_event("projection.not_swept", {"error": str(e)})
 
     async def _find_fold(self) -> None:
-        """Look up the id under which this projection's rows for the current log are stored.
+        """Look up the database id of this projection's cache for the current log.
 
-        The id is discarded if the projection was bound to another log in the meantime.
+        The result is ignored if ``bind_log`` selected another log during the query.
         """
         log = self._log
         if log is None:
@@ -581,10 +581,7 @@ class PostgresProjection(Generic[S]):
         }
 
     def _prepare(self, connection: psycopg.Connection[Any]) -> None:
-        """Migrate the tables and check that all replicas have the same configuration.
-
-        See rule S29 in docs/rules.
-        """
+        """Migrate the tables and check that all replicas have the same configuration."""
         checks.check_server(checks.query_settings(connection))
         migrate(connection, PART, STEPS)
         checks.check_privileges(connection, RIGHTS)
@@ -627,9 +624,11 @@ def connect(url: str, *, size: int = SIZE) -> Connections:
 def rebuild(url: str, name: str) -> int:
     """Make a projection discard its cached states and rebuild them from the log.
 
-    Return the number of caches that were reset. There is one for each combination of log, client id
-    and state type. Running replicas switch to the new cache within seconds. Reading the events
-    again also restores the unexpired command results.
+    Running replicas start rebuilding within seconds. Unexpired command results are rebuilt too.
+
+    Returns:
+        The number of caches that were reset. A projection has one cache for each combination of
+        log, client id and state type.
 
     Raises:
         ConfigurationError: The URL is invalid, or no projection has this name.

@@ -49,9 +49,8 @@ _KeyAndClient = tuple[AggregateKey, ClientId]
 class CacheLoader:
     """A loader that reads aggregate versions and client sequence numbers into the writer's cache.
 
-    Only one database lookup runs at a time. Its results therefore include every commit that was
-    visible before it started, and concurrent cache misses for one key share a lookup. See rule I17
-    in docs/rules.
+    Only one database lookup runs at a time. Concurrent cache misses for the same key share a
+    lookup.
     """
 
     def __init__(
@@ -98,8 +97,7 @@ class CacheLoader:
         """Schedule loading of aggregate versions and client sequence numbers into the cache.
 
         The lookup starts in the next event loop iteration, or after the running lookup. Keys that
-        the running lookup already covers are skipped. Otherwise a key could be loaded, changed and
-        evicted during its second lookup, which would then restore stale state.
+        are already being loaded are skipped, because a second lookup could return stale data.
         """
         for key in keys:
             if key.packed not in self._busy_keys:
@@ -478,9 +476,8 @@ class LogReader:
     def _up_to(self, visible: int, read: FeedRead, page: FeedPage) -> FeedPage:
         """Return ``page`` without the log entries after position ``visible``.
 
-        ``visible`` is the last position that readers could see when the query began. A later entry
-        could refer to events that the client cannot read yet. Also, just after a commit that
-        recreates a deleted aggregate, the store could mistake the new events for deleted ones.
+        ``visible`` is the last position that readers could see when the query began. Later entries
+        could refer to events that the client cannot read yet.
         """
         if page.next_after <= visible:
             return page._replace(is_at_end=page.is_at_end and page.next_after >= self.position)

@@ -127,9 +127,9 @@ class CommitTiming:
         return self.recent_ms < self._limit_ms
 
     def is_fast_for(self, changes: int) -> bool:
-        """Return whether recent commits were fast, with a limit scaled to the number of changes.
+        """Return whether recent commits were fast, using a time limit that grows with ``changes``.
 
-        The limit is ``limit_ms`` per 64 changes, and at most 16 times ``limit_ms``.
+        The limit is ``limit_ms * changes / 64``, up to ``16 * limit_ms``.
         """
         return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
 
@@ -139,12 +139,10 @@ class CommitTiming:
 
 
 class CommitDelay:
-    """A heuristic that briefly delays a commit so that more writes can share it.
+    """A heuristic that briefly delays a commit so that it can include more writes.
 
-    Clients whose writes were committed together send their next writes over several event loop
-    iterations. Committing at the first one would leave the rest to a second commit. The commit
-    therefore waits while each iteration adds a write, up to the size of the previous commit. After
-    a single write there is no delay. See rule C4 in docs/rules.
+    The commit waits as long as each event loop iteration brings a new write, until it has as many
+    writes as the previous commit. If the previous commit had only one write, there is no delay.
     """
 
     def __init__(self) -> None:

@@ -47,11 +47,10 @@ SLACK: Final = 16
 
 
 def evict_oldest(cache: dict[_K, _V], bound: int) -> dict[_K, _V]:
-    """Shrink an LRU cache by returning a copy with only its newest ``bound`` entries.
+    """Return a copy of an LRU cache with only its newest ``bound`` entries.
 
-    The cache itself is returned until it exceeds ``bound`` by more than 1/16. Deleting entries in
-    place would leave empty slots, which double the dictionary's size and slow down finding the
-    oldest entry.
+    To avoid frequent copying, the cache is returned unchanged until it exceeds ``bound`` by more
+    than 1/16. Copying is used because deleting in place makes a dictionary larger and slower.
     """
     if len(cache) <= bound + bound // SLACK:
         return cache
@@ -353,10 +352,10 @@ class UncommittedState:
         return state is not None and state.accepted is not state.visible
 
     def depends_on_uncommitted(self, rejection: Rejection, change: Mutation) -> bool:
-        """Return whether a rejection might turn out wrong if a pending commit fails.
+        """Return whether a request may have been rejected only because of an uncommitted change.
 
-        For example, a write may be rejected because of a delete that is not committed yet. Version
-        conflicts are always treated as final. See rule W19 in docs/rules.
+        For example, a write may be rejected because of a delete whose commit could still fail.
+        Always False for a version conflict.
         """
         may_change = isinstance(rejection, AggregateClosed | AggregateMissing | TrimBeyondEnd)
         return may_change and any(map(self.has_pending, keys_of(change)))
@@ -370,19 +369,19 @@ class UncommittedState:
     def accept_plain(
         self, write: PlainWrite, now_ms: int, position: int, seq_jump_max: int
     ) -> Staged | None:
-        """Validate and accept a write of one event, using a shortcut for the common cases.
+        """Validate a request to append one event and add it to the cache, using a fast path.
 
-        The shortcut handles the first write to an aggregate, and writes to a live aggregate from
-        the client that made its last write and all its uncommitted changes.
+        The fast path applies if the aggregate is new. It also applies if the same client made the
+        aggregate's last write and all of its uncommitted changes.
 
         Args:
             now_ms: Server time in milliseconds since the Unix epoch.
-            position: The feed position to assign.
-            seq_jump_max: The largest allowed jump in the client sequence.
+            position: The position in the log to assign to the write.
+            seq_jump_max: How far the client's sequence number may exceed its previous one.
 
         Returns:
-            The staged change, or None if the write is rejected, uncached or not eligible. In that
-            case nothing has changed and the caller must use the general path.
+            The change to commit, or None if the write needs full validation. In that case the
+            cache is unchanged.
         """
         state = self._states.get(write.packed_key)
         if state is None:
@@ -472,10 +471,10 @@ class UncommittedState:
     def _update_other_client(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, seq: int
     ) -> None:
-        """Update a client's cached highest sequence number after its write was committed.
+        """Cache the sequence number of a committed write by a client that ``state`` does not track.
 
-        This handles a client other than the one that ``state`` tracks. If the client's earlier
-        number is unknown, nothing is cached. See rules I5 and I18 in docs/rules.
+        Does nothing if the aggregate already existed and the client's previous highest number is
+        not cached, because that number could be higher than ``seq``.
         """
         highest_seq = self._sequences.pop((key.packed, client_id.int), None)
         if highest_seq is None:
@@ -562,12 +561,10 @@ class UncommittedState:
         pairs: Iterable[tuple[AggregateKey, ClientId]],
         stored: Stored,
     ) -> None:
-        """Cache the results of a database lookup. Keys that were not found were never written.
+        """Cache the aggregate versions and client sequence numbers that a database lookup returned.
 
-        An aggregate cannot change during its lookup, because only cached aggregates are changed and
-        no key is in two lookups at once (see ``CacheLoader.request``). A client's highest sequence
-        number can increase, through writes that do not enforce their sequence. The higher of the
-        loaded value and the newly committed value is therefore used.
+        An aggregate that was not found is cached as never written. If a client committed a higher
+        sequence number while the lookup was running, the higher number is cached.
         """
         self._lookups += 1
         for key in keys:

@@ -54,10 +54,9 @@ async def open_jetstream(
 
 
 def fit_limits(limits: Limits, payload_max: int) -> Limits:
-    """Return the limits, lowered so that every commit fits in one JetStream message.
+    """Return ``limits`` with the request and commit sizes lowered to suit JetStream.
 
-    A commit can exceed its byte limit by one maximum-size request. Each change also needs more
-    metadata in a message than in a request.
+    Each commit is stored as one JetStream message, so it must fit in ``payload_max`` bytes.
     """
     room = payload_max - HEADERS_BYTES
     return replace(

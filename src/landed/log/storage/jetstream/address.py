@@ -134,9 +134,9 @@ def _monitors(hosts: tuple[str, ...], values: str) -> tuple[str, ...]:
     monitors = tuple(_with_port(each, MONITOR_PORT) for each in values.split(","))
     if len(monitors) != len(hosts):
         raise ConfigurationError(
-            "Option monitor must be one monitoring port for all servers (http: "
-            f"{MONITOR_PORT} in their configuration), or one host:port per server, in the "
-            "order of the URL."
+            f"The URL has {len(hosts)} servers, but its monitor option lists {len(monitors)}. "
+            f"Specify one monitoring port for all servers, such as monitor={MONITOR_PORT}, "
+            "or one host:port per server, in the order of the URL."
         )
     return monitors
 

@@ -99,10 +99,10 @@ def check_health(address: StreamAddress) -> StreamHealth:
 
 
 def query_nodes(servers: Servers, address: StreamAddress) -> list[dict[str, Any]]:
-    """Ask all running Landed nodes of this log for their status, and return it by address.
+    """Return the status of each running Landed node of this log, as a list sorted by address.
 
-    Each item of the sorted list is a dictionary with the node's ``address``, ``file``,
-    ``position``, stream ``sequence`` and ``writes``, which is True for the leader.
+    Each status is a dictionary with the keys ``address``, ``file``, ``position`` (in the log),
+    ``sequence`` (in the stream) and ``writes`` (True for the leader).
     """
     replies = servers.request_many(
         status_subject(address), b"", lambda reply: "Status" in reply.headers, within_s=NODES_S
@@ -348,10 +348,10 @@ class JetStreamEngine:
         return store.claim()
 
     def _nodes_ahead(self) -> str:
-        """Return the file path of a node whose log is longer than this node's, or "" if none is.
+        """Return the SQLite file path of a node that has more log entries than this one, or "".
 
-        After this node has caught up with the stream, such a node shows that the stream lost data.
-        See rule J7 in docs/rules.
+        Call this after catching up with the stream. A node that is still ahead then has entries
+        that the stream has lost.
         """
         nodes = query_nodes(self._servers, self._address)
         return next((n["file"] for n in nodes if n["position"] > self._store.position), "")

@@ -46,11 +46,13 @@ class Outcome(Enum):
 
 
 def classify_publish(result: PublishResult, found: SequenceOwner, *, was_unknown: bool) -> Outcome:
-    """Decide whether a published message was stored, was not stored, or may have been.
+    """Decide whether JetStream stored a published message: yes, no or unknown.
 
-    After an attempt with no response, a rejection proves nothing, because the earlier attempt may
-    still arrive. Only another message at the same sequence proves failure. See rule J1 in
-    docs/rules.
+    Args:
+        result: JetStream's response to the latest attempt to publish the message.
+        found: Which node's message is stored at the sequence number that the attempt used.
+        was_unknown: Whether an earlier attempt got no response. That attempt may still be stored,
+            so a rejection of the latest one leaves the outcome unknown.
     """
     if result is PublishResult.ACKNOWLEDGED:
         return Outcome.LANDED
@@ -102,11 +104,11 @@ def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
 
 
 def may_respond(response: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether the leader may send a response without risk that it is out of date.
+    """Return whether this node may still send a response as the leader.
 
-    The result of a commit can always be sent. A read result or rejection can be sent only within
-    90% of ``lease_s`` after this node's last commit began, because another node may take over after
-    ``lease_s``. See rule J4 in docs/rules.
+    The result of a commit can always be sent. Other responses could be stale if another node has
+    taken over, which is possible ``lease_s`` seconds after this node's last commit began
+    (``committed_s``). They are allowed only during the first 90% of that time.
     """
     return isinstance(response, _COMMITS) or now_s - committed_s < RESPONSE_SHARE * lease_s
 
