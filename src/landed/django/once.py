@@ -54,9 +54,10 @@ class Request(Protocol):
         """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
 
     def is_error_contained(self, *, is_atomic_request: bool) -> bool:
-        """Return whether the framework catches the view's exception inside the ``atomic()`` block.
+        """Return whether the view's exception is caught before it can exit ``atomic()``.
 
-        If so, the exception by itself does not roll the transaction back.
+        Django REST framework, for example, turns exceptions into responses inside the block. Django
+        then does not roll the transaction back automatically.
         """
 
     def asks_for_correction(self, response: StoredResponse) -> bool:
@@ -246,9 +247,10 @@ def _prepare(engine: Engine, alias: str) -> None:
 
     @event.listens_for(engine, "after_cursor_execute")
     def record(_conn: Connection, cursor: Any, sql: str, *_rest: Any) -> None:
-        """Record Landed's own statements, such as enqueuing a job, as writes of the running call.
+        """Count a SQL statement that Landed runs as part of the current idempotent call.
 
-        They bypass Django's cursors, so they would otherwise go unnoticed.
+        Enqueuing a job, for example, bypasses Django's cursors. Without this listener, the call
+        would appear to have written nothing.
         """
         for held in connections[alias].execute_wrappers:
             if isinstance(held, HeldAtomic):
@@ -294,16 +296,19 @@ class HeldAtomic:
         yield self.conn
 
     def mark_start(self) -> None:
-        """Do nothing, because a rollback already stops at the start of the ``atomic()`` block."""
+        """Skip the initial savepoint, because Django's ``atomic()`` block already provides one."""
 
     def recover(self) -> None:
-        """Do nothing, because with Django ``must_roll_back`` deals with failed statements."""
+        """Skip recovery from a failed SQL statement.
+
+        With Django, ``must_roll_back`` checks for it.
+        """
 
     def call_listeners(self) -> None:
         """Do nothing, because Django calls the ``on_commit`` functions."""
 
     def has_uncommitted_writes(self) -> bool:
-        """Return ``False``, because the block commits all writes."""
+        """Return ``False``, because ``atomic()`` commits all writes without an explicit commit."""
         return False
 
     def has_writes(self) -> bool:
@@ -341,9 +346,10 @@ class HeldAtomic:
     # --- For DjangoFunction ---------------------------------------------------------------------
 
     def release_if_unchanged(self) -> None:
-        """Cancel the rollback of an ``ATOMIC_REQUESTS`` transaction if the call wrote nothing.
+        """Let the request's transaction commit if the idempotent function wrote nothing.
 
-        Writes that the request made before the call are then preserved.
+        This applies with ``ATOMIC_REQUESTS``, where a rollback would also discard the writes that
+        the request made before it called the function.
         """
         if self._shares_block and not self.has_writes() and self._status() == _IN_TRANSACTION:
             self.release()
@@ -404,10 +410,10 @@ class HeldAtomic:
 
     @contextmanager
     def handling_error(self) -> Iterator[None]:
-        """Ignore ``set_rollback`` calls in the block, if the view was written for autocommit.
+        """Ignore ``set_rollback`` calls that are made inside this ``with`` block.
 
-        Django REST framework's exception handler makes that call. Without Landed there would be no
-        transaction, so the view's earlier writes would stay.
+        Django REST framework's exception handler calls ``set_rollback(True)``. In a view that was
+        written for autocommit, that call must not discard the view's earlier writes.
         """
         is_requested = self._is_rollback_requested
         yield
@@ -525,9 +531,10 @@ class HeldAtomic:
 
 
 class _SavepointIds(list[str | None]):
-    """A replacement for Django's list of savepoint ids.
+    """A list of Django's savepoint ids that forces a savepoint for the outermost block.
 
-    It gives the function's outermost ``atomic(savepoint=False)`` block a savepoint too.
+    The idempotent function's outermost ``atomic()`` block can then roll back separately from
+    Landed's transaction, even if it was opened with ``savepoint=False``.
     """
 
     def __init__(self, held: HeldAtomic) -> None:

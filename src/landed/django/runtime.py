@@ -73,7 +73,8 @@ def register(landed: Any) -> None:
 def applications(*, with_runtime: bool = True) -> list[Any]:
     """Return the project's ``Landed`` objects.
 
-    By default, omit those without background work, such as webhooks, jobs or effects.
+    By default, return only those that have webhooks, jobs, effects or other background work. Pass
+    ``with_runtime=False`` to get all of them.
     """
     import_urls()
     return [one for one in _APPLICATIONS.values() if one._has_runtime or not with_runtime]
@@ -159,7 +160,10 @@ class DjangoRuntime(Runtime):
     # --- The application's transaction ------------------------------------------------------------
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
-        """Return ``(None, args)``, because with Django a call's arguments contain no session."""
+        """Split the arguments of a call such as ``job.later(...)`` into the session and the rest.
+
+        Django code passes no session, so the result is always ``(None, args)``.
+        """
         del name
         return None, args
 

@@ -196,7 +196,8 @@ class _Hook:
         for option in (once.key, once.fence):
             if callable(option) and set(inspect.signature(option).parameters) - {"self", "request"}:
                 raise ConfigurationError(
-                    f"The key of {once.function.__name__} is needed before its arguments exist. Derive it "
+                    f"The key of {once.function.__name__} is needed before its arguments exist, "
+                    "because the whole request is deduplicated. Derive the key "
                     'from the request: key=lambda request: request.data["cart"].'
                 )
 
@@ -398,7 +399,11 @@ def _report_overrides(view: Any, name: str, method: str) -> None:
 
 
 def _report_safe_writes(once: DjangoFunction, raw: HttpRequest) -> AbstractContextManager[None]:
-    """Warn if a request with a safe method, such as GET, has a key and writes. ``once`` does not protect it."""
+    """Return a context manager that warns if a GET or similar request writes to the database.
+
+    ``@landed.once`` does not deduplicate requests with safe HTTP methods, even if they have an
+    idempotency key.
+    """
     has_key = callable(once.key) or "Idempotency-Key" in raw.headers
     if once.is_async or not (has_key or once.function.__name__ == "get"):
         return nullcontext()
@@ -466,7 +471,10 @@ class _Exchange:
         return self._send(response)
 
     def _check_first_use(self, identity: IdempotentRequest, result: Result) -> None:
-        """Check that a request does not use its key twice, since the second call would be mistaken for a retry."""
+        """Raise an error if one request makes two idempotent calls with the same idempotency key.
+
+        The second call would look like a retry of the first, and would be skipped.
+        """
         # A test may pass one request object to a view twice, to simulate a retry.
         if callable(self._once.key) or getattr(self._raw, "resolver_match", None) is None:
             return
@@ -486,9 +494,10 @@ class _Exchange:
         return alias not in getattr(match.func, "_non_atomic_requests", ())
 
     def is_error_contained(self, *, is_atomic_request: bool) -> bool:
-        """Return whether the framework catches the view's exception inside the ``atomic()`` block.
+        """Return whether the view's exception is caught before it can exit ``atomic()``.
 
-        If so, the exception by itself does not roll the transaction back.
+        Django REST framework, for example, turns exceptions into responses inside the block. Django
+        then does not roll the transaction back automatically.
         """
         if is_atomic_request:
             return self._catcher != _Exchange._catcher
@@ -682,7 +691,7 @@ class _RestExchange(_Exchange):
         return self._to_response(response)
 
     def _send(self, response: Any) -> Any:
-        """Return a response that DRF's ``dispatch`` will not finalize a second time."""
+        """Return the response, and stop DRF from running ``finalize_response`` on it again."""
         view, finalize = self._view, self._view.finalize_response
         if not hasattr(response, "data"):
             response.data = None

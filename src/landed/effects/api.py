@@ -95,8 +95,9 @@ class Api:
             )
         if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
             raise ConfigurationError(
-                f"Api {name}: sends_max limits retries at a provider that deduplicates. Set "
-                "idempotency_ttl, or remove it."
+                f"Api {name}: sends_max limits retries at a provider that deduplicates by "
+                "idempotency key, but this API has no idempotency_ttl. Set idempotency_ttl, "
+                "or remove sends_max."
             )
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
@@ -124,7 +125,7 @@ class Api:
     def resolve_headers(self) -> Mapping[str, str]:
         """Return the headers for every request, calling the ``headers`` function if there is one.
 
-        If that function lacks a secret while a fake replaces the network, return no headers.
+        With a fake transport, a missing secret (``KeyError``) is ignored and the result is empty.
         """
         if not callable(self.headers):
             return self.headers
@@ -159,7 +160,10 @@ class Api:
         Only ``Stripe.api()`` supports this. The base class raises ``ConfigurationError``.
         """
         del client
-        raise ConfigurationError("api.stripe requires @landed.effect(Stripe.api())")
+        raise ConfigurationError(
+            f"Api {self.name} has no Stripe client. api.stripe requires "
+            "@landed.effect(Stripe.api())."
+        )
 
 
 class Smtp(Api):
@@ -198,7 +202,8 @@ def apply_limits(
     for field, value in changes.items():
         if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
             raise ConfigurationError(
-                f"Api {name}: an option and the contract set different values for {field}. Remove one."
+                f"Api {name}: an option and the contract set different values for {field} "
+                f"({value!r} and {getattr(contract, field)!r}). Remove one."
             )
     return replace(contract, **changes)
 

@@ -515,11 +515,10 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
 
 
 def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
-    """Reread an effect whose state update hit a conflict, and try the update once more.
+    """Reread an effect that changed concurrently, and try once more to update its state.
 
-    This happens only if an earlier attempt has reported success in the meantime. Return the new
-    state,
-    or ``None`` if nothing was updated.
+    The only expected change is a late success from an earlier attempt. Return the new state, or
+    ``None`` if nothing was updated.
     """
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
@@ -747,8 +746,8 @@ _MOVE: Final = Each(
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
     """Return whether the effect's final state is proven, assumed or set by an operator.
 
-    A success is always proven. A failure is only as certain as the earlier finding that previous
-    attempts were not executed.
+    A success is always proven. A failure also requires that no earlier attempt was executed. If
+    that was only assumed or stated by an operator, the failure gets the same certainty.
     """
     if isinstance(outcome, Success) or effect.certainty is None:
         return Certainty.PROVEN

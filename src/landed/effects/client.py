@@ -110,7 +110,7 @@ class Recorder:
         self._lock = threading.Lock()
 
     def close(self) -> tuple[Send, ...]:
-        """Stop accepting requests, and return one result for each time the write was sent."""
+        """Block further requests, and return the result of each write request that was recorded."""
         with self._lock:
             self._is_closed = True
             return tuple(Send(one.outcome, one.is_replay) for one in self.writes)
@@ -123,10 +123,10 @@ class Recorder:
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
-        """Return the attempt's concurrency reservation if the request may go to a different host.
+        """Return the attempt's per-host concurrency slot if it must move to this request's host.
 
-        The caller then moves the reservation to that host. Return ``None`` if it should stay where
-        it is.
+        Return ``None`` if the request counts against the API's own host, or if a write may already
+        have been sent.
         """
         if any(not isinstance(one.outcome, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
@@ -285,7 +285,8 @@ class _EffectClient:
     def key(self) -> str:
         """The effect's idempotency key, for an SDK that does not send through this client.
 
-        Reading it tells Landed that you send it with the function's only write.
+        If you read this property, Landed assumes that the function makes only one write request and
+        sends the key with that request. Landed relies on this to retry safely.
         """
         self._recorder.is_key_read = True
         return self._recorder.key
@@ -427,7 +428,7 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
 
 
 def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: Send | None) -> bool:
-    """Return whether the function failed because the provider was unavailable for its last read."""
+    """Return whether the effect function failed because a read request met a provider outage."""
     if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
         return False
     status = getattr(read.outcome, "code", "")

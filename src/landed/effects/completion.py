@@ -191,9 +191,9 @@ def _report_rejection(db: AppConnection, move: Moved) -> None:
 
 
 def _may_have_incident(effect: EffectView) -> bool:
-    """Return whether the effect may have an open incident.
+    """Return whether the effect may have an open incident, without querying the database.
 
-    An effect that ends at its first attempt has none.
+    A new effect that is still in its first attempt cannot have an incident yet.
     """
     is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
     return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
@@ -668,11 +668,10 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
     """Return whether sending this effect could overwrite a newer version that was already sent.
 
     This applies only to providers that cannot reject old versions but can block an idempotency key.
-    The
-    caller then has the effect's key blocked instead of sending it. Call this in the transaction
-    that
-    starts the attempt, because it locks the effect's ``order_by`` value until that transaction
-    ends.
+    If the result is ``True``, the caller blocks the key instead of sending the effect.
+
+    Call this in the transaction that starts the attempt. The effect's ``order_by`` value stays
+    locked until that transaction ends.
     """
     if (
         effect.order_policy != OrderPolicy.STRICT.value
@@ -712,10 +711,10 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
 
 
 def wake_older(db: AppConnection, effect: EffectView) -> int:
-    """Schedule an immediate check of older effects that block this one, and return their number.
+    """Schedule an immediate status check of the older effects that block ``effect``.
 
-    They have the same ``order_by`` value and an unknown outcome, and were waiting for an operator.
-    Asking the provider to block their idempotency keys may resolve them.
+    Only effects with the same ``order_by`` value, an unknown outcome and no scheduled check are
+    included. Return how many were scheduled.
     """
     if effect.order_domain is None:
         return 0

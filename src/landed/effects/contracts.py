@@ -398,9 +398,10 @@ RESEND_MARGIN_S: Final = 60.0
 
 
 def resend_margin_s(contract: Contract) -> float:
-    """Return how many seconds before an idempotency key expires the last retry must start.
+    """Return the safety margin, in seconds, between the last retry and the key's expiry.
 
-    It covers clock skew and the duration of one attempt.
+    The margin covers clock skew and one whole attempt, so that the retry ends while the provider
+    still remembers the idempotency key.
     """
     return RESEND_MARGIN_S + contract.timeout_s
 

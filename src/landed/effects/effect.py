@@ -181,8 +181,9 @@ class Effect(Task[Result], Generic[P]):
         needs_headers = contract.expiry is not None or (contract.fence and self._order_key)
         if needs_headers and (self._single_write or not uses_parameter(function, api)):
             raise ConfigurationError(
-                f"effect {self.name}: the fence and expiry headers of {self._provider.name} are added "
-                f"only to a write through `{api}`. Use {api}.post(path, ...), without single_write=True."
+                f"effect {self.name}: {self._provider.name} expects fence and expiry headers "
+                f"(version and deadline), which are added only to a write through `{api}`. "
+                f"Use {api}.post(path, ...), without single_write=True."
             )
         for parameter in self.function.parameters[1:]:
             if parameter.name in ("deadline", "replaces"):
@@ -322,8 +323,9 @@ class Effect(Task[Result], Generic[P]):
             )
         if tx.event is not None and not tx.event.is_unique_occurrence and key == tx.event.id:
             raise ConfigurationError(
-                f"effect {self.name}: its key {key!r} is the event's id, and a provider can report one "
-                "occurrence under several ids. Use the id of the business object, such as the order."
+                f"effect {self.name}: its key {key!r} is the event's id. A provider can send "
+                "the same event under several ids, which would run the effect twice. Use "
+                "the id of the business object, such as the order."
             )
 
     def _order_of(self, document: Mapping[str, Any]) -> records.Ordered | None:
@@ -459,9 +461,12 @@ class Effect(Task[Result], Generic[P]):
     def tombstone(self, function: F, /) -> F:
         """Register a function that tells the provider never to execute the effect.
 
-        It takes the effect's parameters, including ``api``, and returns ``Tombstoned()``, or
-        ``Found(value)`` if the effect was already executed. It is called for an unknown outcome that is
-        cancelled or holds up a newer effect, and for a ``version`` that arrives after a newer one.
+        The function takes the effect's parameters, including ``api``. It returns ``Tombstoned()``,
+        or ``Found(value)`` if the provider has already executed the effect.
+
+        Landed calls the function when an effect with an unknown outcome is cancelled or blocks a
+        newer effect. Landed also calls it instead of sending an effect whose ``version`` is
+        outdated.
         """
         self._tombstone = self._inspect_companion("tombstone", function, self._tombstone)
         return function
@@ -486,9 +491,10 @@ class Effect(Task[Result], Generic[P]):
     @overload
     def done(self, /, **limits: Unpack[LimitOptions]) -> Callable[[F], F]: ...
     def done(self, function: Any = None, /, **limits: Unpack[LimitOptions]) -> Any:
-        """Register a function ``(result, db)`` that runs in a transaction once the outcome is final.
+        """Register a callback that runs in a transaction when the effect has finished.
 
-        ``limits`` apply to that function, as they do to a job. See :class:`LimitOptions`.
+        The callback takes ``(result, db)``: the effect's :class:`Result` and a session. ``limits``
+        are the same options as for a job, and apply to the callback. See :class:`LimitOptions`.
         """
 
         def register(found: F) -> F:
@@ -501,10 +507,10 @@ class Effect(Task[Result], Generic[P]):
     # --- Startup ----------------------------------------------------------------------------------
 
     def declare(self, registry: Registry) -> None:
-        """Add the effect and its ``done`` functions to the registry.
+        """Add the effect and its ``@effect.done`` callbacks to the application's registry.
 
         Raises:
-            ConfigurationError: An option cannot be applied with this provider.
+            ConfigurationError: The provider does not support one of the effect's options.
         """
         self._provider.check_function(self.name, self.function.function)
         self.contract = contract = self._contract()

@@ -303,15 +303,12 @@ class Proof(NamedTuple):
 def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Proof | None:
     """Return a received webhook event that proves that an effect was executed, or ``None``.
 
-    The event must come from the webhook source with the provider's name, have one of the given
-    ``types``,
-    and have arrived after the effect's first attempt. Its JSON must contain the effect's
-    idempotency key,
-    or all the arguments in the effect's key, such as an order id. Those arguments do not count if
-    another
-    effect of the same type has the same ones.
+    The event must come from the effect's provider, after the first attempt started. Its type must
+    be in ``types``, so that a refund's event cannot confirm a charge.
 
-    ``types`` is needed because a charge and a refund for one order may have the same arguments.
+    The event's JSON must contain the effect's idempotency key, or all the arguments that form the
+    effect's key, such as an order id. Arguments are not accepted as proof if another effect of the
+    same type has the same values.
     """
     if not types or effect.first_started_at is None:
         return None
@@ -369,11 +366,10 @@ class NewEvidence:
 
 
 def _may_be_named(row: Any, words: set[bytes]) -> bool:
-    """Return whether ``words``, taken from webhook bodies, include an effect's identifying values.
+    """Return whether webhook bodies may mention the effect in ``row``.
 
-    These are its idempotency key, or the arguments in its key. This is a fast filter that can give
-    false
-    positives.
+    ``words`` holds the words of those bodies. They must include the effect's idempotency key, or
+    the arguments that form its key. This fast filter can give false positives.
     """
     if str(row.idempotency_key).encode() in words:
         return True
@@ -447,9 +443,9 @@ def _is_about(value: Json, wanted: Mapping[str, str]) -> bool:
 
 
 def _has(value: Json, name: str | None, text: str, *, lists: bool = True) -> bool:
-    """Return whether a JSON document has a field with this name and value, at any depth.
+    """Return whether a JSON document has a field ``name`` equal to ``text``, at any depth.
 
-    If ``name`` is ``None``, any member counts.
+    If ``name`` is ``None``, the field may have any name.
     """
     if isinstance(value, dict):
         return any(

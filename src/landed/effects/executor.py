@@ -358,7 +358,7 @@ def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | No
 
 
 def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:
-    """Return the effects without those that a newer version in the same batch makes obsolete.
+    """Filter a batch of effects, dropping each one that has a newer version in the batch.
 
     This applies only to effects with ``latest_wins=True`` and the same ``order_by`` value.
     """

@@ -145,7 +145,7 @@ class RejectedByRecipient(NamedTuple):
 
 
 class Fenced(NamedTuple):
-    """The recipient rejected the request because it has a newer version, or has blocked this key."""
+    """A rejection because the provider has newer data, or has blocked the idempotency key."""
 
     code: str = ""
 
@@ -269,7 +269,10 @@ TombstoneOutcome = TombstoneWritten | AlreadyCompleted | Inconclusive
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkerSettings:
-    """Timing of the worker loops for effects. Each name ends with its unit."""
+    """The retry delays, lease length and other timing settings for running effects.
+
+    Names that end in ``_us`` are in microseconds, and those that end in ``_s`` are in seconds.
+    """
 
     retry_us: int = 1_000_000
     """The longest delay before the second attempt. It doubles for each later attempt."""

@@ -37,23 +37,23 @@ class Send(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Attempt:
-    """Everything that is known about one call of an effect function.
+    """The observations from one call of an effect function, which determine its outcome.
 
     Attributes:
-        contract: The provider's contract.
+        contract: The provider's declared guarantees.
         number: The attempt number, from 1.
         follows_unknown: An earlier attempt may have been executed.
         single_write: The application states that the function makes one write, as its last call.
-        sends: Each send of the write through ``api``, in order.
-        blocked: Why ``api`` blocked a write, if it did.
+        sends: The result of each write request made with the ``api`` client, in order.
+        blocked: The reason why the ``api`` client blocked a write, or ``""``.
         is_unawaited: The function returned without awaiting a request.
         is_key_read: The function read ``api.key``.
-        is_read_outage: The function ended because a read through ``api`` met an outage.
+        is_read_outage: The function failed because a read request met a provider outage.
         error: A description of the exception that the function raised.
         claim: The outcome that the function stated by raising ``Rejected`` or ``NotSentError``.
-        is_claim_indirect: The claim was raised while handling another exception, or after another
-            request, so it may not be about the response to the write.
-        unrecorded: What the exception or the returned response of another client says.
+        is_claim_indirect: That exception was raised while handling another exception, or after
+            another request, so it may not describe the write request.
+        unrecorded: The result inferred from the exception or response of another HTTP client.
     """
 
     contract: Contract

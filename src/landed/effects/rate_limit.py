@@ -116,7 +116,10 @@ class RateLimiter:
         return self.room(min(wanted, free))
 
     def paused_for_s(self) -> float | None:
-        """Return the seconds until the circuit breaker or the rate limit allows a call, if one forbids it."""
+        """Return the seconds until the circuit breaker and the rate limit allow the next call.
+
+        Return ``None`` if they allow a call now.
+        """
         wait_s = (self._own.paused_until_ms - self._now_ms()) / 1000 if self.is_open else 0.0
         if self._rate_per_s is not None:
             self._fill()
@@ -230,7 +233,7 @@ class RateLimiter:
         return False
 
     def forget(self, effect_id: UUID) -> None:
-        """Forget the host of an effect that needs no further attempt."""
+        """Discard the record of which host an effect called, once it needs no more attempts."""
         self._host_of.pop(effect_id, None)
 
     def _is_open(self, host: _Host) -> bool:

@@ -338,11 +338,10 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         )
 
     async def _has_resent(self, claimed: ClaimedEffect, unresolved: UnresolvedEffect) -> bool:
-        """Send an effect with an unknown outcome again, with the same idempotency key.
+        """Retry an effect whose outcome is unknown, using the same idempotency key.
 
-        If it cannot be sent now, for example because of a rate limit, schedule it for later. Return
-        ``False``
-        only if the attempt was not allowed to start.
+        Return ``True`` if the retry was sent, or was postponed, for example by a rate limit. Return
+        ``False`` if the effect's current state does not allow another attempt.
         """
         limiter, effect = self._rate_limiter, unresolved.effect
         if (

@@ -444,8 +444,8 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
         )
     if rejected.payload is None or rejected.effect_key is None or rejected.order_key is not None:
         raise ActionRejectedError(
-            "The effect cannot be retried, because its arguments were erased or it has an "
-            "order key. Enqueue it again with a new key."
+            f"Effect {rejected.effect_id} cannot be retried, because its arguments were "
+            "erased or it has an order key (order_by=). Enqueue it again with a new key."
         )
     mine = effects.c.effect_id == rejected.effect_id
     form = db.conn.execute(select(effects.c.payload_form).where(mine)).scalar_one()

@@ -429,9 +429,10 @@ class Attempts:
         return ended
 
     def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:
-        """Add a retry that left the outcome unknown to the effect's history of status checks.
+        """Record a retry that left the outcome unknown as an inconclusive status check.
 
-        It thereby lengthens the delay before the next check, and counts toward opening an incident.
+        Each inconclusive check lengthens the delay before the next one. Repeated inconclusive
+        checks open an incident.
         """
         fresh = view(db.conn, finished.effect.effect_id)
         assert fresh is not None, "effects are never deleted"

@@ -319,7 +319,10 @@ def late(
 
 
 def late_target(step: LateMove, state: EffectState) -> EffectState:
-    """Return ``CONFIRMED`` if a late response confirms the effect, or else its current state."""
+    """Return an effect's next state after a response that arrived once its attempt had ended.
+
+    The result is ``CONFIRMED`` if ``step`` is ``LateMove.CONFIRM``, and ``state`` otherwise.
+    """
     return EffectState.CONFIRMED if step is LateMove.CONFIRM else state
 
 
@@ -451,9 +454,10 @@ def is_unknown_outcome(outcome: AttemptOutcome) -> bool:
 def first_unknown_after(
     history: AttemptHistory, contract: Contract, outcome: AttemptOutcome, attempt_no: int
 ) -> int | None:
-    """Return the number of the earliest attempt whose outcome is still unknown after this one.
+    """Return the number of the earliest attempt that is still unknown once ``outcome`` is applied.
 
-    Return ``None`` if there is none. A success, for example, also resolves all earlier attempts.
+    ``outcome`` is the result of attempt ``attempt_no``. Return ``None`` if no attempt has an
+    unknown outcome any more, as after a success.
     """
     if is_unknown_outcome(outcome):
         return (
@@ -518,17 +522,19 @@ def final_absence(
 ) -> Finality:
     """Decide whether a provider's "not found" proves that an effect will never be executed.
 
-    Return the reason, such as ``Finality.EXPIRY``, or ``Finality.NONE`` if a delayed request could
-    still be executed. The contract must guarantee one of two things: the provider rejects the
-    effect because a newer version has succeeded, or no request is executed later than a set time
-    after the last attempt's deadline. The time that the lookup may lag behind is added to both.
+    It is proof in two cases. Either the provider rejects old versions and a newer version has
+    succeeded, or the provider's time limit for executing the last request has passed. In both cases
+    the lookup must have started at least ``contract.lookup.lag_s`` seconds later.
+
+    Return the reason, such as ``Finality.EXPIRY``. Return ``Finality.NONE`` if a delayed request
+    could still be executed.
 
     Args:
-        contract: The contract that the effect is bound to.
+        contract: The provider's declared guarantees.
         checked_us: The database time when the lookup started, not when it returned.
         last_send_deadline_us: The last attempt's send deadline, or ``None`` if none was started.
-        newer_confirmed_us: The database time when a newer version with the same order key was
-            confirmed at this recipient, or ``None``.
+        newer_confirmed_us: The database time when a newer effect with the same ``order_by`` value
+            succeeded at this provider, or ``None``.
     """
     lookup = contract.lookup
     if lookup is None or lookup.lag_s is None:
@@ -556,9 +562,10 @@ def final_absence(
 
 
 def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
-    """Return how certain it is that an effect which a lookup did not find was never executed.
+    """Return how reliable a provider's "not found" result is.
 
-    The result is never more certain than the earlier evidence.
+    It is ``CONTRACTUAL`` if it relies only on enough time having passed, and ``PROVEN`` otherwise.
+    If ``so_far``, the certainty of earlier evidence, is weaker, return that instead.
     """
     rests = Certainty.CONTRACTUAL if finality is Finality.QUIESCENCE else Certainty.PROVEN
     return weakest(rests, so_far)

@@ -135,9 +135,9 @@ class Route(Protocol):
     """False if all requests share one caller."""
 
     async def find_response(self, exchange: Exchange) -> None:
-        """Check whether a request that FastAPI rejected is the retry of a completed one.
+        """Send the stored response if a request that FastAPI rejected retries a completed request.
 
-        If so, and it comes from the same sender, make ``exchange`` send the stored response.
+        The retry must come from the same sender as the original request.
         """
 
 
@@ -309,9 +309,10 @@ class Exchange:
                 self.returned.background = None
 
     async def _must_not_wait(self) -> bool:
-        """Return whether the transaction must commit now, before control returns to the event loop.
+        """Return whether the transaction must commit before control returns to the event loop.
 
-        Otherwise another request could block the loop while it waits for this one's locks.
+        This applies to an ``async def`` route with a sync session. Another request could block the
+        event loop while waiting for this transaction's locks, which would be a deadlock.
         """
         if not self.is_blocking or not self.has_started:
             return False
@@ -366,7 +367,10 @@ class Exchange:
     # --- Before the function --------------------------------------------------------------------
 
     async def wait_for_duplicates(self) -> None:
-        """Queue behind identical requests in this process, before taking a connection, snapshot or lock."""
+        """Wait until identical requests that are already running in this process have finished.
+
+        Waiting here means that a duplicate holds no database connection or lock in the meantime.
+        """
         once, key = self._route.once, Headers(scope=self.scope).get("idempotency-key")
         if not key or callable(once.key):
             return
@@ -380,9 +384,9 @@ class Exchange:
             self._has_timed_out = True
 
     async def lock(self, *names: str) -> None:
-        """Acquire an in-process lock, and hold it until the response is ready.
+        """Acquire a named in-process lock, and hold it until the response is ready.
 
-        It replaces a database lock that would block the event loop.
+        Requests wait here instead of at a database lock, where waiting would block the event loop.
         """
         name = digest_parts(*(each.encode() for each in names))
         await self._queue(_BLOCKING_LOCKS, name)
@@ -408,9 +412,10 @@ class Exchange:
         return request
 
     def open_session(self) -> Any:
-        """Return a session for a parameter that has no ``Depends``.
+        """Return a session for a route whose session parameter is not declared with ``Depends``.
 
-        An equivalent session of a dependency is reused, to avoid a second connection.
+        If a dependency already has an equivalent session in a transaction, return that session to
+        avoid a second connection. Otherwise open a new one.
         """
         once = self._route.once
         own = once.store.open_session(once.opens_session)
@@ -480,7 +485,10 @@ class Exchange:
         return StoredResponse.of_headers(status, body, headers)
 
     async def call(self, db: Any, work: Callable[[Session], T]) -> T:
-        """Run ``work`` with a session to its end, even if the request is cancelled meanwhile."""
+        """Call ``work(session)`` and return its result.
+
+        Cancelling the request does not interrupt it.
+        """
 
         def in_thread() -> T:
             with self.thread_lock:
@@ -503,9 +511,10 @@ class Exchange:
         raise AssertionError("The loop ended without returning or raising.")
 
     async def _finish(self, *, has_tasks: bool) -> bool:
-        """Store the buffered response with the request's writes, and return whether that happened.
+        """Commit the buffered response with the request's writes. Return ``True`` if it was stored.
 
-        A server error, for example, is not stored, and ``_close`` then rolls the writes back.
+        Some responses, such as server errors, are not stored. ``_close`` then rolls the writes
+        back.
         """
         if self._is_finished or self._replacement is not None or not self._messages:
             return False

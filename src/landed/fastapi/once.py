@@ -112,7 +112,10 @@ def _attributes(value: object) -> Iterator[object]:
 
 
 def _dependencies(parameters: Iterable[inspect.Parameter]) -> Iterator[inspect.Parameter]:
-    """Yield the parameters with a dependency, each after those of that dependency. Stops at a session."""
+    """Yield the ``Depends`` parameters recursively, with nested dependencies first.
+
+    The dependencies of a parameter that is annotated as a session are skipped.
+    """
     for parameter in parameters:
         if (dependency := dependency_of(parameter)) is None:
             continue
@@ -225,9 +228,10 @@ class _Lookup:
 
 
 class _Route:
-    """A FastAPI route for an idempotent function.
+    """The FastAPI route of a function that is decorated with ``@landed.once``.
 
-    Landed adds one dependency before the function's own, and one after them.
+    Landed adds two dependencies to the route. One runs before the function's own dependencies, and
+    the other runs after them.
     """
 
     def __init__(self, once: OnceFunction, caller: Callable[..., Any] | str) -> None:
@@ -438,10 +442,11 @@ class _SessionRoute(_Route):
         return exchange
 
     async def _call_blocking(self, exchange: Exchange, given: dict[str, Any]) -> Any:
-        """Call an ``async def`` whose sync session blocks the event loop.
+        """Call an ``async def`` route that uses a sync session, without risking a deadlock.
 
-        A request that blocks the loop while it waits for this one's locks would never let this one commit.
-        So the event loop must not run between the function's commit and the real one.
+        A sync session blocks the event loop while it waits for a database lock, so the request that
+        holds the lock could never commit. The function therefore may not await between its
+        ``commit()`` call and Landed's actual commit.
         """
         exchange.is_blocking = True
         engine = exchange.db.get_bind().engine
@@ -632,9 +637,10 @@ class _Renderer:
 
 
 class _SyncOutsideFastApi:
-    """A callable that FastAPI awaits, and that Flask, Django and tests call synchronously.
+    """A route wrapper that is async for FastAPI, and sync for Flask, Django and tests.
 
-    FastAPI inspects the instance's ``__call__`` attribute, while a call uses the class's.
+    FastAPI decides whether to await by inspecting the instance's ``__call__`` attribute, which is
+    async. Python itself uses the class's ``__call__``, which is sync.
     """
 
     def __init__(self, endpoint: Callable[..., Any], direct: Callable[..., Any]) -> None:
@@ -647,9 +653,10 @@ class _SyncOutsideFastApi:
 
 
 def _is_from_fastapi(given: dict[str, Any]) -> bool:
-    """Return whether FastAPI is the caller.
+    """Return whether the keyword arguments ``given`` come from a call by FastAPI.
 
-    If not, also remove the default arguments that an MCP server fills in.
+    If they do not, remove Landed's two hidden dependency arguments from ``given``. Other callers,
+    such as an MCP server, may fill those in with their defaults.
     """
     if isinstance(given.get(_FIRST), Exchange):
         return True

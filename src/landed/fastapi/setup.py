@@ -142,7 +142,7 @@ def missing_install(function: Callable[..., Any]) -> ConfigurationError:
 
 
 def is_routed(function: Callable[..., Any], places: Iterable[object]) -> bool:
-    """Return whether any of ``places`` is an application or router with this function as an endpoint."""
+    """Return whether ``function`` is an endpoint of any application or router in ``places``."""
     routers = [place for place in places if issubclass(type(place), Starlette | Router)]
     return any(_has_endpoint(router, function) for router in routers)
 

@@ -240,9 +240,9 @@ class FlaskRuntime(Runtime):
         self._is_opened_early = False
 
     def check_not_started(self, name: str) -> None:
-        """Raise an error if Landed has already started, so that nothing more can be registered.
+        """Raise an error if it is too late to register ``name``, because Landed has started.
 
-        A query in an application factory does not count as a start.
+        Running a query in an application factory does not start Landed.
         """
         if self._is_opened_early and not self.is_prepared:
             self.reopen()

@@ -153,7 +153,8 @@ def command(arguments: tuple[str, ...]) -> None:
 
     if arguments[:1] == ("dev",):
         raise click.UsageError(
-            "With Flask, set LANDED_DEV=1, then start `flask run` and `flask landed worker`."
+            "`flask landed dev` is not supported. With Flask, set LANDED_DEV=1, then start "
+            "`flask run` and `flask landed worker`."
         )
     with patch.dict(os.environ, LANDED_APP=f"{__name__}:{current_landed.__name__}"):
         raise SystemExit(run(list(arguments) or ["--help"], name="flask landed"))

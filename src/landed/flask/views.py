@@ -117,7 +117,10 @@ def check_innermost(function: Any) -> None:
 
 
 def is_routed(function: Callable[..., Any], places: Iterable[Any]) -> bool:
-    """Return whether an application or blueprint among ``places`` has the function itself as a view."""
+    """Return whether any Flask app or blueprint in ``places`` has ``function`` as a view.
+
+    A view that only wraps ``function``, such as a decorator, does not count.
+    """
     for place in places:
         if issubclass(type(place), flask.Flask) and function in place.view_functions.values():
             return True
@@ -513,9 +516,10 @@ def _close_both(close: Callable[[], None], spool: IO[bytes]) -> None:
 
 
 def _snapshot_cookie_session() -> Callable[[], None]:
-    """Return a function that undoes the view's changes to ``flask.session``.
+    """Save a copy of ``flask.session``, and return a function that restores it.
 
-    They may refer to rolled-back rows. A login for a user id that is later reused would be a takeover.
+    After a rollback, the session must not refer to rows that no longer exist. For example, it could
+    stay logged in under a user id that is later given to someone else.
     """
     # Reading flask.session would add `Vary: Cookie` to the response.
     context = vars(unwrap_proxy(flask.globals.request_ctx))
