@@ -79,7 +79,7 @@ _PERMANENT: Final = frozenset({StepResult.MISSING, StepResult.WRITE_REJECTED})
 
 
 class Decision(NamedTuple):
-    """A request handler's response, and whether to store it and the handler's events."""
+    """The result of running a request handler: its response, and flags that control what is stored."""
 
     response: bytes
     """The encoded response, returned to the caller and to every retry."""
@@ -243,7 +243,8 @@ class AggregateStore:
             Rejected: The key was used for a different request, or an aggregate is named twice. Also
                 raised with status 503 when the deadline passes. The outcome is then unknown, and a
                 retry with the same key resolves it.
-            Exception: Any exception that ``decide`` raises on current states. Nothing is stored.
+            Exception: Any exception that ``decide`` raises when its aggregates are up to date.
+                Nothing is stored.
         """
         aggregate_keys = {
             name: self._names.aggregate(kind._name, id)
@@ -278,9 +279,9 @@ class AggregateStore:
             self._locks.release(held_locks)
 
     async def _attempt(self, command: _Command, decide: Decide, *, is_fresh: bool) -> Outcome:
-        """Run the function on the cached aggregates and try to commit its result.
+        """Run the request handler ``decide`` on cached aggregates, and try to commit its result.
 
-        If the cache may be stale, read the aggregates from the log and run the function again.
+        If the cache may be stale, read the aggregates from the log and run the handler again.
         """
         if not is_fresh:
             loaded = await self._load(command, is_fresh=False)
@@ -308,7 +309,7 @@ class AggregateStore:
         return await self._write(command, loaded, states, decision)
 
     async def _find_response(self, command: _Command) -> Outcome | None:
-        """Return the response stored for the command's key, or None."""
+        """Return the response stored for the request's idempotency key, or None."""
         try:
             async with _reading():
                 page = await self._log.read(Read(command.record), timeout_s=ATTEMPT_S)
@@ -704,8 +705,8 @@ class ApplicationLog:
 def _reject_nested_call() -> None:
     if _IS_INSIDE_LOG.get():
         raise ConfigurationError(
-            "A function that takes an aggregate cannot access the log itself. Take the "
-            "other aggregate as a parameter instead."
+            "A function that has an aggregate parameter must not read or write the event "
+            "log directly. Take the other aggregate as a parameter instead."
         )
 
 

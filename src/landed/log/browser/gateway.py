@@ -103,10 +103,10 @@ class SentEvents(FromBrowser):
 
 
 class QueuedNumbers(FromBrowser):
-    """A request body that lists the sequence numbers and ids of a browser's queued events.
+    """A request body that lists the sequence numbers and ids of a browser's unsynced events.
 
-    A browser sends it when its storage turns out to be a copy or a restored backup. The server
-    responds with the events that it already has, and those that need new numbers.
+    A browser sends this request after its local storage was copied or restored from a backup. The
+    response lists the events that the server already has, and those that need new sequence numbers.
     """
 
     highest: _Number
@@ -201,11 +201,12 @@ class Gateway:
     """An ASGI application that accepts events from browsers and streams changes to them.
 
     Args:
-        application: Application name. It is part of every key, so it must not change.
-        log: The application's log.
-        caller: A dependency that returns the current user, or ``"anonymous"``.
-        key: Maps a user and a name to an aggregate, a string, or None to deny access.
-        check: Validates an event, and raises ``Rejected`` to reject it.
+        application: Application name. It is part of every key in the log, so it must not change.
+        log: The application's event log.
+        caller: A FastAPI dependency that returns the current user, or ``"anonymous"``.
+        key: Called with the user and the name that the browser asked for. Returns the aggregate or
+            a string that identifies it, or None to deny access.
+        check: Validates an uploaded event, and raises ``Rejected`` to reject it.
     """
 
     def __init__(
@@ -362,9 +363,10 @@ class Gateway:
         return owners.get(seq) == entry.event_id
 
     async def _recover(self, caller: Any, body: QueuedNumbers) -> Response:
-        """Respond with the queued events that the log already has, and those that need new numbers.
+        """Tell a browser which of its queued events are already stored, and which to renumber.
 
-        A browser requests this when its storage turns out to be a copy or a restored backup.
+        A browser asks for this after its local storage was copied or restored from a backup,
+        because its events may then reuse sequence numbers.
         """
         named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
@@ -464,10 +466,10 @@ async def _append_applicable(
     client_id: ClientId,
     send: Callable[..., Awaitable[AppendResult]],
 ) -> AppendResult | EventRejection:
-    """Append a browser's events up to the first one whose ``@event`` method raises an exception.
+    """Append a browser's uploaded events to the log, stopping before any that cannot be applied.
 
-    Storing that event would make the aggregate unreadable. The browser resends the remaining
-    events, and the failing event is rejected when it is the first of a request.
+    An event cannot be applied if its ``@event`` method raises an exception. Storing such an event
+    would make the aggregate unreadable. If the very first event fails, return its rejection.
     """
     for _ in range(_CONFLICTS_MAX):
         async with store.lock(kind, id) as state:

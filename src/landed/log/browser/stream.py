@@ -43,9 +43,9 @@ class RunOnLog(Protocol):
 
 
 class Follower(FeedFollower):
-    """A reader of the change feed that supplies the browsers' event streams.
+    """A background task that reads the log's changes and passes them to connected browsers.
 
-    It runs while at least one stream is open and the server is not shutting down.
+    The task runs while at least one browser is connected and the server is not shutting down.
     """
 
     def __init__(self, run_on_log: RunOnLog) -> None:
@@ -131,10 +131,10 @@ STREAM_S: Final = 600.0
 
 
 class ClientPosition(NamedTuple):
-    """The range of an aggregate's events that a browser has already received.
+    """The range of an aggregate's versions that a browser has already received.
 
-    It is encoded as ``after-at-first``, for example ``17-1766260800000-1``. Omitted trailing fields
-    are not checked.
+    Its string form is the last version, that version's timestamp and the first version, for example
+    ``17-1766260800000-1``. The last two numbers are optional.
     """
 
     after: int
@@ -278,7 +278,10 @@ class _StreamState:
         return await self._run_on_log(lambda log: log.read(Read(key, filters)))
 
     def reset(self, name: str, after: int) -> bytes:
-        """Return a message that makes the client discard its events and restart after a version."""
+        """Return a ``reset`` message, which tells the browser to discard its copy of an aggregate.
+
+        The stream then continues with the events that follow version ``after``.
+        """
         self._positions[name] = ClientPosition(after, first=after + 1)
         return self.message("reset", {"name": name, "after": after})
 

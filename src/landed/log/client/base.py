@@ -58,9 +58,13 @@ def check_shape(mutation: Mutation) -> None:
         return
     parts = mutation.parts
     if not parts:
-        raise MalformedWriteError("The request contains no aggregates.", code=9002)
+        raise MalformedWriteError(
+            "The request contains no aggregates. A write or delete needs at least one.", code=9002
+        )
     if len(parts) > 1 and len({part.key for part in parts}) < len(parts):
-        raise LocalProtocolError("The request contains the same aggregate twice.")
+        raise LocalProtocolError(
+            "The request contains the same aggregate twice. List each aggregate once."
+        )
     if isinstance(mutation, Write):
         for part in mutation.parts:
             if not part.events and not part.only_expects:
@@ -341,11 +345,11 @@ class Log(ABC):
 
 
 def for_decisions(log: Log) -> Log:
-    """Return a client that reads only from the cluster's leader, for use by command handlers.
+    """Return a client for command handlers, which reads only from the cluster's leader.
 
-    A command must decide on current state, and other servers may lag behind. The client shares the
-    connections of ``log``. It does not retry busy errors, because the command loop counts its own
-    attempts. An in-process log is returned unchanged.
+    Other servers may lag behind, and business rules must see the latest state. The client shares
+    the connections of ``log``, and leaves it to the caller to retry when a server is busy. An
+    in-process log is returned unchanged.
     """
     narrow = getattr(log, "for_decisions", None)
     return log if narrow is None else cast("Log", narrow())

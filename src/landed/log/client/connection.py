@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 
 class Sharing(Enum):
-    """A category of requests that may share a connection.
+    """The kind of a request, which determines which other requests may share its connection.
 
     Responses arrive in request order, so a slow request delays all those behind it.
     """
@@ -200,11 +200,10 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Sending ---
 
     def send(self, exchange: PendingRequest, now: float) -> None:
-        """Buffer a request until the next ``flush``.
+        """Buffer a request, to be written to the socket by the next ``flush``.
 
-        From now on, it is treated as possibly received.
-
-        See rule P1 in docs/rules.
+        If the connection fails after this call, assume that the server may have received the
+        request. See rule P1 in docs/rules.
         """
         assert self.is_open
         exchange.sent_over = self
@@ -384,7 +383,8 @@ def flush_all(connections: Sequence[PoolConnection]) -> None:
 class Dialler:
     """A factory that opens connections to one log server and performs the handshake.
 
-    See ``PoolConnection`` for the callbacks.
+    ``on_settled`` is called when a connection can take more requests, and ``on_gone`` when it has
+    closed.
     """
 
     def __init__(

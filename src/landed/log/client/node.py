@@ -208,7 +208,7 @@ class _Candidate(Generic[C]):
 
 
 class _Dials:
-    """The connections that are being opened, and the number of requests that each can still take."""
+    """A count of how many queued requests the connections being opened will be able to take."""
 
     __slots__ = ("_depth", "_free", "_left", "begun", "covered", "room")
 
@@ -570,7 +570,7 @@ class Node:
     def _awaited(self, now: float) -> Iterator[PendingRequest]:
         """Yield the queued requests that are neither cancelled nor past their deadline.
 
-        Sending an expired request would only turn "not sent" into an unknown outcome (rule P4).
+        An expired request is not sent, so its caller can be sure that it had no effect (rule P4).
         """
         return (
             exchange

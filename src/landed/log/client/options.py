@@ -189,7 +189,9 @@ class Address(NamedTuple):
 
 
 def parse_address(text: str, *, default_port: int | None = None) -> Address:
-    """Parse ``host:port``, ``[v6]:port`` or a socket path. The port is optional with a default.
+    """Parse ``host:port``, ``[IPv6 address]:port`` or a Unix socket path.
+
+    The port can be omitted if ``default_port`` is given.
 
     Raises:
         ConfigurationError: The address is invalid.
@@ -209,9 +211,13 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         try:
             return Address(str(ipaddress.IPv6Address(host)), port)
         except ValueError:
-            raise ConfigurationError(f"Invalid IPv6 address: {text!r}") from None
+            raise ConfigurationError(
+                f"Invalid IPv6 address: {text!r}. Use a form such as [::1]:10000."
+            ) from None
     if not _HOST.fullmatch(host):
-        raise ConfigurationError(f"Invalid host name: {text!r}")
+        raise ConfigurationError(
+            f"Invalid host name: {text!r}. Use a form such as log.example.com:10000."
+        )
     return Address(host.lower(), port)
 
 

@@ -75,10 +75,11 @@ VISITS_MAX: Final = 2
 
 
 class AddressBook:
-    """The addresses of a cluster's servers, and which of them is presumed to be the leader.
+    """The addresses of a cluster's servers, and which server is presumed to be the leader.
 
-    Concurrent calls can report conflicting information. A report changes the presumed leader only
-    if that has not changed in the meantime (rule P20).
+    Requests update the presumed leader as they succeed, fail or are redirected. A success or
+    failure is ignored if another request has changed the presumed leader in the meantime (rule
+    P20).
     """
 
     def __init__(self, configured: Sequence[Address]) -> None:
@@ -108,7 +109,10 @@ class AddressBook:
             self.leader = address
 
     def demote(self, address: Address) -> None:
-        """Presume that the next server is the leader, because this one is unreachable or is not the leader."""
+        """Stop treating ``address`` as the leader, and try the next known server first instead.
+
+        Does nothing if ``address`` is not the presumed leader.
+        """
         if self.leader == address:
             known = self.known
             self.leader = known[(known.index(address) + 1) % len(known)]
@@ -119,9 +123,9 @@ class AddressBook:
 
 
 class LeaderSearch:
-    """The servers to try while searching for the leader.
+    """The order in which one request tries a cluster's servers to find the leader.
 
-    Try ``first``, then each result of ``next``.
+    Start with the address in ``first``, then call ``next()`` for each further address.
     """
 
     __slots__ = ("_book", "_count", "_named", "_visits", "first")
@@ -648,9 +652,9 @@ async def _send_read(
 ) -> RequestEnd:
     """Send a read request to one server and return the result.
 
-    A third-party server may disconnect when it gets a Landed-only request, such as a feed read. If
-    it does so twice in a row and has never served such a request, the result is a ``NotUnderstood``
-    response.
+    Third-party servers may disconnect on requests that only Landed's server supports, such as
+    reading the change feed. Such a request is retried once, unless the server is known to support
+    it. After a second disconnect, the result is a ``NotUnderstood`` response.
     """
     ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
     if operation_of(request) not in EXTENSIONS:

@@ -47,7 +47,7 @@ class CannotFold(NamedTuple):
 
 @dataclass(slots=True)
 class CatchUpReader(Generic[S]):
-    """The log, projection and deadline that one command uses to read an aggregate's new events.
+    """A helper that reads an aggregate's new events for one command, within the command's deadline.
 
     Treat it as immutable. It is not a frozen dataclass, because those are slower.
     """
@@ -93,20 +93,19 @@ class CatchUpReader(Generic[S]):
 async def catch_up(
     reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
 ) -> View[S] | CannotFold:
-    """Apply an aggregate's new events to its cached state, and store the result in the projection.
+    """Bring an aggregate's cached state up to date by applying its new events from the log.
 
-    Stops early if the request is found. The view's ``own_result`` is then set, regardless of the
-    event's age.
+    If an event has the id ``event_id``, the current request was already committed. Reading then
+    stops early, and the returned view has that request's result in ``own_result``.
 
     Args:
-        reader: The log, projection and deadline to use.
-        view: The state loaded from the projection.
-        event_id: The request to search for, or None.
-        verify_missing: Whether to check if "not found" at version 0 means that the aggregate was
-            deleted.
+        reader: The log, state cache (projection) and deadline to use.
+        view: The aggregate's cached state.
+        event_id: The event id of the current request, or None.
+        verify_missing: Whether to check that an aggregate that seems new was not deleted.
 
     Raises:
-        LandedError: A read or the projection failed.
+        LandedError: Reading the log or updating the cache failed.
     """
     for _ in range(_RESTARTS_MAX):
         caught_up = await _fold_to_end(reader, view, event_id, verify_missing=verify_missing)
@@ -173,10 +172,11 @@ async def _fold_to_end(
 
 
 async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
-    """Store the state reached after one page of events in the projection (the state cache).
+    """Save an aggregate's state in the projection (the state cache) after a page of events.
 
-    Return False if the aggregate was evicted from the cache, so that the caller must reload it. If
-    the page contained the request being searched for, return True even if storing fails.
+    Return False if the cache has evicted the aggregate, which the caller must then reload. Cache
+    failures are ignored once the current request's own event has been found, because its result is
+    then known.
     """
     step = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
@@ -221,11 +221,11 @@ async def _restart(
 async def _when_missing(
     reader: CatchUpReader[S], view: View[S], *, verify_missing: bool
 ) -> View[S] | CannotFold:
-    """Handle a "not found" response to a read of an aggregate.
+    """Find out why a read of an aggregate returned "not found".
 
-    If no events were seen before, the aggregate is new. Otherwise the response is a failure.
-
-    See rule S12 in docs/rules.
+    Return ``view`` unchanged if the aggregate is new, or ``CannotFold`` if it was deleted or lost.
+    Raise ``ReadFailedError`` if it does exist, so that the read is retried. See rule S12 in
+    docs/rules.
     """
     if view.version == 0 and not verify_missing:
         return view
@@ -315,14 +315,14 @@ async def find_owner(
     event_id: EventId,
     domain: Domain[Any],
 ) -> Owner:
-    """Find out which request wrote the event that has a given client sequence number.
+    """Find out whether the event with sequence number ``client_seq`` is the current request's.
 
-    The log uses this number to detect duplicate writes. Return ``OwnEvent`` if the event has
-    ``event_id``, ``ForeignEvent`` if it has another id, and ``Unwritten`` if there is no such
-    event.
+    Each client numbers its events, so that the log can detect duplicate writes. Only the events of
+    ``client_id`` are searched (rule S21).
 
-    Only events of ``client_id`` count. Another client's event with the same number would make a
-    committed write look lost, and it would be sent again under a new number (rule S21).
+    Returns:
+        ``OwnEvent`` if the event has the id ``event_id``, ``ForeignEvent`` if it has another id, or
+        ``Unwritten`` if there is no such event.
 
     Raises:
         LandedError: The read failed. Retry the call.

@@ -57,19 +57,19 @@ _FRESH: Final = ResponseSource.FRESH
 
 
 class SafeLoop(Generic[S]):
-    """An executor that commits each command at most once and replays its result to retries.
+    """An executor that runs commands against the event log, committing each at most once.
 
-    Create one per service and process. Concurrent calls are serialized per aggregate. Replicas
-    share only the log, and each recognizes requests that another has written.
+    A retried command gets the original result, even on another replica of the service. Create one
+    instance per service and process. Concurrent commands on the same aggregate run one at a time.
 
     Args:
         log: The event log.
         identity: The service's client id, which is the same on all replicas.
-        domain: Defines how events are folded into states.
-        projection: Stores states and recent results. Defaults to a ``MemoryProjection``.
+        domain: Defines how an aggregate's state is built from its events.
+        projection: A cache of states and recent results. Defaults to a ``MemoryProjection``.
         policy: Retry limits and timeouts.
         rng: Source of randomness for backoff jitter.
-        on_event: Receives log events, such as ``loop.ended``.
+        on_event: Receives instrumentation events, such as ``loop.ended``.
     """
 
     def __init__(

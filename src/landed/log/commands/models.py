@@ -155,10 +155,10 @@ class Applied(StrEnum):
 
 
 class ResponseSource(StrEnum):
-    """The origin of a command's result: a new write, a stored result, or the current state.
+    """Whether a command's result is new, replayed from an earlier run, or rebuilt from state.
 
-    The members are listed from the most to the least exact. For a command on several aggregates,
-    the least exact one is reported.
+    If the aggregates of one command have different sources, ``REBUILT`` takes precedence over
+    ``ORIGINAL``, and ``ORIGINAL`` over ``FRESH``.
     """
 
     FRESH = "fresh"
@@ -513,7 +513,9 @@ class RetryPolicy:
         if self.window_margin_s < 0 or self.backoff_max_s < self.backoff_first_s:
             raise ConfigurationError(
                 "window_margin_s must not be negative, and backoff_max_s must be at least "
-                "backoff_first_s."
+                f"backoff_first_s. Got window_margin_s={self.window_margin_s}, "
+                f"backoff_max_s={self.backoff_max_s} and "
+                f"backoff_first_s={self.backoff_first_s}."
             )
         if self.deadline_s + self.window_margin_s > self.window_s:
             raise ConfigurationError(
@@ -533,5 +535,5 @@ class RetryPolicy:
 
     @property
     def life_ms(self) -> float:
-        """How long a result is retained after it is recorded, in milliseconds."""
+        """How long a command's result is kept for replay to retries, in milliseconds."""
         return (self.window_s + self.window_margin_s) * 1000.0

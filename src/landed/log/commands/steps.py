@@ -72,10 +72,10 @@ R = TypeVar("R")
 
 
 class KnownLog:
-    """A flag that shows whether the cached states were checked to come from the connected log.
+    """A guard against using cached aggregate states after the log was replaced or restored.
 
-    The check runs once, and again after any failure, because replacing a log or restoring it from a
-    backup always breaks the connection.
+    The log's identity is checked on first use. Replacing or restoring a log breaks the connection,
+    so the check is repeated after any failure.
     """
 
     __slots__ = ("is_known",)
@@ -364,10 +364,10 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
 
 
 async def evaluate(call: Execution[S, R]) -> StepResult:
-    """Check what became of this command's earlier writes whose outcome is unknown.
+    """Check whether an earlier write of this command, whose outcome is unknown, has committed.
 
-    The result selects the next step. For example, ``OWN_EVENT`` means that one of the writes
-    committed, ``LIVE`` that one still can, and ``DEAD`` that none can.
+    Return ``OWN_EVENT`` if one has committed, ``LIVE`` if one still can, or ``DEAD`` if none can.
+    Other results cover the remaining cases, such as a command with no earlier writes.
     """
     if call.rejected:
         call.rejected = tuple([one for one in call.rejected if can_commit(one, call.views)])
@@ -581,10 +581,10 @@ def _recognize(call: Execution[S, R]) -> StepResult:
 
 
 def _check_other_writer(call: Execution[S, R]) -> StepResult:
-    """Check whether this request was written under a client id that is not configured.
+    """Check whether the same command is already in the log under an unknown client id.
 
-    Another service may use the same key for a different command. An identical command was more
-    likely written by a replica of this service that already has a new client id.
+    Return ``OTHER_WRITER`` if it is, and ``NO_HIT`` otherwise. The likely cause is that another
+    replica of this service was given a new client id.
     """
     for view in call.views:
         recorded = view.recorded
@@ -711,10 +711,10 @@ async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
-    """Store the highest sequence number known to be used, so later commands start above it.
+    """Remember the highest used sequence number that the log reported when it rejected a write.
 
-    The current command must not move to a higher number, because the used one may belong to its own
-    event, which is not visible yet.
+    Later commands number their events above it. The current command keeps its number, because it
+    may already have been committed under that number.
     """
     taken = call.taken
     if taken is None or taken.highest_seq is None:

@@ -241,14 +241,17 @@ class AttemptStatus(StrEnum):
 def classify_attempt(
     attempt: Attempt, views: Seq[View[Any]]
 ) -> tuple[AttemptStatus, tuple[int, ...]]:
-    """Determine from newly read events whether a write with an unknown outcome can still commit.
+    """Determine whether a write with an unknown outcome can still commit.
 
-    The status is ``CONTESTED`` if this service's events have reached the write's sequence number.
-    The caller must then look up which request used that number. Otherwise it is ``DEAD`` if an
-    aggregate has moved past the version that the write expects, and ``LIVE`` if none has.
+    The status is one of:
+
+    - ``CONTESTED``: The write's sequence number may be used already, possibly by the write itself.
+    - ``DEAD``: It cannot commit, because an aggregate has moved past the expected version.
+    - ``LIVE``: It can still commit.
 
     Returns:
-        The status and, for ``CONTESTED``, the indexes of the aggregates to look up.
+        The status and, for ``CONTESTED``, the indexes of the aggregates whose events must be read
+        to find out who used the number.
     """
     contested = tuple(
         index for index, view in enumerate(views) if view.client_seq >= attempt.client_seqs[index]
@@ -276,9 +279,9 @@ def next_seq(view: View[Any]) -> int:
 
 
 def next_versions(attempt: Attempt) -> tuple[int, ...]:
-    """Return the versions that an attempt creates if it commits.
+    """Return the version that each aggregate will have if this write attempt commits.
 
-    A success with other versions means that the aggregate was deleted and recreated (rule S19).
+    If the log reports a different version, the aggregate was deleted and recreated (rule S19).
     """
     return tuple([guard + 1 for guard in attempt.guards])
 
@@ -289,9 +292,10 @@ def is_behind(view: View[Any], version: int) -> bool:
 
 
 def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
-    """Return True if a version conflict reports events for an aggregate that was read as not found.
+    """Return whether a version conflict could mean that the aggregate was deleted.
 
-    The aggregate was then either written since the read, or deleted.
+    This is the case if a read found no aggregate, but the conflict reports a version other than 0.
+    A concurrent first write has the same symptoms, so the caller must check.
     """
     return error.actual != 0 and any(view.version == 0 for view in views)
 

@@ -28,7 +28,7 @@ class DeviceQueues:
         self._paths = [Path(path) for path in paths]
 
     def entries(self) -> list[DerivedIncident]:
-        """Return an incident, for an operator to review, for each queued event that cannot sync."""
+        """Return one incident for each queued event that the log rejected and that blocks syncing."""
         return [_entry(path, one) for path, one in self._blocked()]
 
     def decide(self, id: str, do: str, why: str) -> None:

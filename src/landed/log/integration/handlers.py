@@ -276,8 +276,9 @@ class AggregateHandlers:
             info = await log.info()
         except NoFeedError:
             raise ConfigurationError(
-                "@landed.on needs the log's feed, which this server does not have. Use `landed log serve`, "
-                "PostgreSQL or SQLite as the log."
+                "@landed.on needs the log's feed of changes to all aggregates, but this log "
+                "server does not provide one. Use `landed log serve`, PostgreSQL or SQLite "
+                "as the log."
             ) from None
 
         def start_here(conn: Connection) -> None:
@@ -362,9 +363,9 @@ class _FeedFollower:
         return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
 
     async def _find_fork(self, cursor: _Cursor) -> int:
-        """Return the feed position to resume from after the log was restored from a backup.
+        """Return the position in the change feed to resume from after a restore from a backup.
 
-        This is the last entry that had already been processed before the restore.
+        This is the position of the last change in the restored log that was already processed.
         """
         after = 0
         while True:

@@ -75,9 +75,9 @@ class AggregateFunction(OnceFunction):
 
     @property
     def required_type(self) -> Any:
-        """The function's return annotation, or None if it returns an aggregate.
+        """The type that the function's stored response is converted to.
 
-        The stored response is converted to this type.
+        This is the function's return annotation, or None if the function returns an aggregate.
         """
         is_aggregate = isinstance(self.return_type, type) and issubclass(
             self.return_type, Aggregate
@@ -91,9 +91,9 @@ class AggregateFunction(OnceFunction):
 
     @property
     def is_async(self) -> bool:
-        """Whether to call the function through ``run_async``.
+        """Whether callers should use ``run_async``.
 
-        Always true, because it runs on the log's event loop and needs no worker thread.
+        Always true, because functions that take aggregates run on the log's event loop.
         """
         return True
 
@@ -158,7 +158,11 @@ class AggregateFunction(OnceFunction):
         """
         if request.expires_us is not None:
             raise IdempotencyError(
-                RejectionReason.MALFORMED, "This route does not support the Landed-Expires header."
+                RejectionReason.MALFORMED,
+                (
+                    "This route does not support the Landed-Expires header. Send the request "
+                    "without it."
+                ),
             )
         expected = arguments.get(EXPECT_VERSION)
         if expected is not None and all(one.name != EXPECT_VERSION for one in self.parameters):
@@ -287,9 +291,10 @@ def build_aggregate_function(
 
 
 def default_log_url(engine: Engine | AsyncEngine | None) -> str | None:
-    """Return the default log URL for an application that did not pass ``log=``.
+    """Return the default event log URL for an application that did not pass ``log=``.
 
-    On PostgreSQL the log is in the same database. Beside a SQLite file it is another file.
+    With PostgreSQL, the log is stored in the application's database. With SQLite, it is stored in a
+    separate file next to the database file.
 
     Returns:
         ``None`` if there is no engine, or if its database cannot hold a log.

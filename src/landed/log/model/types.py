@@ -373,7 +373,7 @@ class Busy(NamedTuple):
 
 @_distinct_type
 class NotLoaded(NamedTuple):
-    """Rejection because the store is damaged or rejects writes until it is repaired."""
+    """Rejection because the log's storage is damaged, or accepts no writes until it is repaired."""
 
     detail: str
 

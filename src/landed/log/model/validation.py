@@ -347,10 +347,11 @@ def build_epoch_guard(org: UUID, log_id: UUID, restore_epoch: int) -> Part:
 
 
 def check_epoch_guard(write: Write, log_id: UUID, restore_epoch: int) -> Write | VersionConflict:
-    """Check that the log was not replaced or restored, if the write asks for that check.
+    """Reject a write if the log was replaced or restored since the client last saw it.
 
-    Return the write without the part from ``build_epoch_guard``, or a version conflict. See rule
-    W23 in docs/rules.
+    A client opts in by adding the result of ``build_epoch_guard`` to its write. Return a
+    ``VersionConflict`` if the check fails, and otherwise the write with that guard removed. See
+    rule W23 in docs/rules.
     """
     if len(write.parts) < 2 or (key := write.parts[-1].key).type != _GUARD_TYPE:
         return write

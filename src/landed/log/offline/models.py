@@ -106,12 +106,13 @@ class QueueLimits:
             )
         if min(self.event_bytes_max, self.run_events_max, self.run_bytes_max) < 1:
             raise ConfigurationError(
-                "event_bytes_max, run_events_max and run_bytes_max must be at least 1."
+                "event_bytes_max, run_events_max and run_bytes_max must be at least 1. Got "
+                f"{self.event_bytes_max}, {self.run_events_max} and {self.run_bytes_max}."
             )
 
 
 class Saved(NamedTuple):
-    """The identifiers of an event that was durably saved."""
+    """The identifiers of an event that was saved in a device's local queue."""
 
     client_seq: int
     event_id: EventId
@@ -253,16 +254,14 @@ def plan_repair(
 ) -> AggregateRepair:
     """Plan how to fix an aggregate's queued events after the queue file was copied or restored.
 
-    Such a queue may reuse sequence numbers, which the log uses to detect duplicate writes. The
-    returned plan marks events that the log already has as synced. They are matched by id, because
-    an earlier repair may have renumbered them.
+    Such a queue may reuse sequence numbers, which the log uses to detect duplicate writes. In the
+    returned plan:
 
-    If the log has another event under an event's number, that event was not committed, and neither
-    was any later one. Events are sent in order and the log checks a request's lowest number, so no
-    later event could have been accepted. The same applies after an event that was never sent. All
-    these events get new numbers, which preserves their order.
-
-    An event that was sent but is not visible may be in trimmed history, so it needs manual review.
+    - An event whose id is already in the log is marked as synced.
+    - An event gets a new number if another event has its number, or if it was never sent and the
+      log is past its number. The events after it are renumbered too, to keep their order.
+    - An event that was sent, is missing from the log and has a number that the log is past needs
+      manual review. It may have been stored and later trimmed.
 
     See rule Q18 in docs/rules.
 

@@ -172,7 +172,10 @@ def _check_identity(connection: sqlite3.Connection, name: str) -> None:
     row = connection.execute("SELECT client_id FROM device").fetchone()
     counter = connection.execute("SELECT next_seq FROM counter").fetchone()
     if row is None or counter is None:
-        raise StorageDamagedError(f"{name} is corrupt: its client id or its counter is missing.")
+        raise StorageDamagedError(
+            f"The queue file {name} is corrupt: its client id or its counter is missing. Restore "
+            "the file from a backup."
+        )
 
 
 def check_format(connection: sqlite3.Connection, name: str) -> None:
@@ -301,7 +304,10 @@ class QueueFile(OwnedByProcess):
                 self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """Close a forked child's copies of the lock descriptors. The parent keeps its locks."""
+        """Close the lock files that this process inherited in a fork.
+
+        The parent keeps its locks.
+        """
         if self._files is not None:
             self._files.leave()
 
@@ -354,7 +360,10 @@ class QueueFile(OwnedByProcess):
         return StorageError(f"{self._name}: {error}", is_outcome_known=known)
 
     def _is_disk_full(self) -> bool:
-        """Distinguish a full disk from the page limit, which SQLite reports with the same code."""
+        """Return whether the disk that holds the queue file is full.
+
+        SQLite reports a full disk and a file at its size limit with the same error code.
+        """
         try:
             return self._files is not None and shutil.disk_usage(self._name).free < _FULL_DISK_BYTES
         except OSError:

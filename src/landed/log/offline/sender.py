@@ -127,14 +127,17 @@ def classify_taken(
 ) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
     """Determine which events the log has stored, after it rejected a request as a duplicate.
 
-    The log detects duplicates by sequence number. ``owners`` maps each number that is readable in
-    the log to its event id. An event counts as committed only if it or a later event of the request
-    is in ``owners``. Absence proves nothing.
-
-    Return ``Regressed`` if the log has a number that this queue never sent, or a different event
-    under one of its numbers. Another copy of the queue must have written it.
-
     See rules Q13 and Q15 in docs/rules.
+
+    Args:
+        run: The events that were sent.
+        highest_seq: The highest sequence number that the log has from this client.
+        owners: The event id for each sequence number that is readable in the log.
+
+    Returns:
+        ``ConfirmedRun`` for the events up to the last one found in the log, or ``NotVisible`` if
+        none was found. ``Regressed`` if another copy of this queue has written to the log.
+        ``Contradiction`` if ``highest_seq`` is too low for the request to be a duplicate.
     """
     if highest_seq < run.first:
         return Contradiction(highest_seq)
@@ -160,13 +163,13 @@ async def owners_of(
     last: int | None = None,
     is_all_needed: bool = False,
 ) -> dict[int, EventId | None]:
-    """Read a client's events on an aggregate, and return a dict of sequence number to event id.
+    """Return a dict of sequence number to event id for one client's events on an aggregate.
 
-    Only the numbers from ``first`` to ``last`` are included. A trimmed aggregate is read from its
-    first remaining version, unless ``is_all_needed`` is set. A missing aggregate yields an empty
-    result, which does not prove that the numbers are unused.
+    Only the numbers from ``first`` to ``last`` are included. Events that were trimmed or deleted
+    are left out, so a missing number may still have been used.
 
     Raises:
+        TrimmedError: Older events were trimmed, and ``is_all_needed`` is true.
         LandedError: The read failed. Retry the call.
     """
     filters = ReadFilters(include_client=client_id, min_client_seq=first, max_client_seq=last)
@@ -322,7 +325,10 @@ class SendingPolicy:
         if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
             raise ConfigurationError(
                 "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s "
-                "must be at least backoff_first_s."
+                "must be at least backoff_first_s. Got "
+                f"attempt_timeout_s={self.attempt_timeout_s}, "
+                f"backoff_first_s={self.backoff_first_s} and "
+                f"backoff_max_s={self.backoff_max_s}."
             )
 
     def pause_s(self, failures: int, rng: Random) -> float:

@@ -153,7 +153,9 @@ class SequencedWriter:
     def __init__(self, log: Log, *, client_id: UUID) -> None:
         """Create a writer. ``client_id`` must come from configuration and must not change."""
         if not client_id.int:
-            raise ConfigurationError("The client id must not be the nil UUID.")
+            raise ConfigurationError(
+                "The client id must not be the nil UUID. Generate one with `uuidgen`."
+            )
         self._log = for_decisions(log)
         self._client_id = ClientId(client_id)
 
@@ -254,15 +256,15 @@ async def assert_restart_stable(
     *,
     identify: Callable[[Event], object] | None = None,
 ) -> int:
-    """Check that a worker gives each event exactly one sequence, wherever it crashes.
+    """Check that a worker writes each event to the log exactly once, wherever it crashes.
 
     A crash is simulated before and after each call to the log, each time on fresh state. The worker
     is then restarted, and the log's events are compared with those of an uninterrupted run.
 
     Args:
-        make_state: Creates fresh durable state with a few pending events. It returns a function
-            that creates a new worker on that state, as a restart would.
-        identify: Returns the logical identity of an event. Defaults to the payload.
+        make_state: Sets up new test data with a few unsent events, and returns a worker factory.
+            The factory is called for the first run, and again for the restart.
+        identify: Returns a value by which to recognize an event. Defaults to the payload.
 
     Returns:
         The number of crash points that were tested.
@@ -292,9 +294,10 @@ async def _run_and_audit(
     identify: Callable[[Event], object],
     steps: int | None,
 ) -> dict[object, list[int]] | None:
-    """Run a worker with one simulated crash, and return the sequences under which each event was written.
+    """Run a worker, crash it after ``steps`` steps, and restart it. ``None`` means no crash.
 
-    Return None if the worker finished before the crash point.
+    Return the sequence numbers that the log has for each event, or None if the worker finished
+    before the crash.
     """
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=SystemClock()))
     async with log:
