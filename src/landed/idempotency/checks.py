@@ -96,10 +96,10 @@ def check(
 
     Args:
         function: the decorated function.
-        parameters: its parameters.
-        required_type: the type that it must return.
-        key: the decorator's ``key=`` option.
-        fence: the decorator's ``fence=`` option.
+        parameters: the function's parameters.
+        required_type: the type that the function must return.
+        key: the decorator's ``key=`` option, which selects the idempotency key.
+        fence: the decorator's ``fence=`` option, which rejects out-of-order requests.
 
     Raises:
         ConfigurationError: the function cannot be made idempotent. The message shows the fix.
@@ -128,7 +128,9 @@ def check(
                 f"{option}= must be {choices[0]!r}, {choices[1]!r} or a function of the arguments, not {value!r}."
             )
     if fence is not None and key == "optional":
-        raise ConfigurationError('A fence needs a key on every request. Remove key="optional".')
+        raise ConfigurationError(
+            'fence= requires an idempotency key on every request. Remove key="optional".'
+        )
     is_stream = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
     kinds = kinds_of(required_type)
     # Django's response classes have a `streaming` attribute.

@@ -109,10 +109,10 @@ class GuardedOperation:
 
 
 class _FenceState(NamedTuple):
-    """The highest version that was applied to a resource, and the request that applied it.
+    """The highest version number applied to a resource, used to reject out-of-order requests.
 
-    ``by`` is the hash of that request's idempotency key. Both are ``None`` before the first
-    request.
+    ``by`` is the hashed idempotency key of the request that applied that version. Both fields are
+    ``None`` before the resource's first request.
     """
 
     version: int | None
@@ -188,7 +188,7 @@ class Guard:
         if not self._key or len(self._key) > KEY_LENGTH_MAX:
             raise IdempotencyError(
                 RejectionReason.KEY_INVALID,
-                f"A key of 1 to {KEY_LENGTH_MAX} characters is required.",
+                f"The idempotency key must have 1 to {KEY_LENGTH_MAX} characters.",
             )
         # The deadline is checked twice, because it can pass while the request waits for the lock.
         self._check_expiry(conn)
@@ -225,7 +225,11 @@ class Guard:
     def _check_expiry(self, conn: Connection) -> None:
         if self._expires_us is not None and now_us(conn, self._clock) > self._expires_us:
             raise IdempotencyError(
-                RejectionReason.EXPIRED, "The request arrived after its Landed-Expires deadline."
+                RejectionReason.EXPIRED,
+                (
+                    "The deadline in the request's Landed-Expires header has passed, so it was "
+                    "not run."
+                ),
             )
 
     def _find(self, conn: Connection) -> StoredResponse | None:
@@ -235,7 +239,10 @@ class Guard:
         if row.state == "tombstoned":
             raise IdempotencyError(
                 RejectionReason.TOMBSTONED,
-                "This idempotency key was tombstoned, so no request with it can run.",
+                (
+                    "This idempotency key was permanently blocked (tombstoned), so no request "
+                    "with it can run. Use a new key for a new operation."
+                ),
             )
         if bytes(row.fingerprint) != self._fingerprint:
             raise IdempotencyError(
@@ -265,8 +272,8 @@ class Guard:
             raise IdempotencyError(
                 RejectionReason.FENCED,
                 (
-                    f"Version {fence.version} is not higher than the current version, "
-                    f"{self._fence_state.version}."
+                    f"The request is out of date. Version {fence.version} is not higher than "
+                    f"the current version, {self._fence_state.version}."
                 ),
                 current_version=self._fence_state.version or 0,
             )
@@ -344,7 +351,8 @@ class Guard:
         )
         if moved.rowcount != 1:
             raise RetryTransactionError(
-                "A concurrent request advanced the fence. Retry the whole transaction."
+                "A concurrent request changed the resource's version (fence) first. Retry "
+                "the whole transaction."
             )
 
 

@@ -48,19 +48,21 @@ _WRITE_LOCKS: Final = text(
 
 
 class HeldTransaction:
-    """A session's transaction, whose real commit is delayed until the response is stored.
+    """A wrapper that delays a session's commit until the response is stored for retries.
 
-    Until ``commit``, ``release`` or ``abort`` is called, ``session.commit()`` sends no COMMIT. If
-    more SQL follows, a savepoint is created, and ``session.rollback()`` returns to it. A rollback
-    before the first ``session.commit()`` is a real one.
+    The application's ``session.commit()`` sends no COMMIT until this object's ``commit``,
+    ``release`` or ``abort`` is called. A savepoint takes its place, so a later
+    ``session.rollback()`` undoes only the work since then. A rollback before the first
+    ``session.commit()`` rolls back the whole transaction.
 
     Args:
-        session: a session in any state.
-        on_restart: called before the first statement after a real rollback, to take locks again.
-        is_fresh: the session's transaction began in this request, so it has no test fixtures.
+        session: the application's session, with or without an open transaction.
+        on_restart: called before the first statement after a full rollback, to take locks again.
+        is_fresh: whether the session's transaction began in this request, not in a test fixture.
 
     Raises:
-        ConfigurationError: the session is already held, or has no single engine.
+        ConfigurationError: another idempotent call is using the session, or the session has no
+            single engine.
     """
 
     def __init__(
@@ -567,10 +569,11 @@ class _DeferredListeners:
 
 
 def _merge_queues(earlier: Any, current: Any) -> Any:
-    """Merge two copies of a list, set or dict from ``session.info``, taken at successive commits.
+    """Merge two copies of a list, set or dict in ``session.info``, keeping the items of both.
 
-    Applications collect work there for their ``after_commit`` listeners. The result has the items
-    of both commits, whether or not the collection was cleared in between.
+    Applications queue work in ``session.info`` for their ``after_commit`` listeners. A copy is
+    taken at each delayed commit. If the current list starts with the earlier one, those items are
+    not repeated.
     """
     if type(earlier) is not type(current):
         return current.copy()

@@ -169,10 +169,10 @@ class KeyStore:
         return session_factory(self.sessions, kind)(join_transaction_mode="create_savepoint")
 
     def is_interchangeable(self, session: Session, own: Session) -> bool:
-        """Return whether an existing ``session`` can replace ``own``, a newly opened one.
+        """Return whether ``session`` is configured like ``own``, a session that Landed opened.
 
-        It must have the same engine and, if Landed was given a sessionmaker, the same class and
-        settings.
+        Both must use the same engine. If Landed was given a sessionmaker, they must also have the
+        same class and settings.
         """
         if session.bind is not own.bind:
             return False
@@ -197,10 +197,10 @@ class KeyStore:
         return scope_of(self.name, None if caller is None else name_of(caller))
 
     def unprepared(self) -> Runtime | None:
-        """Return the ``Runtime`` (the state for jobs and webhooks) if it still needs ``prepare()``.
+        """Return the ``Runtime`` for jobs and webhooks if its tables have yet to be prepared.
 
-        That call creates its tables. Return ``None`` if it was already made, if there is no
-        runtime, or if sessions are not bound to an engine.
+        Return ``None`` if ``Runtime.prepare()`` has already run, if there is no runtime, or if
+        sessions are not bound to an engine.
         """
         runtime = self.runtime
         if runtime is None or runtime.is_prepared or self.sessions is None:

@@ -58,9 +58,9 @@ _LOCK_NOT_AVAILABLE: Final = "55P03"
 
 
 class TransactionInfo(NamedTuple):
-    """A transaction's isolation and PostgreSQL role, as ``acquire_lock`` found them.
+    """The transaction settings that affect how the idempotency key table must be queried.
 
-    They determine how the idempotency key table must be queried in that transaction.
+    ``acquire_lock`` reads them from the isolation level and the current PostgreSQL role.
     """
 
     has_snapshot: bool = False
@@ -121,9 +121,9 @@ def acquire_write_lock(conn: Connection) -> None:
 
 
 def is_free(conn: Connection, name: bytes) -> bool:
-    """Return whether a named lock is free.
+    """Return whether no other transaction holds a named lock, without waiting.
 
-    If so, no other transaction can acquire it until this one ends.
+    If the lock is free, other transactions cannot acquire it until the caller's transaction ends.
     """
     if conn.dialect.name == "postgresql":
         return bool(conn.execute(_TRY_SHARED, {"number": _number(name)}).scalar_one())
@@ -192,10 +192,11 @@ def _number(name: bytes) -> int:
 
 
 class KeyQueue:
-    """Named locks where duplicate requests in one process wait before they take a database connection.
+    """In-process locks that make requests with the same idempotency key wait for each other.
 
-    Without it, the duplicates of one slow request would exhaust the connection pool. It is only an
-    optimization, because the database decides which request runs. Threads and event loops can share it.
+    A waiting request holds no database connection, so retries of one slow request cannot exhaust
+    the pool. The database still decides which request runs. Threads and event loops can share one
+    instance.
     """
 
     def __init__(self) -> None:

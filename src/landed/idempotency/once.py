@@ -187,15 +187,16 @@ class OnceFunction:
         )
 
     def replays_despite(self, status: int) -> bool:
-        """Return whether a retry gets its stored response even if validation now rejects it with ``status``.
+        """Return whether to send a retry its stored response instead of the HTTP error ``status``.
 
-        Never for a key that ``key=`` computes from the arguments. Anyone can guess such a key, and
-        could use it to bypass a check that responds with 400 or 404.
+        This applies when a request succeeded at first, but its retry fails validation. The result
+        is ``False`` if a ``key=`` function computes the idempotency key, because anyone could guess
+        that key and bypass the validation.
         """
         return is_final(status) and not callable(self.key)
 
     def with_function(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Self:
-        """Return a copy that calls ``function`` instead, with ``args`` before the named arguments."""
+        """Return a copy that wraps ``function``, with ``args`` as its first arguments."""
         bound, partial = copy.copy(self), functools.partial(function, *args)
         vars(bound).update(function=functools.wraps(self.function)(partial), name=self.stable_name)
         return bound
@@ -247,7 +248,10 @@ class OnceFunction:
         ):
             raise IdempotencyError(
                 RejectionReason.KEY_INVALID,
-                "A value that the idempotency key is derived from is missing.",
+                (
+                    "The idempotency key is derived from the request's values, and one of them "
+                    "is missing or blank."
+                ),
             )
         source = f"The key function of {self.function.__name__}"
         return _digest(self.stable_name, *_key_parts(key, source))
@@ -266,7 +270,8 @@ class OnceFunction:
                 )
             case _:
                 raise ConfigurationError(
-                    f"{source} must return (key, version) with an int version."
+                    f"{source} must return (key, version), where key identifies the resource "
+                    "and version is an int."
                 )
 
     # --- Calls without FastAPI ------------------------------------------------------------------
@@ -400,8 +405,9 @@ class OnceFunction:
             self.value_of(response)
         except (ValueError, TypeError) as e:
             raise ConfigurationError(
-                f"The result of {self.function.__name__} cannot be read back as its return annotation, "
-                f"so nothing was saved: {e}"
+                f"The result of {self.function.__name__} cannot be read back from JSON as "
+                "the annotated return type, so nothing was saved. Fix the value or the "
+                f"return annotation: {e}"
             ) from e
         return response
 

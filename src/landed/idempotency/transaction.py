@@ -162,16 +162,18 @@ class KeyedTransaction(Generic[H]):
     ) -> bool | None:
         """Store the response, commit it with the call's writes, and return whether it was stored.
 
-        Server errors and retryable failures are not stored. If the application has not committed
-        yet, the response joins its open transaction, so that it commits or rolls back both.
+        Server errors and retryable failures are not stored. If the application has uncommitted
+        writes, the response is added to that transaction, and the application commits or rolls back
+        both.
 
         Args:
             response: the response that the application produced.
-            error: the exception that it was made from, if any.
-            has_tasks: background tasks are due, so the transaction must be committed now.
-            can_wait: if the session has uncommitted writes, return ``None`` and keep holding it.
-                Call this method again when the application has committed or dropped them.
-            is_form: the key came from an HTML form, which its user may correct and submit again.
+            error: the exception that was converted to ``response``, if any.
+            has_tasks: whether background tasks are about to run, which requires a commit now.
+            can_wait: if the session has uncommitted writes, store nothing and return ``None``. Call
+                this method again after the application commits or rolls back.
+            is_form: whether the idempotency key came from an HTML form, which the user may correct
+                and submit again.
 
         Raises:
             ConfigurationError: the writes and the response cannot commit together.
@@ -295,9 +297,10 @@ class IdempotentTransaction(KeyedTransaction[HeldTransaction]):
         self.session = session
 
     def commit_session(self, *, is_borrowed: bool) -> None:
-        """Call ``session.commit()`` for the function, without expiring the objects that it loaded.
+        """Commit the session without expiring its loaded objects.
 
-        If the session is borrowed from a dependency's ``begin()`` block, only flush it.
+        ``is_borrowed`` means that the application supplied the session. If that session is inside a
+        ``session.begin()`` block, it is only flushed, because the block commits it.
         """
         session, current = self.session, self.session.get_transaction()
         if current is None:
@@ -323,12 +326,13 @@ def forget_tables(engine: Engine) -> None:
 
 
 def ensure_tables(conn: Connection, *, auto_migrate: bool, inline: bool) -> None:
-    """Create or check the key tables without taking a second connection from the pool.
+    """Create or check the idempotency key tables, without taking a connection from the pool.
 
     Args:
         conn: the request's connection.
         auto_migrate: create missing tables instead of raising.
-        inline: use the request's transaction, which may be a test's and roll back. SQLite always does.
+        inline: run in the request's transaction instead of on a temporary connection. This is
+            always the case on SQLite.
     """
     engine, prepare = conn.engine, create_tables if auto_migrate else check_tables
     if engine.pool in _pools_with_tables:

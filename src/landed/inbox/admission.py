@@ -101,10 +101,10 @@ WAIT_MS: Final = 500
 
 
 def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
-    """Store which JSON fields each source ignores when it compares redelivered payloads.
+    """Store the JSON fields that each webhook source excludes from its payload hashes.
 
-    Returns every set of excluded fields that was ever stored, by scheme name. The old sets are
-    needed to compare a redelivery with an event that was hashed before the settings changed.
+    Returns all sets of excluded fields, past and present, by the name of their hashing scheme. Past
+    sets are needed to compare a redelivery with an event that was hashed under older settings.
     """
     declared = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
@@ -283,9 +283,10 @@ class DeliveryVerifier:
         )
 
     def _is_evidence(self, event: DeliveredEvent, source_config: SourceConfig) -> bool:
-        """Return whether this event type confirms an outgoing call to the same provider.
+        """Return whether the event's type reports the outcome of an API call made to its sender.
 
-        Such events are useful without a handler, so they are not quarantined.
+        Landed uses such events to confirm those calls, so they are not quarantined for lacking a
+        handler.
         """
         contract = effects_of(self.registry).recipients.get(source_config.namespace)
         proving = () if contract is None else contract.evidence_events

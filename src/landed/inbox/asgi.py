@@ -82,13 +82,13 @@ LEVELS = (
 def describe(
     engine: Engine, registry: Registry, name: str, now_us: int
 ) -> dict[str, object] | None:
-    """Return the JSON document that tells a sender how long its duplicates are detected.
+    """Return the JSON document that tells a webhook sender how long duplicates are detected.
 
-    Returns ``None`` if no source has this name. The document does not reveal other sources.
+    In the document, ``replay_floor_us`` is the oldest event time that the source accepts.
+    ``retention_s`` is the minimum time for which a handled event's id is stored, or null for no
+    limit.
 
-    ``replay_floor_us`` is the oldest event time that is accepted, so a duplicate is always either
-    detected or rejected as too old. ``retention_s`` is the minimum time for which a completed
-    event's id stays readable, or null for no limit.
+    Returns ``None`` if no webhook source is called ``name``.
     """
     source_config = sources_of(registry).get(name)
     if source_config is None:

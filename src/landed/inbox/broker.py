@@ -317,13 +317,17 @@ def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
         raise Invalid(f"The CloudEvent is invalid: {events.detail}")
     if not events or any(event.data is message.body for event in events):
         raise Invalid(
-            "The batch is empty, or the data has a duplicate member or an invalid number."
+            "The CloudEvents batch is empty, or the JSON data has a duplicate member or an "
+            "invalid number."
         )
     return events
 
 
 def _salvage(message: Message, unreadable: DeliveredEvent) -> DeliveredEvent:
-    """Parse as much of an unreadable message as is needed to find its ordering key."""
+    """Return an event with the attributes that can still be read from an invalid message.
+
+    They are needed to find the message's ordering key, so that related messages stay in order.
+    """
     with suppress(Invalid, IndexError):
         return _with_headers(_read_cloudevents(message)[0], unreadable.headers)
     return _with_headers(replace(unreadable, extensions=_attributes(message)), unreadable.headers)
@@ -361,9 +365,10 @@ def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> Delivere
 
 
 class _StandIn(Provider):
-    """A fake provider through which the test harness and ``landed dev`` deliver broker messages.
+    """A fake webhook provider that lets tests and ``landed dev`` inject broker messages.
 
-    Only ``sign`` reveals the token that ``verify`` requires, so no request from outside this process is accepted.
+    It accepts only requests that carry a token known to this process, so outside requests are
+    rejected.
     """
 
     _token = ""

@@ -63,7 +63,11 @@ class DeliveredEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verified:
-    """The result of a successful signature check: the source, matching key and signed time."""
+    """The result of a successful webhook signature check.
+
+    It names the webhook source and the signing key that matched, and has the signed timestamp if
+    there is one.
+    """
 
     namespace: str
     key_id: str

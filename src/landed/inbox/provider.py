@@ -180,10 +180,10 @@ class Provider:
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
-        """Check a webhook's signature. Return the details of the match, or a rejection.
+        """Check a webhook's signature. Return ``Verified`` if it is valid, or else a rejection.
 
-        ``is_stale_approved`` accepts an old signed timestamp, for importing past webhooks from a
-        file.
+        Set ``is_stale_approved`` to accept an old signed timestamp, as when importing past webhooks
+        from a file.
         """
         return signatures.verify(
             self.authentication,
@@ -230,7 +230,7 @@ class Provider:
         return str(document.get("challenge", ""))
 
     def document(self, data: bytes) -> Any:
-        """Parse an event's bytes into ``event.body``.
+        """Parse an event's raw bytes as JSON. Handlers receive the result as ``event.body``.
 
         Raises:
             ValueError: The bytes are not valid JSON.

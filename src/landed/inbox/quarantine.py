@@ -153,8 +153,9 @@ def release(
     floor_us = replay_floor(db.conn, source_config.namespace)
     if any(is_beyond_floor(event, floor_us) for event in events):
         raise TooOldError(
-            f"The event is older than the replay floor of {source_config.namespace}, so a "
-            "duplicate could not be detected."
+            "The event cannot be released, because it is older than the replay floor of "
+            f"{source_config.namespace}, the earliest event time for which duplicates are "
+            "detected. Reject the event instead."
         )
     arrivals = route(db.conn, [reclassify(row, event, source_config, routes) for event in events])
     for arrival in arrivals:
@@ -163,7 +164,8 @@ def release(
         is_new_event = was_unparseable and arrival.event.parse_error is None
         if isinstance(found, QuarantinedEvent) and not is_new_event:
             raise ActionRejectedError(
-                f"The event is still not acceptable: {found.reason.value}: {found.detail}"
+                "The event stays in quarantine, because it is still not acceptable: "
+                f"{found.reason.value}: {found.detail}"
             )
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
         raise _not_open(db.conn, receipt_id, "release")
@@ -273,11 +275,11 @@ _OWN: Final = (
 def accept(
     db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
 ) -> UUID:
-    """Handle the newest payload too, when one event id has arrived with different payloads.
+    """Enqueue the newest conflicting payload of an event that was redelivered with other content.
 
-    That payload is stored and enqueued as a separate event with the same event id. Returns the id
-    of its new row. Effects (outgoing calls) that it enqueues under existing keys are not executed
-    again.
+    The payload is stored as a separate event with the same event id, and its row id is returned. If
+    its handlers request an outgoing call with a key that was already used, that call is not
+    repeated.
 
     Raises:
         ActionRejectedError: The payload was erased, or the current handlers do not accept it.
@@ -298,7 +300,9 @@ def accept(
         .limit(1)
     ).one()
     if second.body is None or first["event_id"] is None:
-        raise ActionRejectedError("The second payload was erased, so it cannot be handled.")
+        raise ActionRejectedError(
+            f"The conflicting payload of event {receipt_id} was erased, so it cannot be handled."
+        )
     body = bytes(second.body)
     values: dict[str, Any] = {name: value for name, value in first.items() if name not in _OWN}
     own_id = db.new_id()
@@ -317,7 +321,10 @@ def accept(
     event = replace(stored_event(first, body), schema_version=second.schema_version)
     (arrival,) = route(db.conn, [reclassify(first, event, source_config, routes)])
     if not isinstance(arrival.disposition, AcceptedEvent):
-        raise ActionRejectedError(f"The second payload cannot be handled: {arrival.disposition}")
+        raise ActionRejectedError(
+            f"The conflicting payload of event {receipt_id} cannot be handled by the current "
+            f"handlers: {arrival.disposition}"
+        )
     db.conn.execute(insert(receipts).values(values))
     restore_payload(db.conn, own_id, arrival)
     enqueue(db, [(own_id, arrival)], take_positions(db, [(own_id, arrival)]))

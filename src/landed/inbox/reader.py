@@ -237,10 +237,7 @@ class ReaderLoop:
         return db.conn.execute(select(func.count()).select_from(rows)).scalar_one()
 
     async def _store(self, messages: Sequence[Message]) -> None:
-        """Store a batch of messages and commit, retrying for as long as the database fails.
-
-        See rule BR4 in docs/rules.
-        """
+        """Store a batch of broker messages and commit, retrying until the database succeeds."""
         # On a thread, because it runs the application's validators.
         receipts = await asyncio.to_thread(
             lambda: [receipt for message in messages for receipt in self._to_receipts(message)]

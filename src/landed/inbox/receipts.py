@@ -141,10 +141,10 @@ def new_receipt(
 
 
 def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
-    """Add to each event the handlers that other deployed versions of the application have.
+    """Return the events with their handlers from all deployed versions of the application.
 
-    This matters during a rolling deployment: an event that only another version handles is accepted
-    too. See rule H50 in docs/rules.
+    During a rolling deployment, an event is thus accepted even if only another version has a
+    handler for it.
     """
 
     def topics(a: NewReceipt) -> set[str]:
@@ -399,11 +399,11 @@ def order_domain(namespace: str) -> str:
 
 
 def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
-    """Assign each event the next sequence number of its ordering key. Return them by row id.
+    """Assign sequence numbers to events within each ordering key, such as a customer id.
 
-    A quarantined event gets a number too, so later events wait for it. An event of a type without a
-    handler does not, because any new type from the provider would then block its key. See rule H27
-    in docs/rules.
+    Returns the positions by the events' row ids. A quarantined event is numbered too, so later
+    events wait for it. Ignored events and event types without a handler are not numbered, so they
+    block nothing.
     """
     keys = {
         receipt_id: (
@@ -555,10 +555,10 @@ def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> 
 
 
 def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
-    """Change a stored event from ignored to accepted, for use when its type now has a handler.
+    """Mark an ignored event as accepted, after a handler was added for its type.
 
-    Returns ``False`` if the event was not ignored because of its type, or if its id has been
-    erased.
+    Returns whether the event was changed. It is not changed if it was ignored for a reason other
+    than its type, or if its event id has been erased.
     """
     changed = conn.execute(
         update(receipts)
@@ -621,11 +621,11 @@ def handling(
 
 
 def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
-    """Compare a redelivered event's payload hash with the stored one, and return the result.
+    """Compare a redelivered event with the stored one, and return whether it is a duplicate.
 
-    An equal hash means a duplicate, which is enqueued only if it could not be handled before and
-    can be now. A different payload is stored as a conflict and opens an incident. See rule H12 in
-    docs/rules.
+    The result is a ``DuplicateReceipt`` if the payloads match. A different payload is stored, opens
+    an incident, and gives a ``ConflictingReceipt``. If a matching event could not be handled before
+    but can be now, it is enqueued and the result is a ``StoredReceipt``.
     """
     again = (
         arrival.fingerprint

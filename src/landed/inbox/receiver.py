@@ -202,7 +202,11 @@ class _Waiting:
 
 
 class GroupLimits(NamedTuple):
-    """The maximum count and bytes of webhooks in one shared transaction, and waiting for one."""
+    """The limits for storing several webhooks in one transaction (group commit).
+
+    ``members`` and ``size`` limit the number of webhooks and bytes in one transaction. ``waiting``
+    and ``waiting_size`` do the same for the queue of webhooks that are not stored yet.
+    """
 
     members: int = 64
     size: int = 4 * 1024 * 1024
@@ -757,9 +761,9 @@ class Receiver:
             self._maintenance = asyncio.create_task(self._maintain(), name="landed intake")
 
     def start(self) -> None:
-        """Start the heartbeat that records when this process can receive events.
+        """Start the heartbeat that records the periods in which this process can receive webhooks.
 
-        The first delivery also starts it.
+        If you do not call this method, the first webhook request starts the heartbeat.
         """
         self._start_maintenance()
 

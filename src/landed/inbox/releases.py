@@ -36,9 +36,9 @@ _IN_USE, _RETIRED = "in use", "retired"
 
 
 class Renamed(NamedTuple):
-    """The functions that a new version of the application has removed and added.
+    """The names of the functions that a deployment removed (``gone``) and added (``new``).
 
-    If there are both, one may have been renamed.
+    If neither is empty, a function may have been renamed.
     """
 
     gone: tuple[str, ...]
@@ -66,10 +66,10 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     if gone and new and not runtime.is_dev:  # renames are frequent in development
         function = gone[0].partition(" ")[2].partition("/")[0].rpartition(".")[2]
         raise ConfigurationError(
-            f"The application no longer has {', '.join(gone)}, and has for the first time "
-            f"{', '.join(new)}. A renamed function would run again for every key. If it was renamed, "
-            f'keep its name with name="{function}". If it was removed, run: landed admin '
-            f'remove-handler "{gone[0]}" --app MODULE:APP'
+            f"The application no longer has {', '.join(gone)}, and now has "
+            f"{', '.join(new)}. This looks like a rename, which would repeat completed work. "
+            f'If the function was renamed, keep its old name with name="{function}". '
+            f'If it was removed, run: landed admin remove-handler "{gone[0]}" --app MODULE:APP'
         )
     if gone:
         # This may be a rollback to the previous release, which must start. It repeats no work.
@@ -87,9 +87,10 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
 
 
 def compare(conn: Connection, declared: Collection[str]) -> Renamed:
-    """Compare registered function names with the stored ones. Return the removed and added.
+    """Return the handlers, jobs and effects that were removed or added since earlier deployments.
 
-    A name includes the function's kind, as in ``effect refund``.
+    ``declared`` has the names that are registered now. Each starts with the function's kind, as in
+    ``effect refund``.
     """
     rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_PREFIX)))
     known = {row.name.removeprefix(_PREFIX): row.value for row in rows}
@@ -106,7 +107,11 @@ def remember(conn: Connection, declared: Collection[str]) -> None:
 
 
 def store_subjects(conn: Connection, abouts: Mapping[str, str]) -> None:
-    """Store the display prefix of each effect's and job's key, such as ``order`` in ``order/77``."""
+    """Store the prefix with which each job's or effect's keys are shown to operators.
+
+    ``abouts`` maps function names to prefixes. With the prefix ``order``, the key 77 is shown as
+    ``order/77``.
+    """
     for name, about in sorted(abouts.items()):
         migrations.write(conn, _ABOUT + name, about)
 

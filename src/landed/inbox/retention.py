@@ -80,10 +80,10 @@ between.
 
 
 def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
-    """Erase the bodies and headers of these stored events.
+    """Erase the bodies and headers of the stored events with these row ids.
 
-    Their conflicting redeliveries and the finished outbox messages that they caused lose their
-    bodies too.
+    Also erase the bodies of conflicting redeliveries, and of finished outbox messages that the
+    events caused.
     """
     if not ids:
         return
@@ -203,7 +203,7 @@ def notes(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def _passed_on(conn: Connection, cause_ids: Sequence[UUID]) -> None:
-    """Erase the bodies of the finished outbox messages that these receipts or effects caused."""
+    """Erase the bodies of finished outbox messages caused by the given events or outgoing calls."""
     conn.execute(
         update(outbox)
         .where(
@@ -239,7 +239,7 @@ class RetentionPolicy:
     """Identities of effects, by recipient."""
 
     def declaration(self) -> bytes:
-        """Return the retention ages as canonical JSON, for the report of each erasure."""
+        """Return the policy as canonical JSON, to be stored in the audit report of an erasure."""
         return canonical_json(
             {
                 "payload_us": self.payload_us,
@@ -345,8 +345,9 @@ def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID
     waiting = [row.receipt_id for row in found if row.settled_at is None]
     if waiting:
         raise ActionRejectedError(
-            f"{len(waiting)} events of this subject are not completed, starting with "
-            f"{waiting[0]}. Complete or reject them, then erase again."
+            f"The subject {subject} cannot be erased, because {len(waiting)} of its events "
+            f"are not completed, starting with {waiting[0]}. Complete or reject them, then "
+            "erase again."
         )
     ids = [row.receipt_id for row in found]
     caused = _effects_of(db.conn, ids)
@@ -376,13 +377,15 @@ def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) ->
     """
     if not source_config.has_signed_event_time:
         raise ActionRejectedError(
-            f"{source_config.namespace} signs no event time, so old events cannot be "
-            "distinguished from new ones. It cannot have a replay floor."
+            f"{source_config.namespace} cannot have a replay floor (a cutoff time for old "
+            "events). The sender signs no event time, so the age of its events cannot be "
+            "verified."
         )
     known = replay_floor(conn, source_config.namespace)
     if known is not None and floor_us < known:
         raise ActionRejectedError(
-            f"The replay floor of {source_config.namespace} is {known} and cannot be lowered."
+            f"The replay floor (oldest accepted event time) of {source_config.namespace} is "
+            f"{known} microseconds since 1970 and cannot be lowered. Choose a later time."
         )
     migrations.write(conn, f"replay_floor/{source_config.namespace}", str(floor_us))
 
@@ -407,11 +410,11 @@ _Age = Callable[[int], ColumnElement[bool]]
 
 
 def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
-    """Return a function that maps an age to the SQL condition for rows completed that long ago.
+    """Return a function that builds the SQL condition "completed at least ``age_us`` ago".
 
-    For payloads (level 0), this is wall-clock time. For event ids and keys, only the time in which
-    the webhook receiver was running counts, because senders may be waiting to retry while it is
-    down.
+    ``level`` is 0 when erasing payloads, and the age is then wall-clock time. Otherwise ids are
+    being erased, and the webhook receiver's downtime does not count toward the age, because senders
+    may still retry after an outage.
     """
     at = db.now
 
@@ -427,9 +430,10 @@ def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
 
 
 def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElement[bool]]:
-    """Return an SQL condition for each (name, age) pair: rows with that name that are that old.
+    """Return one SQL condition per (name, age) pair, to select the rows that are due for erasure.
 
-    Pairs whose age is ``None``, which means never erase, are skipped.
+    A row matches if ``column`` equals the name and the row has reached the age. A name of ``None``
+    matches any row. Pairs with an age of ``None`` (never erase) are skipped.
     """
     return [
         old_enough(age) if name is None else and_(column == name, old_enough(age))
@@ -496,10 +500,10 @@ def _due(
 
 
 def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
-    """Return the SQL condition that an event or effect has an unfinished task or message.
+    """Return an SQL condition: the event or outgoing call has an unfinished row in the outbox.
 
-    It deliberately does not match the partial index of open rows. PostgreSQL would scan that index
-    for each row instead of looking up the cause.
+    The condition uses ``NOT IN`` so that PostgreSQL looks rows up by ``cause_id``, instead of
+    scanning the partial index of all unfinished rows.
     """
     return exists().where(outbox.c.cause_id == cause, outbox.c.state.not_in(["done", "cancelled"]))
 
@@ -565,7 +569,7 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
 
 
 def spans_of(source_config: SourceConfig) -> SourceDelays:
-    """Return the time spans that determine how late a source's deliveries can arrive."""
+    """Return how long a source's events can be delayed by retries, transit and replays."""
     return SourceDelays(
         retry_s=source_config.retry_s,
         transit_s=source_config.transit_s,
@@ -574,10 +578,11 @@ def spans_of(source_config: SourceConfig) -> SourceDelays:
 
 
 def memory_of(contract: Contract) -> RecipientDelays:
-    """Return the durations that determine how long records of calls to an API must be kept.
+    """Return the durations that determine how long records of calls to an external API are kept.
 
-    They are how long calls to it are retried, how long it remembers idempotency keys (zero if it
-    has none), and how long it remembers that a request was cancelled or superseded.
+    The durations are Landed's retry window, the time for which the API stores idempotency keys
+    (zero if it has none), and the time for which the API remembers cancelled or superseded
+    requests.
     """
     controls = [
         control.retention_s

@@ -125,8 +125,8 @@ def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) 
     run = load(db.conn, replay_id)
     if run["plan_digest"] != plan_digest:
         raise ApprovalMissingError(
-            f"The plan of replay {replay_id} has the digest {run['plan_digest'].hex()[:16]}. "
-            "Review the plan again."
+            f"The given digest does not match the plan of replay {replay_id}, which has the "
+            f"digest {run['plan_digest'].hex()[:16]}. Review the plan again."
         )
     if json.loads(run["plan"])["is_sensitive"] and by == run["requested_by"]:
         raise ApprovalMissingError(
@@ -174,9 +174,9 @@ def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapp
 
 
 def begin(db: AppConnection, replay_id: UUID) -> None:
-    """Start a replay only if its state is still ``approved``.
+    """Change a replay's state from ``approved`` to ``running``.
 
-    It may have been paused since it was read.
+    Does nothing in any other state, for example if an operator has just paused the replay.
     """
     db.conn.execute(
         update(replays)
@@ -278,20 +278,19 @@ def count_items(
     taken: Sequence[ReceiptResult],
     rejected: int = 0,
 ) -> None:
-    """Update a replay's counters and cursor in the transaction that stores the items.
-
-    See rule H30 in docs/rules.
+    """Record a replay's progress after a batch of events, by updating its counters and cursor.
 
     Args:
-        db: The transaction that stored the receipts.
-        replay_id: The replay.
-        cursor_from: The cursor at which the caller started reading.
-        cursor_to: The position of the next unprocessed item.
-        taken: The results of storing the receipts.
-        rejected: The number of items that were rejected without a receipt.
+        db: The transaction that stored the events, so that the progress commits with them.
+        replay_id: The replay's id.
+        cursor_from: The position at which the batch started.
+        cursor_to: The position of the next unprocessed event.
+        taken: The result of storing each event.
+        rejected: The number of events that were rejected and not stored.
 
     Raises:
-        CeilingReachedError: A limit is exceeded. Roll back, then pause the replay.
+        CeilingReachedError: The replay exceeds a limit of its plan. Roll back, then pause the
+            replay.
         ActionRejectedError: The replay is not running, or another worker has moved its cursor.
     """
     tally = tally_of(taken)
@@ -323,7 +322,8 @@ def count_items(
     ).first()
     if counted is None:
         raise ActionRejectedError(
-            f"Replay {replay_id} is not running, or its cursor is no longer {cursor_from}."
+            f"Replay {replay_id} is not running, or another worker has moved its cursor from "
+            f"position {cursor_from}. This batch cannot be recorded."
         )
     receipts_made = counted.accepted + counted.ignored + counted.quarantined
     for name, done, most in (
@@ -333,7 +333,8 @@ def count_items(
     ):
         if most is not None and done > most:
             raise CeilingReachedError(
-                f"Replay {replay_id} is limited to {most} {name}, and this would be {done}."
+                f"Replay {replay_id} is limited to {most} {name}, and this batch would raise "
+                f"the total to {done}. Create a new replay with a higher limit."
             )
 
 

@@ -403,7 +403,8 @@ class Source:
         key = self._order_by(self._decode(None, self._unstored(event)))
         if key is not None and type(key) not in (str, int, UUID):
             raise Invalid(
-                f"The order key must be a str, an int, a UUID or None, not {type(key).__name__}."
+                "The order key from order_by= must be a str, an int, a UUID or None, not "
+                f"{type(key).__name__}."
             )
         return None if key is None else str(key)
 
@@ -460,7 +461,10 @@ def check_sync_function(source: str, option: str, given: object) -> None:
 
 
 def _model_check(spec: FunctionSpec) -> SchemaCheck | None:
-    """Return the conversion to the model in a handler's annotation, or ``None`` if it has no model."""
+    """Return a function that converts a payload to the handler's ``ReceivedEvent[Model]`` type.
+
+    Returns ``None`` if the handler's annotation names no model.
+    """
     annotation = spec.parameters[0].annotation
     if annotation in (Any, object, ReceivedEvent):
         return None
@@ -506,8 +510,9 @@ def value_at(document: Any, path: str) -> object:
             return None
         if not isinstance(document, dict) or name not in document:
             raise Invalid(
-                f"event.object has no field {path!r}. If some events have no key, pass a function that returns None "
-                "for them."
+                f"event.object has no field {path!r}. Check the field's name. If only some "
+                "events have it, replace the template with a function that returns None for "
+                "the others."
             )
         document = document[name]
     if isinstance(document, dict | list):
@@ -601,7 +606,7 @@ class Intake:
         self._app = None
 
     async def close(self) -> None:
-        """Respond to the deliveries in progress, and stop the receiver."""
+        """Wait for the webhook requests in progress to finish, then stop the receiver."""
         if self._app is not None:
             await self._app.intake.close()
             self._app = None

@@ -74,7 +74,10 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
             model.
     """
     if row.namespace not in sources_of(registry):
-        raise ConfigurationError(f"The webhook source {row.namespace} is no longer registered.")
+        raise ConfigurationError(
+            f"The webhook source {row.namespace} is no longer registered, so its stored event "
+            "cannot be handled. Register the source again under that name."
+        )
     headers, query = split_query(stored_headers(row.headers))
     event: ReceivedEvent[Any] = ReceivedEvent(
         namespace=row.namespace,

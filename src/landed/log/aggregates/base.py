@@ -55,8 +55,8 @@ def _is_flat(value: Any) -> bool:
 def find_difference(left: Mapping[str, Any], right: Mapping[str, Any]) -> str | None:
     """Compare two aggregate states, and return the name of an attribute that differs, or None.
 
-    This is stricter than ``==``, because later events can observe more than equality: types, the
-    order of a dict, the factory of a ``defaultdict``, and which objects are shared.
+    The comparison is stricter than ``==``. It also checks types, the order of dict keys, the
+    factory of a ``defaultdict``, and which attributes refer to the same object.
     """
     comparison = _Comparison()
     for name in {**left, **right}:
@@ -147,10 +147,10 @@ class EventMethod(NamedTuple):
 
 
 class ClassEvent:
-    """The descriptor that ``@event`` puts in place of a method.
+    """The descriptor that replaces a method decorated with ``@event``.
 
-    Calling it on an aggregate applies and records the event. Accessed on a class, as in
-    ``Card.redeemed``, it identifies both the event and that class.
+    On an instance, ``card.redeemed(...)`` runs the method and records the event. On the class,
+    ``Card.redeemed`` is a reference to that event type of ``Card``.
     """
 
     def __init__(self, method: EventMethod, kind: type[Aggregate]) -> None:
@@ -208,11 +208,14 @@ def event(method: Any = None, /, *, name: str = "", upcast: Upcast | None = None
 
 
 class Aggregate:
-    """An entity whose state is the result of its events. Class attributes are the initial state.
+    """The base class for an event-sourced entity, whose state is rebuilt from its stored events.
 
-    Take it as a parameter of a ``@landed.once`` function and call its events there.
+    Declare the initial state as class attributes, and change it in methods decorated with
+    ``@event``. To load an aggregate and call those methods, add it as a parameter of a
+    ``@landed.once`` function.
 
-    ``class Card(Aggregate, name="GiftCard")`` keeps the stored name after the class was renamed.
+    Events are stored under the class name. If you rename the class, pass the old name: ``class
+    Card(Aggregate, name="GiftCard")``.
     """
 
     _name: ClassVar[str] = ""
@@ -352,8 +355,9 @@ class Aggregate:
             )
         if self._pending_events is None:
             raise ConfigurationError(
-                f"{type(self).__name__}.{name} was called on a read-only copy. Call events in a "
-                "function that takes the aggregate as a parameter, with @landed.once."
+                f"{type(self).__name__}.{name} was called on a read-only copy of the "
+                "aggregate. Call event methods in a @landed.once function that takes the "
+                "aggregate as a parameter."
             )
         kind = self._types.get(name) or self._type_of(name)
         try:
@@ -455,7 +459,7 @@ def _check_fields_kept(stored: Any, known: Any, path: str) -> None:
 
 
 def fold(state: Aggregate, stored: bytes) -> None:
-    """Apply one stored event to a state.
+    """Update an aggregate in place by decoding one stored event and running its ``@event`` method.
 
     Raises:
         UndecodableEventError: The class has no such event, or the arguments do not fit its method.
@@ -493,11 +497,12 @@ def replay_decision(before: A, decided: A) -> A:
             fold(replayed, stored)
     if name := find_difference(attributes_of(decided), attributes_of(replayed)):
         raise ConfigurationError(
-            f"{type(decided).__name__}.{name} differs from the result of replaying the events, so "
-            "nothing was written. Change it only in methods decorated with @event; reading a missing "
-            "key of a defaultdict is a change too. Pass times and random values to events as "
-            "arguments, do not catch an exception raised by an event, and let upcast= return current "
-            "arguments unchanged."
+            f"{type(decided).__name__}.{name} differs from the result of replaying the "
+            "events, so nothing was written. Change it only in methods decorated with "
+            "@event. Other possible causes: reading a missing key of a defaultdict outside "
+            "an event, using the clock or random values in an event (pass them as "
+            "arguments), catching an exception raised by an event, or an upcast= function "
+            "that changes arguments already in the current format."
         )
     return replayed
 
@@ -579,7 +584,10 @@ def get_pending_events(state: Aggregate) -> list[bytes]:
 
 
 def at_version(state: A, version: int) -> A:
-    """Set the version of a state that was built from the log, and return the state."""
+    """Set an aggregate's ``version``, the number of writes that changed it.
+
+    Return the aggregate.
+    """
     object.__setattr__(state, "version", version)
     return state
 

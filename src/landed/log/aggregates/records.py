@@ -65,9 +65,10 @@ _DECODE: Final = msgspec.msgpack.Decoder(KeyRecord).decode
 
 
 class Names:
-    """The mapping from an application's aggregate names and idempotency keys to keys in the log.
+    """A builder of the keys under which an application's data is stored in the event log.
 
-    The mapping must never change.
+    It derives them from aggregate names and idempotency keys. The derivation must never change, or
+    stored data would no longer be found.
     """
 
     def __init__(self, application: str) -> None:
@@ -108,7 +109,7 @@ class Names:
 
 
 def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
-    """Build the part of a write that records that a request used an aggregate without changing it.
+    """Build a log entry that notes that a request read an aggregate without changing it.
 
     The request's stored response may contain the aggregate's data. This entry lets Landed find and
     erase that response when the aggregate is erased.
@@ -117,15 +118,18 @@ def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
 
 
 def record_part(record: AggregateKey, stored: KeyRecord) -> Part:
-    """Return the part of a write that creates an idempotency record.
+    """Build the log entry that stores a request's fingerprint and response for retries.
 
-    The whole write fails if the record already exists.
+    A write that includes this entry fails entirely if the idempotency key already has a record.
     """
     return Part(record, (event_of(record, _ENCODE(stored), type_major=_KEY_TYPE),), 0, True, False)
 
 
 def erased_record_part(record: AggregateKey, stored: KeyRecord) -> Part:
-    """Return the part of a write that replaces an idempotency record with a copy without the response."""
+    """Build the log entry that replaces an idempotency key's record to erase its response.
+
+    The new record has only the request's fingerprint.
+    """
     event = event_of(record, _ENCODE(KeyRecord(stored.fingerprint, None)), type_major=_KEY_TYPE)
     return Part(record, (event,), 1, False, False)
 
@@ -143,10 +147,10 @@ def read_record(event: Event) -> KeyRecord:
 def event_of(
     record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE, event_ms: int = 0
 ) -> Event:
-    """Build an event with the payload ``value``, using the id of ``record`` as its event id.
+    """Build a log event with the payload ``value`` and the event id ``record.id``.
 
-    ``record`` is usually a request's idempotency record, so the id shows which request wrote the
-    event.
+    ``record`` is usually the log key of a request's idempotency record. The event id then shows
+    which request wrote the event.
     """
     return Event.new(
         type_major, value, client_seq=0, event_id=EventId(record.id), event_ms=event_ms
@@ -264,13 +268,16 @@ class ResponsePurger:
 
 
 async def erase_response(log: Log, record: AggregateKey, batch: Batch) -> bool:
-    """Erase the response in an idempotency record, and retain the request's fingerprint.
+    """Erase the response stored for an idempotency key, and keep the request's fingerprint.
+
+    ``record`` is the log key of the idempotency record, and ``batch`` is its content as read from
+    the log.
 
     Returns:
-        False if the batch is not a key record or has no response.
+        Whether ``batch`` contained a response to erase.
 
     Raises:
-        LandedError: The log failed. Retry the call.
+        LandedError: A request to the event log failed. Retry the call.
     """
     if not is_key(batch.events[0]) or (stored := read_record(batch.events[0])).response is None:
         return False

@@ -228,7 +228,11 @@ class Snapshots:
         return None
 
     async def save(self, place: AggregateKey, state: Aggregate, last_event: EventIdentity) -> None:
-        """Store a snapshot of an aggregate's committed state, unless decoding it would give another state."""
+        """Store a snapshot of an aggregate's committed state.
+
+        Nothing is stored if the state does not survive encoding and decoding unchanged. Errors are
+        ignored, because a missing snapshot only makes loading slower.
+        """
         with suppress(Exception):  # a missing snapshot only costs time
             digest, values = self._get_digest(type(state)), attributes_of(state)
             stored = _ENCODE([digest, last_event, values])
