@@ -58,7 +58,7 @@ def _exclude_landed_tables(context: Any, _operations: object) -> None:
 
 
 class _Plugin(ModuleType):
-    """A module that also iterates over itself, because Alembic 1.18.0 expects a list of modules."""
+    """A plugin module that also acts as a one-item list, because Alembic 1.18.0 expects a list."""
 
     def __iter__(self) -> Iterator[ModuleType]:
         yield self

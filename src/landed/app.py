@@ -256,8 +256,9 @@ class Landed(Registrations):
             check_not_routed(found, [*frame.f_globals.values(), *frame.f_locals.values()])
             if name is not None and any(name == other.name for other in self._once.values()):
                 raise ConfigurationError(
-                    f"Two functions are named {name}, so they would share responses. Give "
-                    f"{found.__name__} another name=."
+                    f"Two idempotent functions are named {name}, so one could return the "
+                    f"other's stored responses. Give {found.__name__} another name= in "
+                    "@landed.once(...)."
                 )
             once = self._declare(found, options)
             wrapped = view(once, _checked_caller(who))
@@ -729,8 +730,8 @@ class Landed(Registrations):
                 return build_aggregate_function(self._key_store, log, function, options or {})
         if isinstance(self._database, str):
             raise ConfigurationError(
-                f"{function.__name__} takes no aggregate, and Landed has only an event log. To write to your own tables, "
-                f'pass your database too: Landed("{self.name}", sessionmaker(engine), log=...).'
+                f"{function.__name__} needs a database because it takes no aggregate parameter, but Landed was given only an event log. "
+                f'Pass your database too: Landed("{self.name}", sessionmaker(engine), log=...).'
             )
         if _is_django_project():
             from landed.django.once import DjangoFunction

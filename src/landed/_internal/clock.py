@@ -41,10 +41,10 @@ class SystemClock:
 
 
 class ServerTime:
-    """A source of server timestamps: the wall time at startup plus elapsed monotonic time.
+    """A clock for the event log's timestamps, which never goes back.
 
-    Timestamps never decrease, and later wall clock adjustments have no effect. Records are ordered
-    by version, not by timestamp.
+    It reads the wall time once at startup and adds the monotonic time elapsed since then, so later
+    changes to the system clock have no effect.
     """
 
     __slots__ = ("_clock", "_last", "_start_monotonic", "_start_wall")
@@ -97,7 +97,10 @@ class NonDecreasingClock:
             return self._last_us
 
     def not_below(self, stored_us: int) -> int:
-        """Advance the clock to at least ``stored_us``, and return how many microseconds it was behind."""
+        """Advance the clock to ``stored_us`` if it is behind that time.
+
+        Return how many microseconds the clock was behind.
+        """
         behind_us = stored_us - self.now_us()
         if behind_us > 0:
             with self._lock:

@@ -53,9 +53,10 @@ def redacted(address: str) -> str:
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """Return the message with the credentials masked in any of the given URLs that it contains.
+    """Return ``message`` with the credentials of known URLs masked.
 
-    Each of ``words`` may be a URL, a connection string, or an option such as ``--log=URL``.
+    ``words`` lists the URLs to look for. Each item may also be a connection string, or a
+    command-line option such as ``--log=URL``.
     """
     for word in words:
         for address in (word, word.partition("=")[2]):

@@ -133,9 +133,10 @@ class StorageDamagedError(StorageError):
 
 
 class IncompatibleStorageError(StorageError):
-    """The storage cannot be used, because another tool or an incompatible Landed version created it.
+    """The database or file is not in the format that Landed expects.
 
-    A different configuration can also cause this.
+    For example, it was created by another tool, by another version of Landed, or with different
+    settings.
     """
 
 
@@ -210,9 +211,9 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
 
 
 def is_final(status: int) -> bool:
-    """Return whether an error response with this HTTP status is stored and replayed for retries.
+    """Return whether an HTTP error status is final, so that retries get the stored response.
 
-    See rule K7 in docs/rules.
+    Client errors (4xx) are final, except those that a retry may fix, such as 401 and 429.
     """
     return 400 <= status < 500 and status not in _NOT_FINAL
 

@@ -110,7 +110,7 @@ class PayloadKeys:
     __hash__ = None  # type: ignore[assignment]  # never used as a key
 
     def has(self, name: str) -> bool:
-        """Return whether the set contains the key with this hexadecimal name."""
+        """Return whether the set contains a key. ``name`` is the key's id in hexadecimal."""
         return bytes.fromhex(name) in self._ciphers
 
     def protect(self, payload: StoredPayload) -> bytes:
@@ -175,13 +175,13 @@ class PayloadKeys:
 
 
 def text_beginning(name: bytes) -> str:
-    """Return the prefix shared by all strings encrypted with the named key."""
+    """Return the prefix of every string that was encrypted with the key whose id is ``name``."""
     # The last base64 character includes bits of the constant Fernet version byte that follows.
     return TEXT_MARK + base64.b64encode(MARK + (name or PLAIN) + b"\x80").decode()[:-1]
 
 
 def key_named(beginning: bytes | str) -> str:
-    """Return the hexadecimal name of the key that encrypted a stored payload or string."""
+    """Return the id, in hexadecimal, of the key that encrypted a stored payload or string."""
     if isinstance(beginning, str):
         beginning = base64.b64decode(beginning.removeprefix(TEXT_MARK) + "A")
     return beginning[len(MARK) :][:NAME_BYTES].hex()

@@ -17,12 +17,12 @@ _BEGINS: Final = (
 
 
 def reference_pattern(reference: str) -> re.Pattern[bytes] | None:
-    """Return a regular expression that finds an identifier in payloads.
+    """Return a regular expression that finds an identifier, such as ``cus_9f2``, in payloads.
+
+    The pattern also matches JSON-escaped and form-encoded spellings. For ``order/77``, it also
+    matches ``{"order": 77}`` and ``{"order_id": "77"}``.
 
     Return ``None`` if the identifier would match too many unrelated values.
-
-    Examples are ``cus_9f2``, an email address and ``order/77``. The last also matches ``{"order":
-    77}`` and ``{"order_id": "77"}``. JSON and form escapes are matched too.
     """
     spelled = []
     if len(reference) >= CHARS_MIN and not reference.isdigit():

@@ -77,9 +77,9 @@ class RetentionLimits:
 
 
 class ArrivalPath(NamedTuple):
-    """One way in which a duplicate can arrive late, as a list of delays that add up.
+    """A scenario in which a duplicate arrives late, and the delays that it involves.
 
-    ``total_s`` is their sum, or ``None`` if there is no upper bound.
+    ``total_s`` is the sum of the delays in seconds, or ``None`` if there is no upper bound.
     """
 
     name: str

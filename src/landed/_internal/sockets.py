@@ -50,7 +50,7 @@ def is_direct_host(host: str) -> bool:
 
 
 class Listening(Protocol):
-    """A socket or asyncio's wrapper for one."""
+    """The interface of a listening socket: a ``socket.socket`` or asyncio's wrapper for one."""
 
     def fileno(self) -> int:
         """Return the file descriptor."""

@@ -34,14 +34,13 @@ def create_private(path: str | os.PathLike[str]) -> None:
 
 
 class OpenFiles:
-    """A guard that detects the removal or replacement of an open database's files.
+    """A guard that detects when an open SQLite database's files are removed or replaced.
 
     Args:
         path: The database file.
-        is_sole: Whether this process owns the file and closes all other connections before
-            ``close``. SQLite's POSIX locks stop other processes from removing the write-ahead log,
-            but the kernel releases them when this process closes any descriptor of the file. A
-            sole owner therefore also holds open file description locks.
+        is_sole: Whether this process owns the file and closes all its other connections before
+            calling ``close``. If true, extra file locks are held, so that other processes cannot
+            remove the write-ahead log.
     """
 
     __slots__ = ("__weakref__", "_found", "_held", "_path")
@@ -95,7 +94,10 @@ class OpenFiles:
         self.leave()
 
     def leave(self) -> None:
-        """Close the lock descriptors without unlocking. A forked child calls this directly."""
+        """Close the file descriptors that hold the locks, without unlocking them explicitly.
+
+        This is safe in a forked child, because the parent keeps its locks.
+        """
         while self._held:
             os.close(self._held.pop())
 
@@ -126,7 +128,7 @@ def back_up(source: Path, target: Path) -> int:
         StorageError: The copy failed. The target was not created.
     """
     if not source.is_file():
-        raise ConfigurationError(f"There is no database at {source}.")
+        raise ConfigurationError(f"There is no database at {source}. Check the path.")
     if target.exists():
         raise ConfigurationError(f"{target} already exists. Choose another file.")
     draft = target.with_name(target.name + ".new")

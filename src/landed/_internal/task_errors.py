@@ -29,7 +29,10 @@ class ScheduleMismatchError(HandlingError):
 
 
 class OrderConflictError(HandlingError):
-    """Two effects were enqueued with the same ordering key and version, so their order is undefined."""
+    """Two external calls (effects) were enqueued for the same position in a sequence.
+
+    They have the same ordering key and version, so Landed cannot tell which to send first.
+    """
 
 
 class EffectInProgressError(HandlingError):

@@ -73,7 +73,10 @@ def remove_handler(
 
     found = db.transact(lambda conn: releases.retire(conn, name))
     if not found:
-        raise ConfigurationError(f"No function named {name!r} is registered in this database.")
+        raise ConfigurationError(
+            f"No function named {name!r} is registered in this database. Check the name of the "
+            "handler, job or effect."
+        )
     return CommandResult({"removed": found}, [f"Removed: {', '.join(found)}"])
 
 

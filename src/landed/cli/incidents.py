@@ -218,7 +218,9 @@ def resolve(
     available = {_words(option["action"]): option["action"] for option in incident["actions"]}
     if words not in available:
         raise ConfigurationError(
-            f"{incident['subject']} {incident['summary']}. Available: {', '.join(available) or 'none'}."
+            f"The resolution {words!r} does not apply to this incident "
+            f"({incident['subject']} {incident['summary']}). Available: "
+            f"{', '.join(available) or 'none'}."
         )
     if db is None:
         devices.decide(incident["id"], available[words], action.reason)
@@ -248,7 +250,9 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
     from landed.log.integration.devices import DeviceQueues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
-        raise ConfigurationError(f"There is no queue at {missing[0]}.")
+        raise ConfigurationError(
+            f"There is no queue at {missing[0]}. Check the path passed to --queue."
+        )
     if db is None and not queues:
         raise ConfigurationError(
             "No database or queue was specified. Pass --app MODULE:APP, --database URL, or a "
@@ -315,12 +319,17 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
         found = views(conn, list(subjects_named(conn, subject)))
         if len(found) != 1:
             raise ActionRejectedError(
-                f"{subject} names {len(found)} effects. Pass one effect's id."
+                f"A lookup needs exactly one effect, but {subject} names {len(found)} "
+                "effects. Pass one effect's id."
             )
         (effect,) = found
         contract = records.load(conn, effect.contract_digest)
         if contract is None:
-            raise ActionRejectedError("This version of Landed cannot read the effect's contract.")
+            raise ActionRejectedError(
+                f"Cannot look up {subject}, because this version of Landed cannot read the "
+                "effect's contract (its stored retry and lookup settings). Use the version that "
+                "enqueued the effect."
+            )
         result = effect_actions.reconcile(
             db.app_context.on(conn),
             replace(action, reason=action.reason or "requested a lookup"),

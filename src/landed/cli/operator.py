@@ -73,11 +73,13 @@ class CommandResult(NamedTuple):
 
 
 def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
-    """Build the output of a command that changed something, from the result of that change.
+    """Build the output of a command that made a change.
 
-    The text output is ``line``, or ``repeated`` if it is given and the change had already been
-    applied. The JSON output has the ``subject`` keywords, ``is_repeat`` and the state after the
-    change.
+    Args:
+        result: The result of the change.
+        line: The message to print.
+        repeated: The message to print instead if the change had already been applied.
+        subject: Extra fields for the JSON output, such as the id of the changed item.
     """
     document = {**subject, "is_repeat": result.is_repeat, **result.after}
     return CommandResult(document, [repeated if result.is_repeat and repeated else line])
@@ -282,7 +284,7 @@ def check_database_exists(engine: Engine) -> None:
     path = engine.url.database
     is_plain_path = engine.dialect.name == "sqlite" and "uri" not in engine.url.query
     if is_plain_path and path and not Path(path).exists():
-        raise ConfigurationError(f"There is no database at {path}.")
+        raise ConfigurationError(f"There is no database at {path}. Check the path.")
 
 
 def _name_of(engine: Engine) -> str:
@@ -301,7 +303,10 @@ def _name_of(engine: Engine) -> str:
             f"This database does not have the tables of this version of Landed: {e}"
         ) from None
     if name is None:
-        raise ConfigurationError("No application has started on this database yet.")
+        raise ConfigurationError(
+            "No application has started on this database yet. Start your application once, or "
+            "check the database URL."
+        )
     return name
 
 
@@ -352,7 +357,7 @@ def key_of(text: str) -> AggregateKey:
         return AggregateKey.parse(text)
     except ValueError as error:
         raise ConfigurationError(
-            f"The value of --key is invalid. --key takes org/type/id, three UUIDs: {error}"
+            f"{text!r} is not a valid aggregate key. --key takes org/type/id, three UUIDs: {error}"
         ) from None
 
 

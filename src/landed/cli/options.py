@@ -124,7 +124,10 @@ def load_app(target: str) -> Landed:
         ) from None
     found = getattr(module, name, None)
     if found is None:
-        raise ConfigurationError(f"{module_name} has no attribute {name}.")
+        raise ConfigurationError(
+            f"{module_name} has no attribute {name}. After the colon, name the variable that "
+            "holds your Landed object."
+        )
     if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(found).__mro__):
         beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
         if len(beside) != 1:

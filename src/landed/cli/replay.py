@@ -60,11 +60,11 @@ def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
 
 
 def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
-    """Check which of the provider's events were never received, and store the report for a replay.
+    """Store a report of the webhook events that the provider sent but Landed never received.
 
-    ``phase`` is ``"before"`` or ``"after"`` the replay, and each is stored only once. The
-    provider's events are listed in the ``--manifest`` file. Without that file, the report says "not
-    measured".
+    ``row`` is the replay, and ``phase`` is ``"before"`` or ``"after"`` it. One report is stored per
+    phase. The provider's events are read from the ``--manifest`` file. Without that file, the
+    report says "not measured".
     """
     from landed.ops import gaps as ops_gaps
 
@@ -243,7 +243,10 @@ def create(
         is_sensitive=sensitive,
     )
     if namespace not in sources_of(db.registry):
-        raise ConfigurationError(f"The application has no webhook source {namespace}.")
+        raise ConfigurationError(
+            f"The application has no webhook source {namespace}. Pass the name of a registered "
+            "source."
+        )
     if dry:
         if again:
             return _dry_run(db, plan)
@@ -391,7 +394,8 @@ def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
     row = db.read(lambda conn: runs.load(conn, id))
     if row["namespace"] not in sources_of(db.registry):
         raise ActionRejectedError(
-            f"The application no longer has the webhook source {row['namespace']}."
+            f"The application no longer has the webhook source {row['namespace']}. Register "
+            "it again to run this replay."
         )
     assert db.app is not None, "it has a registry"
     if row["state"] in ("approved", "paused", "running"):

@@ -56,11 +56,11 @@ It bounds the shutdown delay of servers for which ``server_stops`` does not work
 
 
 class Live:
-    """The stream of updates for one open page.
+    """The stream of server-sent events that keeps one open dashboard page up to date.
 
     Args:
         read: Runs a query on the incidents.
-        events: The received events in development, or ``None``.
+        events: The received webhook events under ``landed dev``, or else ``None``.
     """
 
     def __init__(self, read: Read, events: Events | None) -> None:
@@ -303,10 +303,10 @@ class Dashboard:
         return 200, {"by": actor, "reason": why}
 
     async def _audit_access(self, actor: str, at: Callable[[Connection], Collection[UUID]]) -> None:
-        """Record in the audit log that an operator viewed the history of the items from ``at``.
+        """Record in the audit log that an operator viewed the history of some items.
 
-        This is done only if payloads are encrypted, because error messages in a history may quote a
-        payload.
+        ``at`` returns the ids of the items. Nothing is recorded unless payloads are encrypted. A
+        history is sensitive because its error messages may contain payload data.
         """
         if get_encryption_keys().newest is None:
             return

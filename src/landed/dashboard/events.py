@@ -45,7 +45,7 @@ _AGAIN: Final = {
 
 @dataclass
 class _EventState:
-    """An accumulator for one event's history, finished handlers and first error on the dev page."""
+    """The processing state of one webhook event, as shown on the ``landed dev`` page."""
 
     lines: list[TimelineEntry] = field(default_factory=list)
     about: str | None = None
@@ -288,7 +288,10 @@ def _effect(progress: _EventState, effect: EffectView, about: str, error: str | 
 
 
 def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
-    """Map each effect that these events caused, directly or indirectly, to its event."""
+    """Find the external calls (effects) that the given events caused, directly or indirectly.
+
+    Return a mapping from each effect's id to the id of its event.
+    """
     found: dict[UUID, UUID] = {}
     causes, kind = {str(id): id for id in receipt_ids}, "receipt"
     while causes:

@@ -141,10 +141,10 @@ _GRANT_HINT: Final = (
 
 @dataclass(frozen=True, slots=True)
 class AppContext:
-    """The application's name, digest key and clock, which all of its records depend on.
+    """The application's name, clock and digest key (the secret for its keyed hashes).
 
-    The name is part of every derived key, and the digest key of every identity. Both are checked against
-    the database at startup.
+    Stored idempotency keys and hashes are computed from the name and the digest key, so neither may
+    change. Both are checked against the database at startup.
     """
 
     name: str
@@ -173,9 +173,9 @@ class AppContext:
         return int(self.clock.wall_ms()) * _MICROS
 
     def not_below(self, stored_us: int) -> int:
-        """Keep ``now_us`` from returning less than a stored time.
+        """Ensure that ``now_us`` never returns a time before ``stored_us``.
 
-        Return how far the host's clock is behind that time.
+        Return how many microseconds the clock was behind.
         """
         return self._time.not_below(stored_us)
 
@@ -184,10 +184,9 @@ class AppContext:
         return keyed_digest(self.digest_key, *(part.encode() for part in parts))
 
     def content_digest(self, content: bytes) -> bytes:
-        """Return the keyed digest that is used to compare payloads and fingerprints.
+        """Return a keyed hash of ``content``, for checking whether two payloads are equal.
 
-        An unkeyed hash would reveal content with few possible values, such as an amount, by brute
-        force.
+        The secret key prevents guessing short content, such as an amount, from its hash.
         """
         return keyed_digest(self.digest_key, b"content", content)
 
@@ -506,9 +505,10 @@ def read(engine: Engine, work: Callable[[Connection], T]) -> T:
 
 
 def autocommit(engine: Engine, work: Callable[[Connection], T], *, in_place: bool = False) -> T:
-    """Run ``work`` on PostgreSQL without BEGIN and COMMIT, so that each statement commits by itself.
+    """Run ``work`` on PostgreSQL in autocommit mode, and return its result.
 
-    Pass ``in_place`` if ``work`` only runs statements. See ``run_in_place``.
+    With ``in_place``, ``work`` may run on the async driver's event loop, which is faster. It must
+    then not block or use another connection.
 
     Raises:
         StorageError: The database failed.

@@ -31,10 +31,10 @@ T = TypeVar("T")
 
 
 class WorkerDatabase:
-    """A runner of transactions on threads, shared by the worker loops of one event loop.
+    """A worker's async interface to the database, which runs each transaction on a thread.
 
-    SQLite allows one writer, and its busy handler sleeps longer than most transactions take.
-    Writers therefore queue on an asyncio lock. PostgreSQL needs no such lock.
+    SQLite allows only one writer, so write transactions wait for an asyncio lock. That is faster
+    than SQLite's own busy timeout. PostgreSQL needs no such lock.
     """
 
     runs_inline = False
@@ -72,9 +72,10 @@ class WorkerDatabase:
             )
 
     async def transact_by_key(self, work: Callable[[AppConnection], T]) -> T:
-        """Run a durable transaction in which PostgreSQL uses indexes, even for tables that seem small.
+        """Run and commit a transaction that looks up rows by key, and return its result.
 
-        ``work`` may run on an event loop, so it must not block or use another connection.
+        PostgreSQL is told to use indexes even if a table seems small. ``work`` may run on an event
+        loop, so it must not block or use another connection.
         """
 
         def configured(db: AppConnection) -> T:
@@ -87,9 +88,10 @@ class WorkerDatabase:
         )
 
     async def query(self, work: Callable[[AppConnection], T], *, in_place: bool = False) -> T:
-        """Run statements that need no common transaction. On SQLite they must not write.
+        """Run ``work``, whose statements do not need to be atomic together, and return its result.
 
-        With ``in_place``, ``work`` may run on an event loop, so it must not block.
+        On SQLite, ``work`` must only read. With ``in_place``, it may run on an event loop, so it
+        must not block.
 
         Raises:
             StorageError: The database failed.
@@ -125,19 +127,19 @@ HEARTBEAT_GAP_MAX_US: Final = 60_000_000
 
 
 def ingest_us() -> ColumnElement[int]:
-    """Return an SQL expression for the ingest clock, in microseconds.
+    """Return an SQL expression for the total time in which events could be received.
 
-    That clock advances only while some process is able to receive events.
+    The value is in microseconds. It stops growing while no receiving process is running.
     """
     ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)
 
 
 def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
-    """Record a heartbeat, which advances the clock that measures the receivers' uptime.
+    """Record a heartbeat, which shows that this process is able to receive events.
 
-    A gap longer than ``gap_max_us`` does not advance it. Every process that can receive events
-    calls this regularly.
+    The time since the previous heartbeat is added to the total uptime (see ``ingest_us``). A gap
+    longer than ``gap_max_us`` counts as downtime instead.
     """
     at = db.now
     statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)

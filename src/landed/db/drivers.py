@@ -76,7 +76,10 @@ def run_on(loop: asyncio.AbstractEventLoop, function: Callable[[], R]) -> R:
 
 
 class BridgedConnection:
-    """A DBAPI connection for one thread at a time, whose I/O runs on an event loop."""
+    """A blocking DBAPI connection that wraps an async driver's connection.
+
+    Its I/O runs on an event loop. Only one thread may use it at a time.
+    """
 
     __slots__ = ("_adapted", "_dialect", "_has_executed", "_is_in_place", "is_closed", "loop")
 
@@ -94,10 +97,11 @@ class BridgedConnection:
         return self._adapted
 
     def call(self, function: Callable[..., R], *args: Any, **kwargs: Any) -> R:
-        """Run a function on the connection's loop.
+        """Run a function on the connection's event loop, and return its result.
 
         Raises:
-            OperationalError: The driver's class. Unlike a DBAPI driver, asyncpg raises ``OSError``.
+            OperationalError: The connection failed or is closed. An ``OSError`` is converted to
+                this exception class of the driver.
         """
         try:
             if self.is_closed:
@@ -138,7 +142,7 @@ class BridgedConnection:
             self.call(setattr, self._adapted, name, value)
 
     def cursor(self, *args: Any, **kwargs: Any) -> _BufferedCursor | _ServerSideCursor:
-        """Return a cursor. The dialects pass arguments only to ask for a server-side one."""
+        """Return a buffered cursor, or a server-side cursor if any arguments are given."""
         self._has_executed = True
         if args or kwargs:
             return _ServerSideCursor(self, self.call(self._adapted.cursor, *args, **kwargs))
@@ -184,7 +188,11 @@ class BridgedConnection:
 
 
 def run_in_place(conn: Connection, function: Callable[[], R]) -> R:
-    """Call a function that only runs statements on ``conn``. See ``BridgedConnection.run_in_place``."""
+    """Call ``function``, on the event loop of ``conn`` if its driver is async.
+
+    This avoids switching threads for each statement. The function must not block or use another
+    connection.
+    """
     driver: object = conn.connection.dbapi_connection
     return driver.run_in_place(function) if isinstance(driver, BridgedConnection) else function()
 
@@ -331,9 +339,9 @@ class CancellableConnection(sqlite3.Connection):
                 self._end()
 
     def _end(self) -> None:
-        """Roll back and close the connection.
+        """Roll back and close the connection. It is safe to call this more than once.
 
-        If a call is in progress, that call does so when it returns. Repeating this is safe.
+        If another thread is using the connection, that thread closes it when its call returns.
         """
         if not self._lock.acquire(blocking=False):
             return

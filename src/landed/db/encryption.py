@@ -46,7 +46,7 @@ BATCH: Final = 200
 
 
 def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
-    """Count the stored payloads and payload texts by encryption key. This scans every row."""
+    """Count the stored payload values per encryption key. This scans every row."""
     found: Counter[str] = Counter()
     for table, columns in _columns(metadata):
         for column in columns:
@@ -121,7 +121,10 @@ def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]
 
 
 def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
-    """Return the prefix that identifies a stored value's encryption key, and the newest key's prefix."""
+    """Return an SQL expression for a column's key prefix, and the prefix of the newest key.
+
+    Each encrypted value starts with a prefix that identifies its encryption key.
+    """
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
         part = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)

@@ -60,10 +60,10 @@ def sync_engine_of(engine: Engine | AsyncEngine) -> Engine:
 
 
 def connect_arguments(engine: Engine) -> tuple[list[Any], dict[str, Any]] | None:
-    """Return the arguments of the driver's ``connect``: those of the URL, and ``connect_args``.
+    """Return the ``(args, kwargs)`` that an engine passes to its driver's ``connect``.
 
-    Returns:
-        ``None`` if the application's code decides them (``creator``, ``async_creator`` or ``do_connect``).
+    Return ``None`` if the application customizes connecting through ``creator``, ``async_creator``
+    or ``do_connect``.
     """
     creator: Any = engine.pool._creator
     is_default = getattr(creator, "__module__", None) == create_engine.__module__
@@ -75,7 +75,10 @@ def connect_arguments(engine: Engine) -> tuple[list[Any], dict[str, Any]] | None
 
 
 def use_running_loop(engine: Engine | AsyncEngine) -> None:
-    """Record the running event loop as the application's, unless the recorded one is still running."""
+    """Remember the running event loop as the one on which the application uses this engine.
+
+    A loop that was remembered earlier is kept if it is still running.
+    """
     source, loop = sync_engine_of(engine), running_loop()
     recorded = _APPLICATION_LOOPS.get(source)
     if loop is not None and (recorded is None or not recorded.is_running()):
@@ -115,10 +118,11 @@ def _roll_back_cancelled(context: ExceptionContext) -> None:
 
 
 def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> None:
-    """Check that ``worker_engine`` can stand in for the application's engine.
+    """Check that ``worker_engine`` is compatible with the application's engine.
 
     Raises:
-        ConfigurationError: It is no engine, is for another kind of database, or cannot run the handlers.
+        ConfigurationError: ``worker_engine`` is not an engine, uses another dialect, or is async
+            while the application's engine is synchronous.
     """
     if not isinstance(worker_engine, Engine | AsyncEngine):
         raise ConfigurationError(
@@ -132,8 +136,8 @@ def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> 
         )
     if worker_engine.dialect.is_async and not engine.dialect.is_async:
         raise ConfigurationError(
-            "worker_engine is an AsyncEngine, but the sessions are synchronous and their handlers run "
-            "on it. Pass worker_engine=create_engine(url)."
+            "worker_engine is an AsyncEngine, but your sessions are synchronous and need a "
+            "synchronous engine. Pass worker_engine=create_engine(url)."
         )
 
 
@@ -164,7 +168,7 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
 
 
 def grow_pool(engine: Engine, connections: int) -> None:
-    """Let a derived engine's pool open this many connections, and ``POOL_SIZE_MIN`` more."""
+    """Raise the limit of an engine's pool to at least ``connections + POOL_SIZE_MIN``."""
     pool = engine.pool
     if isinstance(pool, QueuePool) and pool._max_overflow >= 0:
         pool._max_overflow = max(pool._max_overflow, connections + POOL_SIZE_MIN - pool.size())
@@ -249,11 +253,11 @@ def _engine_on(pool: QueuePool, source: Engine, execution_options: dict[str, Any
 
 
 class _AsyncConnector:
-    """The creator of blocking connections for an ``AsyncEngine``.
+    """A factory that opens blocking connections with the settings of an ``AsyncEngine``.
 
-    Code that the application runs on connect, such as a cloud connector or a token client, may be bound to
-    the application's event loop. With such code the connections live on that loop while it runs. Otherwise
-    they live on a private loop, where a busy or blocked application cannot delay them.
+    The connections normally do their I/O on a private event loop, so that a busy application cannot
+    delay them. If the application has custom connect code, such as a cloud connector, they use the
+    application's loop while it runs, because that code may depend on it.
     """
 
     def __init__(self, source: Engine) -> None:
@@ -377,7 +381,10 @@ def _end_autocommit(conn: Connection) -> None:
 
 
 def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
-    """Replace a connection that the application's ``creator`` opened with ``check_same_thread``."""
+    """Make the pool replace a SQLite connection that only another thread may use.
+
+    This happens if the application's ``creator`` leaves ``check_same_thread`` enabled.
+    """
     try:
         connection.cursor().close()
     except sqlite3.ProgrammingError as e:

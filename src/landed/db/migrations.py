@@ -71,7 +71,7 @@ class TableSet(NamedTuple):
 
     @property
     def newest(self) -> int:
-        """The version that this release needs."""
+        """The schema version that this release of Landed requires."""
         return 1 + len(self.steps)
 
 
@@ -166,7 +166,10 @@ def read(conn: Connection, name: str) -> str | None:
 
 
 def installation(db: AppConnection) -> str:
-    """Return the id by which recipients distinguish this database from others. It is read once."""
+    """Return the unique id of this database, by which external services tell installations apart.
+
+    The id is cached after the first call.
+    """
     if not db.context.remembered:
         db.context.remembered.append(_drawn(db.conn, INSTALLATION))
     return db.context.remembered[0]
@@ -183,7 +186,7 @@ def digest_key(engine: Engine) -> bytes:
 
 
 def read_digest_key(conn: Connection) -> bytes:
-    """Call ``digest_key`` in a transaction that is already open."""
+    """Return the secret for Landed's keyed hashes, using the caller's open transaction."""
     found = read(conn, DIGEST_KEY)
     if found is None:
         raise ConfigurationError(
@@ -268,10 +271,10 @@ NEWEST: Final = "newest_us"
 
 
 def keep(db: AppConnection) -> None:
-    """Store the current time. Each worker calls this every few seconds, as a heartbeat.
+    """Store the current time, so that the clock cannot go back past it after a restart.
 
-    Attempts have no time-ordered id, and scanning them at startup would be too slow. After a crash,
-    the stored time may therefore be behind by the interval between two calls.
+    Each worker calls this every few seconds, so after a crash the stored time may be that much
+    behind.
     """
     now_us = db.now_us()
     write(db.conn, NEWEST, str(max(now_us, _marked(db.conn))))

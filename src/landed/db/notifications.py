@@ -47,7 +47,7 @@ class Notifier:
 
     @property
     def sender(self) -> str:
-        """The payload of this process's notifications, by which its listener ignores them."""
+        """The id of this process, sent with each notification so that it can ignore its own."""
         return f"{self._name}/{os.getpid()}"
 
     def notify(self) -> None:
@@ -121,10 +121,11 @@ def _execute(connection: Any, statement: str) -> Any:
 
 @contextmanager
 def listen(engine: Engine, on_notification: Callable[[str], None]) -> Iterator[None]:
-    """Call a function with the payload of each notification within the block, from another thread.
+    """Listen for PostgreSQL notifications while the ``with`` block runs.
 
-    It is also called, with an empty payload, whenever listening begins, since notifications before that are
-    lost. The listener uses one connection in addition to the pool's, and replaces it if it fails.
+    ``on_notification`` is called on a background thread with each payload. It is also called with
+    an empty string whenever listening starts, because earlier notifications were missed. The
+    listener uses one connection outside the pool, and reconnects if that connection fails.
     """
     if engine.dialect.driver not in _DRIVERS:
         yield

@@ -72,8 +72,9 @@ class CommitGuard:
             self._seen_open = begun
         elif begun is self._seen_open:
             raise StorageError(
-                "SQLite rolled back the whole transaction after an earlier error. Do not catch "
-                "that error."
+                "SQLite rolled back the whole transaction after an earlier database error, "
+                "so no further statements can run in it. Let that error propagate instead "
+                "of catching it."
             )
 
     def _check_statement(
@@ -154,7 +155,10 @@ class DeferredEnqueue(Awaitable[T]):
             self._done_within = _innermost(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
-        """Return whether the write survives a rollback. If it was undone, mark it as pending."""
+        """Return whether this deferred write is still wanted after ``rolled_back`` was rolled back.
+
+        If the rollback undid the write's execution, the write is marked to run again.
+        """
         if _is_within(self._done_within, rolled_back):
             self._done_within = None
         return not _is_within(self._within, rolled_back)
@@ -180,6 +184,9 @@ def _forget(session: Session, rolled_back: SessionTransaction) -> None:
 
 
 def _forget_at_close(session: Session, ended: SessionTransaction) -> None:
-    """Discard the writes when the transaction ends, because ``close`` emits no rollback event."""
+    """Discard a session's deferred writes when its outermost transaction ends.
+
+    This is needed because ``Session.close`` emits no rollback event.
+    """
     if ended.parent is None:
         _forget(session, ended)

@@ -132,9 +132,9 @@ class StatementParts:
         return self._columns[name]
 
     def has_id(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
-        """Return an SQL condition that ``element`` equals the id parameter ``name`` of each input row.
+        """Return the SQL condition ``element = <parameter name>`` for a UUID column.
 
-        It is written so that PostgreSQL uses the index on ``element``.
+        The condition is written so that PostgreSQL uses the column's index.
         """
         is_equal: ColumnElement[bool] = element == self[name]
         if not self._is_json:
@@ -232,9 +232,10 @@ class Prepared:
         self._built: dict[tuple[bool, bool], Executable] = {}
 
     def execute(self, db: AppConnection | Connection, **values: Any) -> CursorResult[Any]:
-        """Execute the statement.
+        """Execute the statement with ``values`` as its parameters.
 
-        A bare ``Connection`` is enough unless the statement uses ``at``.
+        ``db`` must be an ``AppConnection`` if the statement uses the current time
+        (``StatementParts.at``).
         """
         conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
         given = _parameters(conn.dialect, values)
@@ -338,9 +339,9 @@ class Each(Prepared):
 
 
 class Step(NamedTuple):
-    """A write statement and its parameter rows, for ``run_steps``.
+    """A write statement and the parameters of each row, to be executed by ``run_steps``.
 
-    Only an ``Each`` may have several rows. Without rows, the step is skipped.
+    A step without rows is skipped. Several rows require a statement of type ``Each``.
     """
 
     statement: Prepared

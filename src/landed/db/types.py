@@ -88,9 +88,10 @@ class Payload(TypeDecorator[StoredPayload]):
 
 
 class PayloadText(TypeDecorator[str]):
-    """A string column that may quote a payload, such as an error, and is encrypted like one.
+    """An encrypted string column, for text that may contain payload data, such as error messages.
 
-    A value that cannot be decrypted is read as a placeholder.
+    It is encrypted only if the application has an encryption key. A value that cannot be decrypted
+    is read as a placeholder.
     """
 
     impl = Text
@@ -173,7 +174,7 @@ $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
-    """Create the function that PostgreSQL's triggers call before the tables are created."""
+    """Make ``metadata.create_all`` first create the PostgreSQL function that triggers call."""
     _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 

@@ -78,7 +78,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
 
 
 def _embed(request: HttpRequest, response: HttpResponse) -> None:
-    """Give a page the CSRF token, and let the admin frame it."""
+    """Add the CSRF token to a dashboard page, and allow the admin to show it in an iframe."""
     tag = format_html(
         '<meta name="csrf-token" data-header="{}" content="{}"></head>',
         HttpHeaders.parse_header_name(settings.CSRF_HEADER_NAME),

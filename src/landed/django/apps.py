@@ -25,7 +25,10 @@ except ModuleNotFoundError as e:
 
 
 class LandedConfig(AppConfig):  # type: ignore[misc]
-    """Imports the module ``effects`` of each installed app, and registers the system checks."""
+    """The Django app configuration for Landed.
+
+    It imports the ``effects`` module of each installed app, and registers Landed's system checks.
+    """
 
     name = "landed.django"
     label = "landed"

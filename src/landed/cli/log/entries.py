@@ -243,7 +243,7 @@ def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
 
 
 async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> None:
-    """Pass each feed entry to ``take`` until cancelled."""
+    """Call ``take`` with each change in the log after position ``after``, until cancelled."""
     from landed.log.model import FeedRead
 
     while True:
@@ -254,7 +254,7 @@ async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> No
 
 
 def _describe(batch: Batch) -> dict[str, Any]:
-    """Return a batch as a JSON document.
+    """Return a batch of events as a JSON-serializable dict.
 
     Payloads that are not JSON appear as text or hexadecimal.
     """

@@ -45,7 +45,7 @@ class LoopChoice(StrEnum):
 
 
 class SecurityFiles(NamedTuple):
-    """Paths of the callers file and the TLS files."""
+    """Paths of the server's TLS files and of the file that lists the permitted callers."""
 
     callers: Path | None = None
     certificate: Path | None = None
@@ -382,8 +382,9 @@ def _load_security(security: SecurityFiles) -> tuple[Access | None, SSLContext |
     access = None if security.callers is None else Access(security.callers)
     if access is not None and access.needs_certificates and security.client_ca is None:
         raise ConfigurationError(
-            f"{security.callers} identifies callers by certificate. Add --tls-client-ca with the "
-            "authority that signed them, or give them API keys (landed log keygen)."
+            f"{security.callers} identifies callers by certificate, but no CA was given to "
+            "verify the certificates. Add --tls-client-ca, or give the callers API keys "
+            "(landed log keygen)."
         )
     if security.certificate is None or security.key is None:
         return access, None
