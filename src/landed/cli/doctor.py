@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from landed.cli.operator import CommandResult, OpenedDatabase, opened, when, with_options
-from landed.effects.registry import effects_of
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -114,6 +113,8 @@ def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
     stranded: list[str] = []
     contracts: dict[str, dict[str, str]] = {}
     if db.app is not None:
+        from landed.effects.registry import effects_of
+
         registry = db.registry
         contracts = {
             f"{effect.recipient}.{effect.name}": effect.contract.describe()

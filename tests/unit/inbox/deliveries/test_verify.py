@@ -169,7 +169,9 @@ def http_sink(**key):
 )
 def test_insecure_key_is_rejected_at_construction(declare, key):
     """Guards against keys that prove nothing: empty, short, or cut while they were pasted."""
-    with pytest.raises(ConfigurationError, match=r"k2: (secret|public)= (is empty|has \d+ bytes)"):
+    with pytest.raises(
+        ConfigurationError, match=r"k2( is invalid)?: (secret|public)= (is empty|has \d+ bytes)"
+    ):
         declare(**key)
 
 
