@@ -27,7 +27,6 @@ from landed.cli.operator import (
     digest_in,
     when,
 )
-from landed.inbox.registry import sources_of
 
 if TYPE_CHECKING:
     from sqlalchemy import RowMapping
@@ -218,6 +217,7 @@ def create(
     """
     from landed._internal.errors import ConfigurationError
     from landed.inbox import runs
+    from landed.inbox.registry import sources_of
     from landed.ops.replay import DeliveryFile
 
     _check_options(
@@ -389,6 +389,7 @@ def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
     """Run a replay in this process until it completes or pauses."""
     from landed._internal.task_errors import ActionRejectedError
     from landed.inbox import runs
+    from landed.inbox.registry import sources_of
     from landed.ops.replay import run_replay
 
     row = db.read(lambda conn: runs.load(conn, id))

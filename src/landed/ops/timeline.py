@@ -221,7 +221,7 @@ class _TimelineLoader:
         Args:
             column: The column to search for ``id``.
             id: The id of the event, effect or job.
-            prefix: The string that precedes the id in a text column.
+            prefix: The string that precedes the id in a string column.
             kinds: Extra filters that let the query use an index. Maps a column name to its allowed
                 values, separated by spaces.
         """
