@@ -266,7 +266,8 @@ class Registrations(ABC):
         """
         if options is not None and not isinstance(url_or_reader, str | None):
             raise ConfigurationError(
-                f"Inbox {name}: options= does not apply to a reader. Remove it."
+                f"Inbox {name}: options= does not apply to a reader object, only to a broker "
+                "URL. Remove options=."
             )
         inbox = Inbox(
             self.intake,
@@ -334,7 +335,10 @@ class Registrations(ABC):
         name = function.name
         self.runtime.check_not_started(name)
         if name in self._effects or name in self._jobs:
-            raise ConfigurationError(f"Two functions are called {name}. Give one another name=.")
+            raise ConfigurationError(
+                f"Two functions are called {name}. Jobs and effects need unique names. Pass a "
+                "different name= to one of the decorators."
+            )
         self.runtime.declarations.append(function.declare)
 
     def on_incident(self, function: F) -> F:

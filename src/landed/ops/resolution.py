@@ -168,7 +168,7 @@ def _action_id(actor: str, key: str) -> UUID:
 
 
 def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
-    """Check that a decision has a second approver if it needs one."""
+    """Check that the request names a second approver, or waives one, exactly when ``is_needed``."""
     given = (request.approver is not None) + request.no_approver
     if not is_needed:
         if given:
@@ -191,9 +191,9 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
 def _of_subject(
     conn: Connection, rows: Sequence[RowMapping], subject: str | None
 ) -> Sequence[RowMapping]:
-    """Filter an incident's rows to those about one named item, such as ``order/77``.
+    """Return the incident rows that concern ``subject``, such as ``order/77``, or its handlers.
 
-    Rows about that item's handler tasks are included. Returns all rows if ``subject`` is ``None``.
+    Return all rows if ``subject`` is ``None``.
     """
     if subject is None:
         return rows
@@ -246,11 +246,7 @@ def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionR
 def _afterwards(
     incident_list: IncidentList, id: str, before: Json, request: ResolutionRequest
 ) -> Json:
-    """Return the incident's JSON as it should be displayed right after an operator's action.
-
-    The action's audit record does not exist yet, so the resolution and progress are filled in from
-    ``request``.
-    """
+    """Return the incident's JSON for display right after an operator has acted on it."""
     now = None if request.action == "acknowledge" else incident_list.one(id)
     if now is None:
         info = {
@@ -413,9 +409,9 @@ class _Resolver:
             runs.start(self._db, replay_id)
 
     def _part(self, what: str) -> Action:
-        """Return the audit log action for the affected item ``what``.
+        """Build the audit log entry for one of the items that a resolution affects.
 
-        Its id is derived from the resolution's id and ``what``, so it is the same on a retry.
+        ``what`` identifies the item. A repeated request produces an entry with the same id.
         """
         id = uuid5(self._action.action_id, what)
         return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)

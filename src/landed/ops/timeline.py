@@ -56,8 +56,8 @@ def subjects_named(
 ) -> list[UUID]:
     """Return the ids of the effects, events and jobs that match a search, oldest first.
 
-    A search for ``order/77`` also finds events that are stored under the business key ``77`` alone.
-    With ``is_certain``, such an event is returned only if its event type contains ``order``.
+    A search for ``order/77`` also finds events whose key is just ``77``. Pass ``is_certain=True``
+    to include such events only if their type contains ``order``.
     """
     return sorted(set(_named(conn, text.strip(), limit, is_certain=is_certain)))[:limit]
 
@@ -71,9 +71,9 @@ def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UU
 
 
 def subjects_of(conn: Connection, cause: str) -> list[UUID]:
-    """Return ``[id]`` if an open incident affects exactly one event, effect or job, or else ``[]``.
+    """Return the id of the only event, effect or job that an open incident affects, in a list.
 
-    ``cause`` is the incident's id.
+    ``cause`` is the incident's id. The list is empty if the incident affects several items or none.
     """
     query = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.cause == cause).distinct()
     found = [id for text in conn.execute(query.limit(2)).scalars() if (id := _uuid(text))]
@@ -343,7 +343,7 @@ class _TimelineLoader:
     # --- Shared parts
 
     def _next(self, ids: Sequence[UUID]) -> str:
-        """Describe what Landed will do next with an item, and when."""
+        """Return a phrase that says what happens next, such as "a worker runs it now"."""
         for id in ids:
             if any(row["state"] == "open" for row in self._of(incidents.c.subject_id, id)):
                 return "manual review: landed incidents list"

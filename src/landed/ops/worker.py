@@ -235,9 +235,10 @@ class Worker:
                 await close()
 
     async def run_until_idle(self, *, rounds_max: int = 1000) -> int:
-        """Run the work that is due, including work that it causes, and return the number of items.
+        """Run background work until none is due, and return the number of items processed.
 
-        This is for ``--once`` and for tests. Delayed work is left in the queue.
+        ``landed worker --once`` and tests use this method. Work that is due later stays in the
+        queue.
         """
         total = 0
         for _ in range(rounds_max):

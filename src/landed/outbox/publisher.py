@@ -113,10 +113,9 @@ class Publisher(QueueRunner[_Batch]):
         self._outage: Unavailable | None = None
 
     def capacity(self) -> task_queue.ClaimRequest | None:
-        """Return how many messages may be claimed now.
+        """Return the limit on how many messages to take from the queue now.
 
-        That is one batch, unless the previous batch is still being sent or the destination asked
-        for a pause.
+        Return ``None`` while a batch is being sent, or if the destination asked for a pause.
         """
         if self.held or self.paused_for_s() is not None:
             return None
@@ -138,7 +137,7 @@ class Publisher(QueueRunner[_Batch]):
         return [batch] if batch else []
 
     def claims_of(self, item: _Batch) -> Sequence[task_queue.Claim]:
-        """Return the queue leases of a batch of messages."""
+        """Return the leases that reserve a batch's messages for this worker."""
         return [claim for claim, _ in item]
 
     async def work(self, claimed: _Batch) -> None:
@@ -334,7 +333,7 @@ def publishers(
     on_event: EventCallback = ignore_event,
     settings: PublishingSettings | None = None,
 ) -> list[Publisher]:
-    """Return one publisher for each outbox, so that none delays another, and one for alerts."""
+    """Build the worker loops that send messages: one per outbox, and one for operator alerts."""
     made = [
         Publisher(
             database,

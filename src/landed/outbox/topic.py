@@ -117,7 +117,10 @@ class Topic:
                 f'{self.name}.publish: type must be a string such as "order.placed". Got {type!r}.'
             )
         if not isinstance(key, str | int | UUID | None):
-            raise TypeError(f"{self.name}.publish: key must be a string, an integer or a UUID.")
+            raise TypeError(
+                f"{self.name}.publish: key must be a string, an integer or a UUID. Got "
+                f"{type(key).__name__}."
+            )
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
         except NotExactError as e:
@@ -152,10 +155,10 @@ class Topic:
         return message_id
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Read the URL and the signing secrets at startup.
+        """Configure the outbox's destination from its arguments or environment variables.
 
         Raises:
-            ConfigurationError: One of them is missing or invalid.
+            ConfigurationError: The URL or a signing secret is missing or invalid.
         """
         if self.sink is not None:
             return

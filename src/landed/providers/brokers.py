@@ -146,8 +146,9 @@ class Address:
     def tls_context(self, option: str) -> ssl.SSLContext | None:
         """Return the ``SSLContext`` for the connection, or ``None`` if the URL does not use TLS.
 
-        It is the value of the client option named ``option``, or else a default context that uses
-        the URL's ``cafile`` parameter.
+        ``option`` names the client option in which the user may pass a context. If there is none, a
+        default context is created, with the CA certificate from the URL's ``cafile`` parameter if
+        given.
         """
         given: ssl.SSLContext | None = self.options.get(option)
         cafile = self.query.get("cafile")

@@ -85,7 +85,10 @@ class KafkaReader:
         async with asyncio.timeout(REQUEST_S):
             numbers = consumer.partitions_for_topic(self._topic)
             if not numbers:
-                raise LookupError(f"The topic {self._topic} does not exist.")
+                raise LookupError(
+                    f"The topic {self._topic} does not exist. Create it in Kafka, or correct the "
+                    "URL."
+                )
             partitions = [TopicPartition(self._topic, number) for number in numbers]
             starts = await consumer.beginning_offsets(partitions)
             ends = await consumer.end_offsets(partitions)

@@ -103,7 +103,9 @@ class NatsReader:
         try:
             stream = await js.find_stream_name_by_subject(self._subject)
         except NotFoundError:
-            raise LookupError(f"No stream stores the subject {self._subject}.") from None
+            raise LookupError(
+                f"No stream stores the subject {self._subject}. Create a JetStream stream for it."
+            ) from None
         try:
             state: api.ConsumerInfo = await js.consumer_info(stream, durable)
         except NotFoundError:

@@ -75,7 +75,10 @@ class RabbitMqReader:
                         batch.append(await arrived.get())
                 batch += [arrived.get_nowait() for _ in range(min(arrived.qsize(), BATCH_SIZE - 1))]
                 if channel.is_closed or tag not in channel.consumers:
-                    raise ConnectionError(f"The broker closed the consumer of {self._queue}.")
+                    raise ConnectionError(
+                        f"The broker closed the consumer of {self._queue}. Check that the queue "
+                        "still exists."
+                    )
                 yield Batch([_to_message(one) for one in batch], lag)
                 if batch:
                     await channel.basic_ack(batch[-1].delivery_tag or 0, multiple=True)
@@ -87,8 +90,8 @@ class RabbitMqReader:
     async def _measure_lag(self, channel: Channel, *, consumers: int) -> int | None:
         """Return the number of messages waiting in the queue.
 
-        Raises ``ConnectionError`` if the queue has more than ``consumers`` consumers. Another
-        consumer may hold older messages, which would then be handled out of order.
+        ``consumers`` is the expected number of consumers. Raise ``ConnectionError`` if there are
+        more, because messages could then be handled out of order.
         """
         state = await channel.queue_declare(self._queue, passive=True, timeout=REQUEST_S)
         if (state.consumer_count or 0) > consumers:
@@ -112,7 +115,10 @@ class RabbitMqSink(BrokerSink[_Connected]):
         address.check_query("unroutable", "cafile", *_CLIENT_PARAMETERS)
         unroutable = address.query.get("unroutable", "retry")
         if unroutable not in ("retry", "drop"):
-            raise address.error(f"unroutable={unroutable} is invalid. Use retry or drop.")
+            raise address.error(
+                f"unroutable={unroutable} is invalid. Use retry or drop. This URL parameter "
+                "decides what happens to a message that matches no queue."
+            )
         self._is_mandatory = unroutable == "retry"
         self._exchange, self._open = address.name, _connector(address)
 

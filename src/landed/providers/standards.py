@@ -117,7 +117,11 @@ class CloudEvents(StandardWebhooks):
         self.origins = frozenset([origins] if isinstance(origins, str) else origins)
 
     def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
-        """Return the events in a delivery, which may be in structured, batch or binary mode."""
+        """Return the CloudEvents in a webhook request.
+
+        The body may be one JSON event, a JSON array of events, or the data of one event whose
+        attributes are in ``ce-*`` headers.
+        """
         if not cloudevents.is_binary(headers):
             return super().read(headers, body)
         try:

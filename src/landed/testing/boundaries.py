@@ -251,10 +251,10 @@ class _AppRun:
         self._changes: dict[int, tuple[object, int]] = {}
 
     def passes(self, what: str, where: str) -> None:
-        """Record that the application reached a crash point, and crash if it is the selected one.
+        """Record that the application reached a possible crash point.
 
         Raises:
-            Crash: This is the selected boundary, or the run has already crashed.
+            Crash: The test selected this point, or the application has already crashed.
         """
         with self._lock:
             if self.has_crashed:
@@ -270,7 +270,7 @@ class _AppRun:
         self._written.setdefault(id(connection), set()).add(table)
 
     def written(self, connection: object) -> list[str]:
-        """Return the tables that a connection's transaction has written to, and clear that record."""
+        """Return and reset the list of tables that a connection's transaction has written to."""
         tables = self._written.pop(id(connection), set())
         return sorted(table.removeprefix("landed_") for table in tables)
 
@@ -545,9 +545,9 @@ def _check_network(host: str, port: int, is_open: bool) -> None:
 
 
 def _run_on(dialect: object) -> _AppRun | None:
-    """Return the application run that a commit belongs to, or ``None`` to ignore the commit.
+    """Return the application instance that is committing, or ``None`` to ignore the commit.
 
-    The run is found from the current asyncio task, or else from the engine's dialect object.
+    It is looked up by the current asyncio task, or else by the engine's SQLAlchemy ``dialect``.
     """
     return None if is_time_passing.get() else _current_run.get() or _runs.get(id(dialect))
 

@@ -54,7 +54,10 @@ def no_sockets() -> Iterator[None]:
 
 def _check(opened: socket.socket, address: object) -> None:
     if opened.family in (socket.AF_INET, socket.AF_INET6):
-        raise AssertionError(f"A connection to {address} was opened inside no_sockets().")
+        raise AssertionError(
+            f"A connection to {address} was opened inside no_sockets(). Move the network call "
+            "into a @landed.effect function."
+        )
 
 
 # --- Detection of network access

@@ -192,9 +192,9 @@ class FaultyRecipient:
     # --- Fault injection
 
     def next(self, fault: RecipientFault | str, *, n: int = 0, times: int = 1) -> None:
-        """Inject a fault into the next ``times`` requests, after any queued faults.
+        """Simulate ``fault`` in the next ``times`` requests, after any faults added earlier.
 
-        ``n`` is the status code or the number of bytes, for the faults that need one.
+        ``n`` is the fault's parameter, if it has one: an HTTP status code or a number of bytes.
         """
         with self._lock:
             self._faults.extend([_QueuedFault(RecipientFault(fault), n)] * times)

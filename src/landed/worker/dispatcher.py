@@ -100,7 +100,7 @@ class QueueRunner(ABC, Generic[T]):
 
     @abstractmethod
     def capacity(self) -> ClaimRequest | None:
-        """Return how many tasks may be claimed now, or ``None`` if none may."""
+        """Return the limits on how many tasks to take from the queue now, or ``None`` to take none."""
 
     @abstractmethod
     async def load(self, claims: Sequence[Claim]) -> Sequence[T]:
@@ -115,7 +115,7 @@ class QueueRunner(ABC, Generic[T]):
 
     @abstractmethod
     def claims_of(self, item: T) -> Sequence[Claim]:
-        """Return the queue leases of the tasks in a work item."""
+        """Return the leases that reserve the tasks in ``item`` for this worker."""
 
     def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Select which of the claimed tasks to run now. The others go back to the queue.
@@ -166,9 +166,10 @@ class QueueRunner(ABC, Generic[T]):
         return sum(len(self.claims_of(item)) for item in items)
 
     def abandon(self, claims: Iterable[Claim]) -> None:
-        """Mark claimed tasks whose outcome could not be stored, so that they are retried early.
+        """Give up tasks whose results could not be written to the database.
 
-        Their leases are ended as soon as the database is reachable again.
+        Once the database is reachable again, the tasks are retried without waiting for their leases
+        to expire.
         """
         self._abandoned += claims
 
@@ -190,7 +191,7 @@ class QueueRunner(ABC, Generic[T]):
         self._backlog = {name for name, limit in request.limits.items() if counts[name] >= limit}
 
     def _can_refill(self) -> bool:
-        """Return whether this worker has room for due tasks that did not fit into its last claim."""
+        """Return whether tasks may still be waiting and this worker has room to take more."""
         if self._is_claiming or self._backlog == set() or (request := self._request()) is None:
             return False
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)

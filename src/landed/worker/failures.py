@@ -156,10 +156,11 @@ class FailureRecorder:
         self._abandon = abandon
 
     def keeps_crashing(self, task: LoadedTask) -> bool:
-        """Return whether a task has no attempts left and the last worker that ran it died.
+        """Return whether a task should no longer be retried because it seems to crash its workers.
 
-        The task gets at least the default number of attempts, even if its ``retries`` setting is
-        lower, because a worker may die for an unrelated reason.
+        That is the case if the last worker died while running the task and no attempts are left. A
+        ``retries`` setting below the default is ignored here, because workers also die for other
+        reasons.
         """
         attempts_max = max(self._attempts_max(task), self._settings.tries_max)
         return task.claim.expired_leases > 0 and task.row.attempts >= attempts_max
@@ -206,7 +207,7 @@ class FailureRecorder:
         return "deferred"
 
     async def requeue(self, task: LoadedTask) -> None:
-        """Return a task that has not started to the queue."""
+        """Put a task back in the queue without running it."""
         await self._store(task, lambda db: queue.requeue(db, task.claim, delay_us=0))
 
     def _attempts_max(self, task: LoadedTask) -> int:

@@ -340,8 +340,8 @@ class FunctionSpec:
     def call(self, session: object, *first: Any, **given: Any) -> Any:
         """Call the application's function and return its result.
 
-        ``session`` is passed to its session parameter, if it has one. ``first`` fills the other
-        parameters in order, and ``given`` fills them by name.
+        ``session`` is the database session, which is passed only if the function takes one.
+        ``first`` and ``given`` are the other positional and keyword arguments.
         """
         names = (parameter.name for parameter in self.parameters)
         arguments = {**dict(zip(names, first, strict=False)), **given}
@@ -459,10 +459,9 @@ class Arguments:
         return [name for _, name, _, _ in Formatter().parse(template) if name]
 
     def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
-        """Return a function that fills in a template such as ``"{order}"`` from stored arguments.
+        """Return a function that fills a template such as ``"{order}"`` with stored arguments.
 
-        That function takes the JSON document from ``encode``. ``option`` names the template in
-        errors.
+        ``option`` is the decorator option that the template came from, for error messages.
         """
         names = self.parse_template(option, template)
         self._always_stored += names
@@ -501,7 +500,7 @@ class Arguments:
         return self._key.format(**named), document
 
     def in_key(self, document: Mapping[str, Json]) -> dict[str, str]:
-        """Return the stored arguments that the key template uses, such as ``{"order": "77"}``."""
+        """Return the arguments that make up a call's deduplication key, as strings by name."""
         return {name: str(document[name]) for name in self._in_key}
 
     def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
@@ -535,10 +534,10 @@ class Arguments:
 
 
 def pop_delay(given: MutableMapping[str, Any]) -> timedelta | None:
-    """Remove ``after`` from the keyword arguments of ``later``, and return it.
+    """Remove the ``after`` delay from a call's keyword arguments, and return it or ``None``.
 
     Raises:
-        TypeError: It is not a ``timedelta``.
+        TypeError: The delay is not a ``timedelta``.
     """
     after = given.pop("after", None)
     if after is None or isinstance(after, timedelta):
@@ -547,11 +546,15 @@ def pop_delay(given: MutableMapping[str, Any]) -> timedelta | None:
 
 
 class _NoKey:
-    """A placeholder for an argument that cannot be in a key, since its string form is not stable."""
+    """A placeholder that raises ``TypeError`` when it is formatted into a deduplication key.
+
+    It replaces an argument whose type has no stable string form.
+    """
 
     def __format__(self, _: str) -> str:
         raise TypeError(
-            "A key can contain only strings, integers, decimals, UUIDs, enums and dates."
+            "A key can contain only strings, integers, decimals, UUIDs, enums and dates. "
+            "Use key= to name a parameter of one of these types."
         )
 
 

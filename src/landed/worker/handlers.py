@@ -506,7 +506,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         )
 
     def connections_needed(self) -> int:
-        """Return the most connections of the worker's pool that handlers hold at once."""
+        """Return the maximum number of database connections that synchronous handlers use at once."""
         return self._slots.count_for(
             handler
             for handler in self._handlers.values()
@@ -531,7 +531,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         return [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
 
     def set_stopping(self, *, is_stopping: bool) -> None:
-        """Start no more tasks while the worker stops, since they might not finish within its grace period."""
+        """Record whether the worker is shutting down. While it is, no new tasks start."""
         self._slots.set_closed(is_closed=is_stopping)
 
     def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
@@ -559,7 +559,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         return loaded
 
     def _is_self_contained(self, row: tasks.OutboxRow) -> bool:
-        """Return whether a task can be loaded on the event loop, without another query."""
+        """Return whether a task can be prepared from its row alone, without another query."""
         is_async = isinstance(self._handlers[row.destination].function, AsyncHandler)
         return is_async and row.kind == "job" and row.not_before is None
 
@@ -583,7 +583,11 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         *,
         now_us: int,
     ) -> tuple[list[LoadedTask], list[_Write]]:
-        """Return the tasks that can run, and the writes that finish or requeue the others."""
+        """Prepare claimed tasks for running.
+
+        Return the runnable tasks, and the database writes that remove or postpone the remaining
+        ones.
+        """
         claimed_ms = self.database.monotonic_ms()
         rows = {row.outbox_id: row for row in found if row.state == "queued"}
         loaded: list[LoadedTask] = []

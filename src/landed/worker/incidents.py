@@ -127,7 +127,7 @@ def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: 
 
 
 def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None:
-    """Set the same ``cause`` on the open incidents about these tasks or effects.
+    """Group the open incidents about these tasks or effects under the id ``cause``.
 
     Operators then see and resolve them as one incident.
     """
@@ -138,7 +138,7 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
 
 
 def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
-    """Move the open incidents of a task or effect to the new one that retries its work."""
+    """Move the open incidents of a retried task or effect to its replacement, ``to``."""
     conn.execute(
         update(incidents)
         .where(IS_OPEN, incidents.c.subject_id == str(subject_id))

@@ -119,10 +119,12 @@ class Task(ABC, Generic[S]):
     @overload
     def reschedule(self, key: object, /, *, after: timedelta) -> bool: ...
     def reschedule(self, /, *args: Any, after: timedelta) -> Any:
-        """Make the next attempt due after the delay ``after``. With an ``AsyncSession``, await the call.
+        """Reschedule a waiting job or effect to run ``after`` from now.
 
-        Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If a job is
-        running, the call waits for its transaction to end.
+        Pass the session, then the key. With an ``AsyncSession``, await the call.
+
+        Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If the
+        job is running, the call waits for its transaction to end.
 
         Raises:
             ScheduleMismatchError: A job tried to reschedule itself.
@@ -272,7 +274,7 @@ class Job(Task[JobStatus], Generic[P]):
             registry.schedules[self.name] = self.schedule
 
     def run(self, session: Any, arguments: bytes) -> Any:
-        """Call the function with stored arguments."""
+        """Run the job's function in ``session``, with arguments decoded from their stored JSON."""
         typed = self._arguments.decode(json.loads(arguments))
         if self.schedule is not None:
             return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
@@ -320,7 +322,10 @@ def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
         case [datetime() as tick] if tick.tzinfo is not None:
             return (tick.astimezone(UTC),)
         case _:
-            raise TypeError(f"{job}.later takes the session and one datetime with a time zone.")
+            raise TypeError(
+                f"{job}.later takes the session and one datetime with a time zone. For a cron "
+                "job, that datetime is the scheduled time of the run."
+            )
 
 
 def _enqueue(

@@ -73,13 +73,13 @@ class Wakeup:
                 subscriber.loop.call_soon_threadsafe(subscriber.wake)
 
     def notify_remote(self) -> None:
-        """Wake the workers of other processes, unless one in this process serves all queues."""
+        """Wake the workers of other processes, unless a worker in this process serves every queue."""
         if not any(subscriber.serves_all_queues for subscriber in self._subscribers):
             self._notify_remote()
 
 
 class Signal:
-    """A wake-up for coroutines of one event loop, with optional debouncing."""
+    """A reusable event that wakes waiting coroutines and can merge rapid wake-ups into one."""
 
     def __init__(self) -> None:
         self.next = asyncio.Event()
@@ -96,12 +96,12 @@ class Signal:
         woken.set()
 
     def wake_later(self) -> None:
-        """Wake the waiting coroutines within ``DEBOUNCE_S``."""
+        """Wake the waiting coroutines after a delay of at most ``DEBOUNCE_S`` seconds."""
         if self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(DEBOUNCE_S, self.wake)
 
     def wake_debounced(self) -> None:
-        """Wake the waiting coroutines now, or later if this was called within the last ``DEBOUNCE_S``."""
+        """Wake the waiting coroutines now, but merge rapid repeated calls into one delayed wake-up."""
         now_s = asyncio.get_running_loop().time()
         if now_s < self._quiet_from_s:
             self.wake_later()
@@ -145,7 +145,8 @@ class WorkerRun:
     async def sleep(self, seconds: float, *, until: asyncio.Event | None = None) -> None:
         """Sleep for ``seconds``, or until the event ``until`` is set or the worker stops.
 
-        ``until`` must be the ``next`` event of a signal from ``create_signal``.
+        Pass ``create_signal().next`` as ``until``. With any other event, stopping the worker does
+        not end the sleep.
         """
         if not self.is_stopping:
             with suppress(TimeoutError):
@@ -174,7 +175,7 @@ class Loop(Protocol):
 
     @property
     def name(self) -> str:
-        """The name by which ``--queues`` selects the loop."""
+        """The name that selects this loop in ``landed worker --queues``."""
 
     async def run_once(self) -> int:
         """Do a bounded amount of work, and return the number of items. Return 0 if nothing was due."""
@@ -189,7 +190,7 @@ class Trigger:
         self.is_set = False
 
     def update(self, *, is_set: bool) -> None:
-        """Store the result of the latest check for work."""
+        """Record whether the loop has work, and wake the loop if it does."""
         self.is_set = is_set
         if is_set:
             self.signal.wake()

@@ -259,7 +259,10 @@ def _claim_on_sqlite(
 
 
 def peek(db: AppConnection, requests: ClaimRequests) -> tuple[bool, float | None]:
-    """Return whether a task is due, and the seconds until the next one is, without claiming any."""
+    """Return whether any task is due now, and the seconds until the next task becomes due.
+
+    No task is taken from the queue.
+    """
     heads = _requested_heads(db, requests)
     return any(head.has_due for head in heads), _next_due_s(heads)
 
@@ -557,7 +560,7 @@ _DROP: Final = Prepared(
 
 
 class Rebuilt(NamedTuple):
-    """The numbers of entries that a rebuild removed and added, and the resulting total."""
+    """The result of rebuilding the task queue: counts of removed, added and total entries."""
 
     removed: int
     put: int

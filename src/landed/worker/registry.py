@@ -44,7 +44,10 @@ class CronSchedule:
         """
         if expression is None:
             if timezone is not None or catch_up:
-                raise ConfigurationError(f"{job}: timezone= and catch_up= require cron=.")
+                raise ConfigurationError(
+                    f"{job}: timezone= and catch_up= require cron=. Add a cron expression, or "
+                    "remove these options."
+                )
             return None
         try:
             from cronsim import CronSim, CronSimError  # noqa: PLC0415  # optional dependency
@@ -180,9 +183,9 @@ class Handler:
 
     @property
     def destinations(self) -> list[str]:
-        """The ``destination`` values of the tasks that this handler runs.
+        """The names under which this handler's tasks are stored, each in the form ``handler:NAME``.
 
-        There is one ``handler:NAME`` for its current name and one for each former name.
+        The list covers the handler's current name and its former names.
         """
         return [f"handler:{name}" for name in (self.name, *self.aliases)]
 
@@ -272,7 +275,7 @@ class Registry:
         return next((h for h in self.handlers.values() if name in h.aliases), None)
 
     def handlers_for(self, namespace: str, event_type: str, version: str | None) -> list[Handler]:
-        """Return the handlers of an event type that accept a schema version."""
+        """Return the handlers for an event type that accept the payload schema ``version``."""
         handlers = self.handlers_of(namespace, event_type)
         return [handler for handler in handlers if handler.schema_version in (None, version)]
 
@@ -281,6 +284,6 @@ class Registry:
         return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers.values()]
 
     def freeze(self) -> None:
-        """Validate the complete set of registrations by calling each function in ``on_freeze``."""
+        """Run the validation callbacks, once all handlers, jobs and effects are registered."""
         for check in self.on_freeze:
             check()

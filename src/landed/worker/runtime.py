@@ -373,7 +373,10 @@ class Runtime:
 
     @cached_property
     def notifier(self) -> Notifier:
-        """Wakes the workers of other processes. Only PostgreSQL supports that."""
+        """The object that tells workers in other processes about new work.
+
+        It works only on PostgreSQL.
+        """
         return Notifier(self.engine)
 
     def _notify_remote(self) -> None:
@@ -443,7 +446,10 @@ class Runtime:
         return run(lambda conn: work(self.app_context.on(conn)))
 
     async def off_loop(self, function: Callable[[], R]) -> R:
-        """Run blocking database work on a thread. Its connections may use this event loop."""
+        """Run a blocking database function in a thread, and return its result.
+
+        With an async engine, the function's database I/O still runs on the caller's event loop.
+        """
         if isinstance(engine := self._worker_engine or self.sessions.kw.get("bind"), AsyncEngine):
             use_running_loop(engine)
         return await asyncio.to_thread(function)
@@ -454,7 +460,7 @@ class Runtime:
 
 
 def _log_event(name: str, fields: Mapping[str, Any]) -> None:
-    """Write the events that an operator must see to the ``landed`` logger."""
+    """Log handler, webhook and worker failures to the ``landed`` logger. Ignore other events."""
     if name == "handling.failed":
         fields["error"].log(_LOG, fields["handler"])
     elif name == "intake.failed":

@@ -72,18 +72,18 @@ class Slots:
         return min(total, 1) if self._is_serial else total
 
     def set_closed(self, *, is_closed: bool) -> None:
-        """Stop or resume starting tasks.
+        """Prevent new tasks from starting, or allow them again.
 
-        While closed, ``occupy`` yields ``False`` at once, also to waiting callers.
+        Closing also turns away the tasks that are already waiting in ``occupy``.
         """
         self._is_closed = is_closed
         self._grant()
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
-        """Return how many more tasks of each function may be claimed.
+        """Return how many more tasks the worker may take from the queue, per function.
 
-        ``held`` counts the tasks that are already claimed, by name. Tasks of functions that this
-        process has not registered are left for other workers.
+        ``held`` maps each function's name to the number of its tasks that the worker has already
+        taken.
         """
         counts = {
             function: sum(held.get(name, 0) for name in function.task_names) if held else 0

@@ -107,7 +107,10 @@ def add(db: AppConnection, messages: Sequence[OutboxMessage], *others: Step) -> 
 
 
 def add_once(db: AppConnection, message: OutboxMessage, *, after_us: int | None = None) -> bool:
-    """Store a task that is due after ``after_us``. Return ``False`` if its message id already exists."""
+    """Store a task unless its message id already exists, and return whether it was stored.
+
+    ``after_us`` is the delay before the task runs, in microseconds.
+    """
     outbox_id = db.new_id()
     return insert_and_run(
         db,
@@ -151,9 +154,9 @@ def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
 
 
 def rows_in(claims: Sequence[task_queue.Claim]) -> list[OutboxRow] | None:
-    """Return the outbox rows that the claim query already fetched for these tasks.
+    """Return the tasks' rows that were fetched together with their leases, to save a query.
 
-    Return ``None`` if any is missing or may be outdated. The caller must then query them.
+    Return ``None`` if a row is missing or may be outdated. The caller must then query the rows.
     """
     # Counting an expired lease changes the row.
     if any(claim.task is None or claim.expired_leases for claim in claims):
@@ -321,7 +324,10 @@ _MARK_DELIVERED: Final = Each(
 
 
 def reschedule(db: AppConnection, *, destination: str, message_id: str, after_us: int) -> bool:
-    """Make a queued job due ``after_us`` from now, even if it is claimed. Return whether there was one."""
+    """Reschedule a queued job to run ``after_us`` microseconds from now.
+
+    This works even if a worker has leased the job. Return whether the job was found.
+    """
     outbox_id = db.conn.scalar(
         update(outbox)
         .where(outbox.c.destination == destination, outbox.c.message_id == message_id, _IS_QUEUED)
@@ -338,7 +344,11 @@ def reschedule(db: AppConnection, *, destination: str, message_id: str, after_us
 def record_failure(
     conn: Connection, outbox_id: UUID, error: str, *, where: str | None = None, attempts: int = 1
 ) -> None:
-    """Store a queued task's error and its location in the application. Pass ``attempts=0`` if it did not run."""
+    """Store a task's error, and add ``attempts`` to its count of failed attempts.
+
+    ``where`` is the error's location in the application's code. Pass ``attempts=0`` if the task did
+    not run.
+    """
     conn.execute(
         update(outbox)
         .where(outbox.c.outbox_id == outbox_id, _IS_QUEUED)
@@ -351,7 +361,7 @@ def record_failure(
 
 
 def count_expired_leases(conn: Connection, claims: Sequence[task_queue.Claim]) -> None:
-    """Record a failed attempt for each task whose last lease expired, since it may have killed its worker."""
+    """Count a failed attempt for each task whose previous worker died or stalled while running it."""
     for claim in claims:
         if claim.expired_leases:
             record_failure(conn, claim.subject_id, task_queue.WORKER_DIED, attempts=1)
@@ -503,7 +513,10 @@ def register(conn: Connection, declared: Iterable[Subscription]) -> None:
 
 
 def remove(conn: Connection, name: str | None = None) -> list[str]:
-    """Delete the subscriptions of a function or handler, or all of them. Return the handlers' names."""
+    """Delete a handler's event subscriptions, and return the names of the affected handlers.
+
+    ``name`` is the name of the handler or of its function. ``None`` deletes every subscription.
+    """
     statement = delete(subscriptions).returning(subscriptions.c.handler)
     if name is not None:
         statement = statement.where(
@@ -526,7 +539,10 @@ def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
 
 
 class Subscribers:
-    """The handlers that any deployed version has subscribed to the given events or effects."""
+    """A lookup of the handlers that subscribe to given event types or effect results.
+
+    It includes handlers that exist only in other deployed releases of the application.
+    """
 
     def __init__(self, conn: Connection, topics: Collection[str]) -> None:
         self._lineages: dict[str, dict[str, str]] = {}

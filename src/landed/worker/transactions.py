@@ -36,7 +36,7 @@ LIVE: Final = "live"
 
 
 def origin_of(kind: str, replay_id: UUID) -> str:
-    """Return ``KIND:REPLAY_ID``, the ``origin`` column's value in rows that a replay creates."""
+    """Return the label, such as ``backfill:<id>``, for rows created by replaying past events."""
     return f"{kind}:{replay_id}"
 
 
@@ -88,7 +88,7 @@ R = TypeVar("R")
 
 
 class Cause(Struct, frozen=True, kw_only=True):
-    """The origin of enqueued work, such as an event, a job, a local change or an operator."""
+    """The trigger of a job or effect, such as a webhook event, another job or an operator's action."""
 
     kind: str
     id: str
@@ -165,7 +165,7 @@ class OuterTransaction:
         self._transaction.commit()
 
     def end(self) -> None:
-        """Roll back unless ``commit`` was called, and restore the session's binding."""
+        """Roll back unless committed, and reattach the session to its original engine."""
         has_failed = self.conn.get_transaction() is not None and not self.conn.in_transaction()
         try:
             if has_failed and (savepoint := self._session.get_transaction()) is not None:
