@@ -113,10 +113,10 @@ Block = Callable[[sqlite3.Connection, int, int, int, str], None]
 
 
 def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Block) -> Recovered:
-    """Apply the fixes in ``repair`` to a queue that was copied or restored from a backup.
+    """Reconcile an aggregate's queued events with the log, and return a summary of the changes.
 
-    Events that the log already has are marked as synced. Events that it cannot have get new
-    sequence numbers. Return a summary of the changes.
+    This is needed after the queue file was copied or restored from a backup. ``repair`` lists the
+    events to mark as synced, and the events to give new sequence numbers.
     """
     sql.execute("UPDATE counter SET next_seq = max(next_seq, ?)", (repair.highest_seq + 1,))
     sql.executemany(
@@ -245,8 +245,8 @@ class QueueStore(QueueFile):
                 tx.end()
             if not sql.in_transaction:
                 raise QueueError(
-                    "The function passed to save() executed COMMIT or ROLLBACK. Return to "
-                    "commit, or raise an exception to roll back."
+                    "The function passed to save() executed COMMIT or ROLLBACK, which is not allowed. "
+                    "Return from the function to commit, or raise an exception to roll back."
                 )
             return result
 
@@ -315,9 +315,9 @@ class QueueStore(QueueFile):
             )
 
     def _make_room(self, sql: sqlite3.Connection, needed: int) -> None:
-        """Check that the queue has space for an event, or raise ``QueueFullError``.
+        """Raise ``QueueFullError`` unless the queue has space for ``needed`` more bytes.
 
-        Free space is estimated, and the file is measured only when that estimate is used up.
+        Events that are already synced are deleted first if space is short.
         """
         limit = self.limits.disk_bytes_max
         if self._room < needed:
@@ -415,9 +415,9 @@ class QueueStore(QueueFile):
             self._prune(sql)
 
     def record_rejection(self, run: Run) -> None:
-        """Record that the log rejected a request.
+        """Update the queue after the log rejected a request to store the events in ``run``.
 
-        Events that were being sent for the first time are marked as unsent again.
+        Events that had never been sent before are marked as unsent again.
         """
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
@@ -492,19 +492,20 @@ class QueueStore(QueueFile):
             )
 
     def repair(self, repair: AggregateRepair) -> Recovered:
-        """Fix an aggregate's queued events after the queue file was copied or restored.
+        """Reconcile an aggregate's queued events with the log, and return a summary of the changes.
 
-        Events that the log already has are marked as synced. Those that cannot have been committed
-        get new sequence numbers, in their original order. Return a summary of the changes.
+        This is needed after the queue file was copied or restored from a backup. Events that the
+        log already has are marked as synced. Events that are known to be missing from the log get
+        new sequence numbers.
         """
         with self._transaction() as sql:
             return apply_repair(sql, repair, block=self._block)
 
     def renew_identity(self) -> None:
-        """Give this queue a new client id if it is known to share its id with a copy of the file.
+        """Generate a new client id if a copy of this queue file was found to use the same id.
 
-        Does nothing while events are still queued. The copy may hold the same events, and the log
-        detects duplicates only if they have the same client id.
+        Does nothing while events are still queued. The copy may send the same events, and the log
+        detects duplicates only within one client id.
         """
         own = ClientId(uuid4())
         with self._transaction() as sql:

@@ -507,9 +507,10 @@ class _Call:
             self._connection = None
 
     def abort(self) -> bool:
-        """Abort the database call by shutting down its socket. Return True if it may have started.
+        """Abort the database call by shutting down its socket.
 
-        This unblocks the calling thread even if the server has stopped responding.
+        This unblocks the waiting thread even if the server has stopped responding. Return False if
+        the call had no connection to shut down.
         """
         with self._lock:
             self.is_aborted = True

@@ -141,7 +141,9 @@ def _options(
         name, equals, value = pair.partition("=")
         name = unquote(name)
         if not equals:
-            raise ConfigurationError("URL options must have the form name=value&name=value.")
+            raise ConfigurationError(
+                "An option in the URL has no '='. URL options must have the form name=value&name=value."
+            )
         if name in own:
             ours[name] = unquote(value)
         elif name in known:

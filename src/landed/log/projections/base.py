@@ -88,7 +88,7 @@ class View(NamedTuple, Generic[S]):
 
     @property
     def own_result(self) -> RecordedResult[S] | None:
-        """The stored result of the request being looked up, if this service wrote that request."""
+        """The stored result of the command, or None if there is none or another service wrote it."""
         recorded = self.recorded
         return None if recorded is None or recorded.other_writer is not None else recorded
 
@@ -149,8 +149,8 @@ class Projection(Protocol[S]):
         """Store the new states and command results after this service has written to the log.
 
         ``steps`` has one update per aggregate, and all are stored atomically. An aggregate's state
-        is updated only if its stored version is ``step.base`` and the new version is one higher.
-        The command results are stored even if the state is not.
+        is replaced only if the update directly follows the stored version. The command results are
+        always stored.
         """
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
@@ -177,7 +177,7 @@ class Projection(Protocol[S]):
 
 
 class ExpiringResult(NamedTuple, Generic[S]):
-    """A stored result and its expiry time on the projection's monotonic clock."""
+    """A cached command result and the time at which it expires, on a monotonic clock."""
 
     recorded: RecordedResult[S]
     expires_at_ms: float
@@ -204,9 +204,9 @@ def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[
 
 
 def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> RecordedResult[S]:
-    """Return the better of two stored results of the same request.
+    """Choose which of two stored results to return when a command is retried.
 
-    A result written by this service is preferred, and then the one with the higher version.
+    A result written by this service wins. Otherwise, the higher aggregate version wins.
     """
     is_better = (fresh.other_writer is None, fresh.version) > (
         known.other_writer is None,
@@ -219,7 +219,7 @@ def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> Recorde
 
 
 class OwnWrites(NamedTuple):
-    """The client ids that identify this service's writes in the log, and its result cache time."""
+    """Settings for recognizing this service's own writes in the log and caching their results."""
 
     client_id: ClientId
     """The current client id. Only its batches advance the client sequence."""
@@ -335,10 +335,9 @@ def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S])
 def fingerprint_in(
     events: Iterable[Event], event_id: EventId, key: AggregateKey, domain: Domain[S]
 ) -> bytes | None:
-    """Return the hash of the command that wrote the events with ``event_id``.
+    """Return the fingerprint (request hash) of the command whose events have ``event_id``.
 
-    The hash is computed from the first such event that carries enough information. Return None if
-    none does.
+    Return None if the domain cannot compute a fingerprint from any of those events.
     """
     for event in events:
         if event.event_id == event_id:

@@ -53,7 +53,7 @@ class _Aggregate(Generic[S]):
         self.sweep_at = _SWEEP_MIN
 
     def store_results(self, entries: Iterable[ResultEntry[S]], now_ms: float) -> None:
-        """Store command results, and delete the expired ones whenever the number stored has doubled."""
+        """Add command results to this aggregate's cache, occasionally deleting the expired ones."""
         for event_id, recorded, life_ms in entries:
             known = self.recorded_results.get(event_id.int)
             entry = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
@@ -112,10 +112,7 @@ class MemoryProjection(Generic[S]):
         return True
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store a committed write's new states, and its results for retries.
-
-        See ``Projection.record``.
-        """
+        """Store the new states and command results after a write. See ``Projection.record``."""
         now_ms = self._clock.monotonic_ms()
         for step in steps:
             aggregate = self._aggregates.get(step.key.packed)

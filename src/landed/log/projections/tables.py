@@ -217,9 +217,9 @@ class TableProjection:
         return int(found.position)
 
     def _apply_page(self, page: FeedPage, after: int) -> bool:
-        """Apply one page of changes to the tables in one transaction.
+        """Apply one page of log changes to the tables, and save the new position in the log.
 
-        The stored feed position is updated first, and its row lock blocks other processes.
+        Both happen in one transaction. Return False if another process already applied the page.
         """
         cursors = self._cursors
         move = (

@@ -60,7 +60,10 @@ class _Reader:
         return raw if _encode(raw) == body else self.read_fallback(body)
 
     def read_canonical(self, body: bytes) -> Any:
-        """Decode a body in the standard encoding that Landed writes. Return ``None`` otherwise."""
+        """Decode a message body with the fast decoder, or return ``None`` if that fails.
+
+        The fast decoder accepts only the MessagePack encoding that Landed itself writes.
+        """
         try:
             raw = self._fast(body)
         except msgspec.DecodeError:
@@ -68,7 +71,7 @@ class _Reader:
         return raw if _encode(raw) == body else None
 
     def read_fallback(self, body: bytes) -> Any:
-        """Decode a body with the slower decoder that accepts every valid encoding."""
+        """Decode a message body with the slow decoder, which accepts any valid MessagePack."""
         return self._read(Cursor(body))
 
 
@@ -258,10 +261,9 @@ def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
 
 
 def _twin(declared: Any) -> Any:
-    """Return a msgspec struct type with the same fields as a named tuple type, recursively.
+    """Build the msgspec struct type that has the same fields as a named tuple type.
 
-    msgspec does not validate a value that already has the target type. Converting a request to this
-    equivalent type makes it check every field.
+    Converting a named tuple to this struct type makes msgspec validate every field.
     """
     if hasattr(declared, "_fields"):
         hints = get_type_hints(declared, include_extras=True).items()

@@ -171,12 +171,12 @@ def text_of(fields: Fields, name: str) -> str | None:
 
 
 def failure_of(operation: Operation, response: WireResponse) -> Failure:
-    """Convert a rejection, such as ``VersionConflict``, to its error code and detail fields.
+    """Convert a rejection, such as ``VersionConflict``, to the generic error response ``Failure``.
 
-    Fields without a value are omitted.
+    The result has the rejection's protocol error code, and those of its fields that are set.
 
     Raises:
-        TypeError: The response is not a valid rejection of this operation.
+        TypeError: ``response`` is not a rejection that this type of request can receive.
     """
     code = _CODES[operation].get(type(response))
     if code is None:
@@ -197,7 +197,10 @@ def failure_of(operation: Operation, response: WireResponse) -> Failure:
 
 
 def rejection_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
-    """Convert a generic error response to the specific class for its code, if there is one."""
+    """Convert a generic error response to a specific one, such as ``VersionConflict``.
+
+    Return ``failure`` unchanged if no class exists for its error code.
+    """
     kind = VALUES[operation].get(failure.code)
     if kind is None:
         return failure
@@ -253,7 +256,10 @@ def _printable(value: object) -> object:
 
 
 def _shorten(fields: dict[str, object], excess: int) -> None:
-    """Truncate the longest free-text field, or drop the longest field if there is none."""
+    """Make an error response's fields smaller, so that they fit in the message.
+
+    The longest free-text field is truncated. If there is none, the longest field is removed.
+    """
     texts = {
         name: value
         for name, value in fields.items()
@@ -366,7 +372,7 @@ def _described(row: Code, failure: Failure) -> str:
 
 
 def _plain(kind: type[LogRejectedError]) -> _MakeError:
-    """Return a factory for an error that has only a message and a code."""
+    """Return a function that builds an exception from just a message and a protocol error code."""
     return lambda row, failure, _key: kind(_described(row, failure), code=row.code)
 
 

@@ -111,9 +111,9 @@ class ProtocolVersion(NamedTuple):
 
     @property
     def begins_with_identify(self) -> bool:
-        """Whether this protocol version requires ``Identify`` as a connection's first request.
+        """Whether a client must send the ``Identify`` handshake first in this protocol version.
 
-        Such a connection cannot switch to another protocol version later.
+        If so, the connection cannot switch to another protocol version later.
         """
         return self.encode_conflict is not None
 
@@ -226,10 +226,10 @@ class ReceivedPlain(Struct, frozen=True, gc=False):
 
 
 class ProtocolViolation(NamedTuple):
-    """The result of receiving invalid data from a client, which ends the connection.
+    """A report that a client sent invalid data, so the server must close the connection.
 
-    The server responds to earlier requests and sends the error frame in ``farewell``, if any. It
-    then discards the remaining input and closes.
+    Before closing, the server responds to the earlier requests. If ``farewell`` is set, it then
+    sends those bytes as a final error message.
     """
 
     reason: str
@@ -278,9 +278,10 @@ class ServerConnection:
         self._buffer.clear()
 
     def plain_writes(self, count_max: int, size_max: int) -> list[ReceivedPlain]:
-        """Decode consecutive single-event writes of up to ``size_max`` bytes each.
+        """Decode the requests at the start of the buffer that each append a single event.
 
-        Stops at any other frame, valid or not, and leaves it for ``next_request``.
+        Stops after ``count_max`` requests, or at a request that is larger than ``size_max`` bytes
+        or of any other kind. Use ``next_request`` to decode that one.
         """
         found: list[ReceivedPlain] = []
         version = self._version
@@ -397,7 +398,7 @@ class ServerConnection:
         return FIXED_BODY_MAX if type in REQUESTS_FIXED else self.request_max
 
     def _reject(self, header: Header) -> ProtocolViolation:
-        """Build the error that closes a connection after an invalid header or request type."""
+        """Return the ``ProtocolViolation`` for a request with an invalid header or unknown type."""
         flaw = header.flaw(body_max=self._body_max(header.type))
         arrived = len(self._buffer) - HEADER_SIZE
         still_to_come = max(0, header.length - arrived)

@@ -155,13 +155,15 @@ class Cursor:
         """
         if count * bytes_each > len(self._data) - self._pos:
             raise MalformedBodyError(
-                f"The message declares {count} elements, more than the body holds."
+                f"The message declares {count} elements, more than the body holds. "
+                "It is truncated or corrupt."
             )
         self._values += count
         if self._values > VALUES_MAX:
             raise MalformedBodyError(
                 f"The message has more than {VALUES_MAX} values, which is the limit for a "
-                "non-canonical encoding."
+                "non-canonical encoding (valid MessagePack in a form that Landed does not write). "
+                "Send less data per message."
             )
         return count
 
@@ -192,7 +194,8 @@ class Cursor:
         end = self._pos + length
         if end > len(self._data):
             raise MalformedBodyError(
-                f"The message declares {length} bytes, more than the body holds."
+                f"The message declares {length} bytes, more than the body holds. "
+                "It is truncated or corrupt."
             )
         data = self._data[self._pos : end]
         self._pos = end
@@ -227,7 +230,9 @@ def _number(name: str, fast: Any, bits: int) -> FieldType:
     def read(cursor: Cursor) -> int:
         value = cursor.integer()
         if value >> bits:
-            raise MalformedBodyError(f"The integer {value} does not fit {bits} bits.")
+            raise MalformedBodyError(
+                f"The integer {value} does not fit {bits} bits, the size of its message field."
+            )
         return value
 
     return FieldType(name, fast, read)
@@ -236,7 +241,9 @@ def _number(name: str, fast: Any, bits: int) -> FieldType:
 def _iv(cursor: Cursor) -> bytes:
     data = cursor.payload()
     if len(data) != 12:
-        raise MalformedBodyError("An event's iv (initialization vector) must have 12 bytes.")
+        raise MalformedBodyError(
+            f"An event's iv (initialization vector) must have 12 bytes, not {len(data)}."
+        )
     return data
 
 

@@ -45,7 +45,8 @@ class Body:
         count = int.from_bytes(self.take(8), "little")
         if count > len(self._data) - self._at:
             raise MalformedBodyError(
-                f"The message declares {count} elements, more than the body holds."
+                f"The message declares {count} elements, more than the body holds. "
+                "It is truncated or corrupt."
             )
         return count
 
@@ -83,7 +84,7 @@ def _number(layout: str) -> Form:
 def _read_flag(body: Body) -> bool:
     byte = body.take(1)[0]
     if byte > 1:
-        raise MalformedBodyError("A boolean field in the message is neither 0 nor 1.")
+        raise MalformedBodyError(f"A boolean field in the message is neither 0 nor 1, but {byte}.")
     return byte == 1
 
 
@@ -112,7 +113,7 @@ ACCESS_LEVEL = Form(lambda body: U32.read(body) + 1, lambda out, value: U32.writ
 
 
 def maybe(form: Form) -> Form:
-    """Return the codec of a nullable value."""
+    """Return the decoder and encoder for a field that may be ``None``."""
 
     def write(out: bytearray, value: Any) -> None:
         out.append(value is not None)
@@ -134,7 +135,7 @@ def list_of(form: Form) -> Form:
 
 
 def struct(*forms: Form, make: Callable[[Any], Any] = tuple) -> Form:
-    """Return the codec of a fixed sequence of fields."""
+    """Return the decoder and encoder for a record whose fields are stored one after another."""
 
     def write(out: bytearray, values: Any) -> None:
         for form, value in zip(forms, values, strict=True):

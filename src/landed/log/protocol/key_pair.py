@@ -53,7 +53,10 @@ class KeyPair:
             else:
                 public = serialization.load_pem_public_key(pem)
         except (ValueError, TypeError) as error:
-            raise ConfigurationError(f"The key is not an unencrypted PEM key: {error}") from None
+            raise ConfigurationError(
+                "The key is not an unencrypted PEM key. Use an RSA key in PEM format without a "
+                f"passphrase. ({error})"
+            ) from None
         if not isinstance(public, rsa.RSAPublicKey) or public.key_size > BITS_MAX:
             raise ConfigurationError(f"The key must be an RSA key of at most {BITS_MAX} bits.")
         self.public = public.public_bytes(
@@ -66,7 +69,7 @@ class KeyPair:
         return client_id_of(self.public)
 
     def proof(self, now_ms: int) -> Identify:
-        """Return a handshake request that proves ownership of the key by signing the time."""
+        """Return an authentication request with the timestamp ``now_ms`` signed by the private key."""
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
         from cryptography.hazmat.primitives.asymmetric import padding  # noqa: PLC0415
 

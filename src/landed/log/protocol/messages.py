@@ -89,11 +89,17 @@ class Identified(NamedTuple):
 
 
 class Probe(NamedTuple):
-    """Request for the log's ID, restore counter and position. Only Landed servers support it."""
+    """A request for the log's ID, how often it was restored from a backup, and its last position.
+
+    This request is a Landed extension of the protocol, so other servers do not support it.
+    """
 
 
 class ProbedLog(NamedTuple):
-    """Response to ``Probe``: the log's ID, restore counter and the position of its newest change."""
+    """The response to a ``Probe`` request.
+
+    It has the log's ID, a count of restores from a backup, and the position of the newest change.
+    """
 
     log_id: UUID
     restore_epoch: int
@@ -169,9 +175,9 @@ class ChangeKind(IntEnum):
 
 
 class WatchChanges(NamedTuple):
-    """Request to stream changes until the connection closes.
+    """A request to be notified of changes to aggregates until the connection closes.
 
-    All filters must match. ``None`` matches everything.
+    A change is reported only if it matches every filter field that is not ``None``.
     """
 
     latency_ms: U64 | None = None
@@ -311,9 +317,10 @@ class Header(NamedTuple):
     compression: int
 
     def flaw(self, *, body_max: int, may_compress: bool = False) -> str | None:
-        """Return what is wrong with the header's lengths or compression, or ``None`` if valid.
+        """Validate the header, and return a description of the problem, or ``None`` if it is valid.
 
-        Pass ``may_compress`` only after the server has sent its compression dictionary.
+        ``body_max`` is the maximum body size in bytes. A compressed body is invalid unless
+        ``may_compress`` is true.
         """
         if self.compression not in {_PLAIN, _COMPRESSED}:
             return f"unknown compression {self.compression}"

@@ -193,7 +193,10 @@ def identified(_correlation: Correlation, *fields: Any) -> Identified:
     """
     client_id, level, sha256, dictionary = fields
     if level is not None and level not in _LEVELS:
-        raise MalformedBodyError(f"The server reported an unknown access level {level}.")
+        raise MalformedBodyError(
+            f"The server reported an unknown access level {level} for this client. "
+            "Check that the client and server versions are compatible."
+        )
     return Identified(
         client_id,
         None if level is None else _LEVELS[level],
@@ -216,7 +219,10 @@ def feed_page(
 def _feed_entry(raw: Any) -> FeedEntry:
     position, key, kind, version, batch = raw
     if kind not in _KINDS:
-        raise MalformedBodyError(f"The response has an unknown feed entry kind {kind}.")
+        raise MalformedBodyError(
+            f"The response has an unknown feed entry kind {kind}. "
+            "Check that the client and server versions are compatible."
+        )
     if (kind == FeedKind.WRITTEN) != (batch is not None):
         raise MalformedBodyError(
             "The response is invalid: a feed entry must have a batch of events if it is a "

@@ -112,16 +112,16 @@ class Caller(NamedTuple):
 
     @property
     def identified(self) -> Identified:
-        """The successful handshake response for this caller, with its client ID and access level."""
+        """The response to this caller's successful authentication, with its ID and access level."""
         level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
         return Identified(self.client_id, level)
 
 
 class Access:
-    """The clients that may use a log server, loaded from its callers file and indexed by credential.
+    """The clients that are allowed to use a log server, and their permissions.
 
     Args:
-        path: The callers file.
+        path: The configuration file that lists each client's credential and permissions.
 
     Raises:
         ConfigurationError: The file is unreadable, writable by other users or invalid.
@@ -132,10 +132,10 @@ class Access:
         self._callers = _read(path)
 
     def reload(self) -> None:
-        """Read the file again.
+        """Reload the clients' credentials and permissions from the configuration file.
 
         Raises:
-            ConfigurationError: The file is invalid. The previous callers stay in effect.
+            ConfigurationError: The file is invalid. The previous permissions stay in effect.
         """
         self._callers = _read(self._path)
 
@@ -145,7 +145,7 @@ class Access:
         return not all(proof.startswith(_HASHED) for proof in self._callers)
 
     def is_current(self, caller: Caller) -> bool:
-        """Return whether an authenticated caller's permissions are unchanged after a reload."""
+        """Return whether a caller that authenticated earlier still has the same permissions."""
         known = self._callers.get(caller.proof)
         if known is not None and caller.has_proven_id:
             known = known._replace(client_id=caller.client_id, has_proven_id=True)
@@ -223,7 +223,8 @@ def _read(path: Path) -> dict[str, Caller]:
         (proof,) = proofs
         if proof in callers:
             raise ConfigurationError(
-                f"{path}: [{name}] and [{callers[proof].name}] have the same credential."
+                f"{path}: [{name}] and [{callers[proof].name}] have the same credential. "
+                "Give each caller its own key or certificate."
             )
         try:
             client_id = None if entry.client_id == ANYBODY else ClientId(UUID(entry.client_id))

@@ -68,7 +68,7 @@ class Server:
 
     @property
     def admission(self) -> Admission:
-        """The object that limits how much memory all requests may use."""
+        """The limiter that caps the total memory used by requests across all connections."""
         return self._shared.admission
 
     @property

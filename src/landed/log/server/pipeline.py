@@ -213,7 +213,7 @@ class RequestPipeline:
 
     @property
     def may_advance(self) -> bool:
-        """Whether there are received bytes that have not been processed as requests yet."""
+        """Whether the client has sent data that has not been processed as requests yet."""
         return self.undecoded > 0 or self._held is not None
 
     def know(self, caller: Caller) -> None:
@@ -318,9 +318,9 @@ class RequestPipeline:
         return exchange
 
     def on_unknown_outcome(self) -> None:
-        """Notify the server if the storage engine has stopped.
+        """Handle a request that may or may not have been committed.
 
-        This is called when a request ends with an unknown outcome, such as after a failed commit.
+        If the failure also stopped the storage engine, notify the server.
         """
         if self._shared.engine.is_stopped:
             self._shared.on_engine_stopped()
@@ -342,7 +342,7 @@ class RequestPipeline:
         return frames
 
     def end(self) -> None:
-        """Stop long-polling, so that pending requests complete as soon as possible."""
+        """Prepare to close the connection: respond now to requests that wait for new log entries."""
         self._is_ending = True
         self._cut_feed()
 
@@ -434,10 +434,10 @@ class RequestPipeline:
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
     ) -> Callable[[WireResponse | Failure], None]:
-        """Return a callback that sets a request's response and measures how long the request took.
+        """Return a callback that sets a request's response and records the time that it took.
 
-        The time counts toward throttling the caller. ``owed_s`` seconds were counted in advance, so
-        only the time beyond that is added.
+        The server uses these times to throttle busy callers. ``owed_s`` is the number of seconds
+        already recorded as an estimate, and is not counted again.
         """
         if self.caller is None:
             return exchange.done

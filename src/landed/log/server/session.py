@@ -36,10 +36,10 @@ _HANDSHAKE_S: Final = 0.001
 
 
 class Handshakes:
-    """A TLS listener that limits how many handshakes can be in progress at once.
+    """A listener that accepts TLS connections and limits the number of concurrent handshakes.
 
-    When the per-address or total limit is reached, the oldest pending handshake is cancelled. Each
-    completed handshake gets a ``Session``.
+    There is a limit per client address and a total limit. When either is reached, the oldest
+    unfinished handshake is cancelled.
     """
 
     def __init__(
@@ -146,9 +146,9 @@ async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket
 
 
 def network_of(address: Any) -> str:
-    """Return the name under which a client counts toward per-address limits.
+    """Return the key that groups a client's connections for the limits per IP address.
 
-    This is its IPv4 address, its IPv6 /64 network, or ``"unix"`` if it has no IP address.
+    The key is the IPv4 address, the IPv6 /64 network, or ``"unix"`` for a Unix socket.
     """
     try:
         host = ipaddress.ip_address(address[0])
@@ -431,10 +431,9 @@ class Session(asyncio.BufferedProtocol):
             self._transport.pause_reading()
 
     def _charge(self) -> None:
-        """Deduct the estimated processing time of the started requests from the caller's budget.
+        """Add the estimated processing time of new requests to the caller's usage of server time.
 
-        The budget keeps one caller from monopolizing the server. If the requests were expensive,
-        other connections run first.
+        If the requests were expensive, pause this connection so that others are served first.
         """
         line = self._pipeline
         cost_s, line.owed_s = line.owed_s, 0.0
@@ -487,7 +486,10 @@ class Session(asyncio.BufferedProtocol):
         self._transport.resume_reading()
 
     def _settle(self) -> None:
-        """Resume reading from the socket, or continue closing it once all requests are complete."""
+        """Resume reading if the connection is open, or take the next step in closing it.
+
+        A closing connection first waits for its requests to complete.
+        """
         if self._phase is SessionPhase.OPEN:
             self._resume_if_possible()
         elif not self._pipeline.is_settled or self._is_choked:

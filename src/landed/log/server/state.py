@@ -92,7 +92,7 @@ class Admission:
         self.held += size
 
     def started(self, size: int) -> None:
-        """Record that ``size`` buffered bytes were decoded into a request that is now running."""
+        """Record that a request of ``size`` bytes has been fully received and is now running."""
         self._running += size
 
     def finished(self, size: int) -> None:
@@ -120,10 +120,10 @@ class Admission:
         return True
 
     def leave(self, reader: PausedReader) -> None:
-        """Stop tracking a connection that has read its whole request or has closed.
+        """Stop tracking a connection that has closed or has read its whole request.
 
-        If it was the one allowed to read above the memory limit, another connection takes its
-        place.
+        Only one connection at a time may exceed the memory limit. If this was that connection, a
+        paused one may now do so.
         """
         self._waiting.pop(reader, None)
         if reader is self._favoured:
@@ -174,9 +174,9 @@ class _Contention:
         self._changed_at = _NEVER
 
     def has_others(self, share: Share, now: float) -> bool:
-        """Record activity for a caller or organization, and return whether others are active too.
+        """Record that a caller or organization is being served, and return whether others are too.
 
-        Others count as active if two different ones were served within the last second.
+        The result is True if the server switched between two of them within the last second.
         """
         if share is not self._last:
             self._changed_at = _NEVER if self._last is None else now
@@ -185,7 +185,10 @@ class _Contention:
 
 
 class Shares:
-    """The budgets of processing time that keep any caller or organization from starving others."""
+    """The registry of each caller's and organization's budget of server processing time.
+
+    The budgets keep a busy caller from slowing down the others.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -240,13 +243,13 @@ class Share:
         self.connections: dict[Throttled, None] = {}
 
     def join(self, connection: Throttled) -> None:
-        """Count a connection as belonging to this caller and to its organization."""
+        """Add a connection to those that use this time budget and the organization's budget."""
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
     def leave(self, connection: Throttled) -> None:
-        """Stop counting a connection as belonging to this caller and to its organization."""
+        """Remove a connection from those that use this time budget and the organization's budget."""
         self.connections.pop(connection, None)
         if self._above is not None:
             self._above.leave(connection)
@@ -453,7 +456,7 @@ class _Owner:
             self._share.wait(self)
 
     def finish(self) -> None:
-        """Discard the queued changes, and mark all subscriptions for disconnection."""
+        """Discard this caller's undelivered changes, and mark its subscriptions to be disconnected."""
         self._backlog.clear()
         for watcher in self.watchers:
             watcher.is_overrun = True
@@ -478,7 +481,10 @@ class Watches:
         self._names = 0
 
     def has_room(self, wanted: WatchChanges, owner_name: str) -> bool:
-        """Return whether the subscription limits allow the caller or IP address to add this subscription."""
+        """Return whether a new subscription to changes would stay within the server's limits.
+
+        ``owner_name`` is the subscriber's caller name, or its IP address if it is unauthenticated.
+        """
         if wanted.ids is None and (owner := self._owners.get(owner_name)) is not None:
             unfiltered = self._by_id.get(None, {}).get(owner, ())
             if len(unfiltered) >= self._unfiltered_max:
@@ -692,9 +698,10 @@ class Shared:
         self._scheduled.append(session)
 
     def relieve(self) -> None:
-        """Disconnect clients that are not reading while unsent responses exceed the memory limit.
+        """Free memory by disconnecting clients that are not reading their responses.
 
-        The clients that have been blocked the longest are disconnected first.
+        This continues while unsent responses exceed the memory limit, starting with the client that
+        has been blocked the longest.
         """
         while sum(session.unsent_bytes for session in self.choked) > self.limits.admitted_bytes_max:
             next(iter(self.choked)).drop_slow(

@@ -124,7 +124,10 @@ class CopySource(ReadableLog, Protocol):
 
     @property
     def frozen(self) -> ShardingSettings:
-        """The number of shards and the routing rule, both fixed when the log was created."""
+        """The log's shard count and its rule for assigning aggregates to shards.
+
+        Neither can change.
+        """
 
     def count(self) -> int:
         """Return the approximate number of records, for progress reporting."""
@@ -149,9 +152,9 @@ class CopyTarget(ReadableLog, Protocol):
         """Store the copied log records in one transaction."""
 
     def clear_heads(self) -> None:
-        """Delete the aggregate versions and client sequence numbers copied by an earlier run.
+        """Delete the aggregate versions and client sequence numbers stored by an interrupted copy.
 
-        The source may have changed since that run was interrupted, so they are copied again.
+        They must be copied again, because the source log may have changed since then.
         """
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
@@ -164,7 +167,7 @@ class CopyTarget(ReadableLog, Protocol):
         """
 
     def remove_unreadable(self) -> None:
-        """Delete events that an interrupted run copied and the source has since removed."""
+        """Delete events that an interrupted copy stored and the source log has since removed."""
 
     def publish(self) -> LogIdentity:
         """Mark the copy as complete, so that it can be opened as a log. This is atomic.
@@ -295,10 +298,14 @@ class _Comparison:
     def compare(
         self, what: str, ours: Iterator[_Record], theirs: Iterator[_Record], key: int, compared: int
     ) -> None:
-        """Compare the source's records with the copy's, and add mismatches to ``differences``.
+        """Compare two sorted streams of record tuples, and add mismatches to ``differences``.
 
-        Both iterators must be sorted. The first ``key`` fields of a record identify it, and its
-        first ``compared`` fields must be equal on both sides.
+        Args:
+            what: The kind of record, for messages.
+            ours: The records of the source log.
+            theirs: The records of the copy.
+            key: The number of leading fields that identify a record.
+            compared: The number of leading fields that must be equal.
         """
         count = self.last_position = 0
         for one, other in _side_by_side(ours, theirs, key):

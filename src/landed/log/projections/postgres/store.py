@@ -402,10 +402,7 @@ class PostgresProjection(Generic[S]):
         return bool(is_taken)
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store a committed write's new states, and its results for retries.
-
-        See ``Projection.record``.
-        """
+        """Store the new states and command results after a write. See ``Projection.record``."""
         await self._execute(RECORD, self._steps(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
@@ -426,9 +423,10 @@ class PostgresProjection(Generic[S]):
         )
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """Use only the cached states that come from the given log. Other rows are deleted later.
+        """Select the log whose cached states this projection uses.
 
-        A log that was restored from a backup has a new ``restore_epoch`` and counts as another log.
+        States that were cached from any other log are ignored, and deleted later. A log that was
+        restored from a backup has a new ``restore_epoch`` and counts as another log.
         """
         if self._log != (log_id, restore_epoch):
             self._log, self._fold = (log_id, restore_epoch), None
@@ -443,9 +441,9 @@ class PostgresProjection(Generic[S]):
         await self._execute("SELECT 1", {}, phase=TransactionPhase.WORKING)
 
     async def sweep(self) -> int:
-        """Delete expired results in bounded batches and return their number.
+        """Delete expired command results from the database, and return how many were deleted.
 
-        This only reclaims space. Requests never call it or depend on it.
+        This only frees space. Request handling does not depend on it.
 
         Raises:
             StorageError: The database failed. The next call continues the work.
@@ -479,10 +477,7 @@ class PostgresProjection(Generic[S]):
                 self._on_event("projection.not_swept", {"error": str(e)})
 
     async def _find_fold(self) -> None:
-        """Look up the database id of this projection's cache for the current log.
-
-        The result is ignored if ``bind_log`` selected another log during the query.
-        """
+        """Look up and remember the database id under which the current log's states are cached."""
         log = self._log
         if log is None:
             return
@@ -600,8 +595,9 @@ class PostgresProjection(Generic[S]):
         if row is not None and row[0] != self._config:
             raise ConfigurationError(
                 f"The replicas of {self._name!r} have different settings: "
-                f"{_differences(row[0], self._config)}. Use the same settings everywhere, or "
-                "stop all replicas and start with --accept-config."
+                f"{_differences(row[0], self._config)}. Use the same settings in every replica "
+                "of the service. To change them, stop all replicas and restart the service with "
+                "--accept-config."
             )
 
 
@@ -677,10 +673,10 @@ def _differences(found: Mapping[str, object], wanted: Mapping[str, object]) -> s
 
 
 def _digest_type(state_type: type[Any]) -> str:
-    """Return a digest of a state type's fields that is the same in every process.
+    """Return a hash of a state type's fields that is the same in every process.
 
-    States are stored separately for each digest. A release that changes the type therefore rebuilds
-    its states from the log, while replicas of the previous release keep using theirs.
+    Cached states are stored under this hash. Two releases of a service with different state types
+    therefore never read each other's states.
     """
     seen: list[object] = []
 

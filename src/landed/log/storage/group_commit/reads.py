@@ -63,11 +63,15 @@ class CacheLoader:
         clock: Clock,
         inline_ms: float,
     ) -> None:
-        """Create a loader that fills the cache ``uncommitted`` from ``store``.
+        """Create a loader.
 
-        ``loaded`` is called after each lookup with the error, if any, and the corrupt aggregates.
-        Lookups run on the event loop while they take less than ``inline_ms``, because a thread
-        switch would cost more.
+        Args:
+            store: The database to read from.
+            uncommitted: The cache to fill.
+            executor: Runs slow lookups on a thread.
+            loaded: Called after each lookup with its error, if any, and the corrupt aggregates.
+            clock: Measures the duration of lookups.
+            inline_ms: Lookups run on the event loop while they take less than this.
         """
         self._store = store
         self._uncommitted = uncommitted
@@ -84,9 +88,9 @@ class CacheLoader:
         self._pace = CommitTiming(inline_ms)
 
     def request_for(self, change: Mutation | PlainWrite) -> bool:
-        """Schedule a database lookup if a request needs state that is not cached.
+        """Schedule loading of the uncached state needed to validate a write, trim or delete.
 
-        Return True if a lookup is needed.
+        Return False if everything is already cached.
         """
         keys, pairs = self._uncommitted.uncached_parts(change)
         if is_cold := bool(keys or pairs):
@@ -308,9 +312,10 @@ class LogReader:
             done(response)
 
     def _decide(self, request: Read | GetDetails, done: ResponseCallback) -> LogResponse | None:
-        """Respond to a read from cached metadata, or queue a query for its events and return None.
+        """Return the response to a read request if the cached aggregate metadata is enough.
 
-        Raises ``CacheMiss`` if the aggregate is not cached.
+        Otherwise, queue a database query for the events and return None. Raises ``CacheMiss`` if
+        the aggregate is not cached.
         """
         head = self._uncommitted.visible(request.key)
         if isinstance(request, GetDetails):

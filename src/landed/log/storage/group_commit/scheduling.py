@@ -127,9 +127,10 @@ class CommitTiming:
         return self.recent_ms < self._limit_ms
 
     def is_fast_for(self, changes: int) -> bool:
-        """Return whether recent commits were fast, using a time limit that grows with ``changes``.
+        """Return whether recent commits were fast enough to run the next one on the event loop.
 
-        The limit is ``limit_ms * changes / 64``, up to ``16 * limit_ms``.
+        ``changes`` is the number of changes in the next commit. Larger commits are allowed more
+        time, up to 16 times the normal limit.
         """
         return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
 
@@ -141,8 +142,8 @@ class CommitTiming:
 class CommitDelay:
     """A heuristic that briefly delays a commit so that it can include more writes.
 
-    The commit waits as long as each event loop iteration brings a new write, until it has as many
-    writes as the previous commit. If the previous commit had only one write, there is no delay.
+    The delay ends when an event loop iteration brings no new write, or when the commit is as large
+    as the previous one.
     """
 
     def __init__(self) -> None:
@@ -155,7 +156,11 @@ class CommitDelay:
         self._seen = 0
 
     def is_arriving(self, count: int) -> bool:
-        """Return whether to wait one more loop iteration before committing ``count`` changes."""
+        """Return whether more writes are likely to arrive, so that the commit should wait for them.
+
+        ``count`` is the number of changes collected so far. Call this once per event loop
+        iteration.
+        """
         brings_more = count > self._seen
         self._seen = count
         return brings_more and count < self.last_count
@@ -179,7 +184,11 @@ class Committer:
     def __init__(
         self, store: LogStore, thread: Executor, gate: FlushGate, *, clock: Clock, inline_ms: float
     ) -> None:
-        """Create a committer. For ``inline_ms``, see ``Limits.inline_commit_ms``."""
+        """Create a committer.
+
+        Commits run on the event loop while they take less than ``inline_ms`` milliseconds, and on
+        ``thread`` otherwise.
+        """
         self._store = store
         self._thread = thread
         self._gate = gate
@@ -358,8 +367,8 @@ _W = TypeVar("_W", bound=Waiting)
 class WaitingChanges(Generic[_W]):
     """A FIFO queue of the write, trim and delete requests that are waiting to be validated.
 
-    It counts requests and bytes for backpressure. The counts also include requests that are held
-    back for a second validation, and accepted requests that are not yet committed.
+    It also tracks the number and size of all requests that are not committed yet, so that the
+    writer can reject new ones when overloaded.
     """
 
     def __init__(self, limits: Limits) -> None:
@@ -371,7 +380,7 @@ class WaitingChanges(Generic[_W]):
         """Changes that wait for a lookup, in order of arrival."""
 
     def is_full(self) -> bool:
-        """Return whether new changes must be rejected with ``Busy``."""
+        """Return whether the queue has reached its limit on the number or total size of requests."""
         return self.count >= self._count_max or self.bytes >= self._bytes_max
 
     def wait(self, arrival: _W) -> None:
@@ -414,9 +423,9 @@ class WaitingChanges(Generic[_W]):
                 yield key.packed, arrival.change.client_id.int
 
     def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
-        """Hold back a request whose result depends on the uncommitted changes in ``group``.
+        """Postpone a request until the commit of the changes in ``group`` has succeeded or failed.
 
-        It is validated again once that commit has succeeded or failed.
+        Use this when the request's result depends on those changes. It is then validated again.
         """
         group.deferred.append((change, done))
         self._count(change)

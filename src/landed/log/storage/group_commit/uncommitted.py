@@ -77,7 +77,7 @@ class ClientIdCache:
         self._known: dict[int, ClientId] = {}
 
     def shared(self, write: Write) -> Write:
-        """Return the write with its client id replaced by a cached equal, to save memory."""
+        """Return an equal write that reuses the cached client id object, to save memory."""
         client_id = write.client_id
         known = self._known.setdefault(client_id.int, client_id)
         if known is client_id:
@@ -211,9 +211,9 @@ def size_of(events: Sequence[Event]) -> int:
 
 
 def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
-    """Return copies of the events, numbered consecutively from ``event_seq + 1``.
+    """Return copies of the events with consecutive sequence numbers, from ``event_seq + 1``.
 
-    Any ``event_seq`` that the client sent is overwritten. See rule W11 in docs/rules.
+    The server assigns these numbers, so any ``event_seq`` that the client sent is overwritten.
     """
     numbered = []
     for client_seq, _, event_id, event_ms, type_major, type_minor, value, iv in events:
@@ -453,7 +453,7 @@ class UncommittedState:
     def publish(self, group: Group) -> None:
         """Make all changes of the oldest pending commit visible to readers at once.
 
-        See rules C2 and M7 in docs/rules.
+        Call this only after the commit is durable (rules C2 and M7 in docs/rules).
         """
         self._pending.popleft()
         if self._published is not None:
@@ -471,10 +471,10 @@ class UncommittedState:
     def _update_other_client(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, seq: int
     ) -> None:
-        """Cache the sequence number of a committed write by a client that ``state`` does not track.
+        """Update a client's cached highest sequence number after its write has been committed.
 
-        Does nothing if the aggregate already existed and the client's previous highest number is
-        not cached, because that number could be higher than ``seq``.
+        This is for a client other than the one in the aggregate's cache entry, ``state``. If the
+        client's previous number is unknown, nothing is cached, because it could exceed ``seq``.
         """
         highest_seq = self._sequences.pop((key.packed, client_id.int), None)
         if highest_seq is None:
@@ -533,10 +533,7 @@ class UncommittedState:
         return keys, pairs
 
     def _use(self, state: AggregateState) -> None:
-        """Mark an aggregate as recently used, so that it is evicted from the cache last.
-
-        This is done at most once between database lookups, because only lookups add entries.
-        """
+        """Mark an aggregate as recently used, so that it is evicted from the cache last."""
         if state.used_in != self._lookups:
             state.used_in = self._lookups
             self._states[state.key.packed] = self._states.pop(state.key.packed)
@@ -587,8 +584,8 @@ class UncommittedState:
     def evict(self, needed: Iterable[WriterOfAggregate] = ()) -> None:
         """Evict the least recently used entries that exceed the cache limits.
 
-        Aggregates with uncommitted changes are retained, as are the ``needed`` entries of waiting
-        changes.
+        Aggregates with uncommitted changes are kept. So are the (aggregate key, client id) pairs in
+        ``needed``, which queued requests will use.
         """
         states = evict_oldest(self._states, self._heads_max)
         sequences = evict_oldest(self._sequences, self._sequences_max)

@@ -69,7 +69,7 @@ from landed.log.storage.interface import LogIdentity, LogStore, ResponseCallback
 
 
 class GroupCommitWriter:
-    """An ``Engine`` that caches a ``LogStore`` and commits concurrent writes in one transaction.
+    """A storage engine that commits concurrent writes to a ``LogStore`` in shared transactions.
 
     Its memory use depends on the cache and queue limits, not on the size of the log.
     """
@@ -420,7 +420,7 @@ class GroupCommitWriter:
             self._begin_flushing()
 
     def _open_group(self) -> Group:
-        """Return the ``Group`` that collects changes for a commit, creating one if needed."""
+        """Return the group of changes that will be committed next, creating it if needed."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
             group = self._forming = Group()
@@ -489,10 +489,10 @@ class GroupCommitWriter:
                 self._begin_flushing()
 
     def _roll_back(self, error: StorageError) -> None:
-        """Fail the changes of a failed commit, and all changes accepted after them.
+        """Send an error response for every change in a failed commit, and for all later changes.
 
-        Their versions and client sequence numbers can then be used again. See rule C6 in
-        docs/rules.
+        The aggregate versions and client sequence numbers that those changes reserved become
+        available again (rule C6 in docs/rules).
         """
         groups = self._take_groups()
         self._uncommitted.roll_back()

@@ -128,7 +128,11 @@ def _with_port(host: str, port: int) -> str:
 
 
 def _monitors(hosts: tuple[str, ...], values: str) -> tuple[str, ...]:
-    """Parse the ``monitor`` option: one port for all servers, or ``host:port`` for each."""
+    """Return the ``host:port`` of each NATS server's HTTP monitoring endpoint.
+
+    ``values`` is the URL's ``monitor`` option. It is either a port that all servers use, or a
+    comma-separated list with one address per server.
+    """
     if values.isdigit():
         return tuple(f"{host.rpartition(':')[0]}:{values}" for host in hosts)
     monitors = tuple(_with_port(each, MONITOR_PORT) for each in values.split(","))

@@ -39,7 +39,8 @@ def stream_source(address: StreamAddress) -> Iterator[FileSource]:
         found = Stream(servers, address.name, []).state()
         if found is None:
             raise ConfigurationError(
-                f"Stream {address.name} does not exist or currently has no leader."
+                f"Stream {address.name} does not exist or currently has no leader. "
+                "Check the stream name in the URL, and that the NATS servers are running."
             )
         frozen = Limits(
             num_shards=int(found.metadata["num_shards"]),

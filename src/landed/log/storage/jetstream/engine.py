@@ -135,7 +135,10 @@ class SnapshotProcess:
         self._thread: threading.Thread | None = None
 
     def start_if_due(self) -> None:
-        """Start a snapshot if none is running and enough data has changed."""
+        """Start uploading a snapshot of the SQLite file if enough data has changed.
+
+        Does nothing while an upload is running.
+        """
         changed = self._store.changed_bytes
         if changed and not self._is_running():
             size = self._address.file.stat().st_size
@@ -341,17 +344,18 @@ class JetStreamEngine:
         store = self._store
         if store.is_new and (ahead := self._nodes_ahead()):
             raise StorageError(
-                f"{ahead} has changes that the stream lacks. Stop every node and recreate "
-                "the stream from that file with `landed log copy`."
+                f"The file {ahead} has changes that the stream lacks, so JetStream has lost "
+                "data. Stop every node and recreate the stream from that file with "
+                "`landed log copy`."
             )
         store.is_new = False
         return store.claim()
 
     def _nodes_ahead(self) -> str:
-        """Return the SQLite file path of a node that has more log entries than this one, or "".
+        """Return the SQLite file path of a node that has more log entries than this node, or "".
 
-        Call this after catching up with the stream. A node that is still ahead then has entries
-        that the stream has lost.
+        Call this once the local file has all entries of the JetStream stream. A node with more
+        entries then shows that the stream has lost data.
         """
         nodes = query_nodes(self._servers, self._address)
         return next((n["file"] for n in nodes if n["position"] > self._store.position), "")

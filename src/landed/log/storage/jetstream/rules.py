@@ -104,11 +104,16 @@ def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
 
 
 def may_respond(response: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether this node may still send a response as the leader.
+    """Return whether this node, which was last known to be the leader, may send ``response``.
 
-    The result of a commit can always be sent. Other responses could be stale if another node has
-    taken over, which is possible ``lease_s`` seconds after this node's last commit began
-    (``committed_s``). They are allowed only during the first 90% of that time.
+    The result of a commit is always safe to send. Any other response could be stale if another node
+    has become the leader, so it is allowed only during the first 90% of the lease.
+
+    Args:
+        response: The response to send.
+        committed_s: When this node's last commit began, which starts the lease.
+        now_s: The current time on the same clock.
+        lease_s: The length of the lease, during which no other node can take over.
     """
     return isinstance(response, _COMMITS) or now_s - committed_s < RESPONSE_SHARE * lease_s
 
@@ -150,9 +155,9 @@ A snapshot copies the whole file, so larger logs take them less often.
 
 
 def is_snapshot_due(changed_bytes: int, file_bytes: int, since_s: float) -> bool:
-    """Return whether enough data has changed for a new snapshot.
+    """Return whether enough data has changed to upload a new snapshot of the log's SQLite file.
 
-    See rule J10 in docs/rules.
+    ``since_s`` is the number of seconds since the previous snapshot (rule J10 in docs/rules).
     """
     return any(
         since_s >= after_s and changed_bytes >= max(file_bytes // share, least)
