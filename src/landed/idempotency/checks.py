@@ -129,7 +129,7 @@ def check(
             )
     if fence is not None and key == "optional":
         raise ConfigurationError(
-            'fence= requires an idempotency key on every request. Remove key="optional".'
+            'fence= requires an idempotency key on every request. Remove key="optional" from @landed.once.'
         )
     is_stream = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
     kinds = kinds_of(required_type)
@@ -142,9 +142,10 @@ def check(
 
 
 def stream_error(function: Callable[..., Any], *, by: str = "") -> ConfigurationError:
-    """Build the error for a function that streams its response, which cannot be stored.
+    """Build the error for an idempotent function that streams its response.
 
-    ``by`` names the route setting to remove, such as ``response_class=FileResponse``.
+    A stream cannot be stored for retries. ``by`` is the route setting that causes the streaming,
+    such as ``response_class=FileResponse``. The message tells the user to remove that setting.
     """
     return ConfigurationError(
         f"{function.__name__} returns a stream, which cannot be stored for a retry. Return a value or a "
@@ -165,9 +166,9 @@ def kinds_of(annotation: Any) -> Iterator[Any]:
 
 
 def is_route_already(function: Callable[..., Any]) -> bool:
-    """Return whether a decorator such as ``@app.post`` is written below ``@landed.once``.
+    """Return whether a route decorator such as ``@app.post`` is written below ``@landed.once``.
 
-    In that order the route calls the original function, so it is not idempotent.
+    That order is a mistake: the route would call the function without any idempotency check.
     """
     decorators = [
         each.func if isinstance(each, ast.Call) else each for each in _decorators_of(function)

@@ -182,8 +182,8 @@ class Guard:
         """Lock the idempotency key, and return its stored response, or ``None`` for a new key.
 
         Raises:
-            IdempotencyError: the request must not run.
-            RetryTransactionError: the key was stored after this transaction's snapshot.
+            IdempotencyError: the request must not run, for example because its key was reused.
+            RetryTransactionError: a concurrent request stored the key after this transaction began.
         """
         if not self._key or len(self._key) > KEY_LENGTH_MAX:
             raise IdempotencyError(
@@ -207,10 +207,9 @@ class Guard:
         return self._operation
 
     def _can_insert(self, conn: Connection) -> bool:
-        """Return whether the idempotency key's row can be inserted.
+        """Return whether the idempotency key is unused, by inserting its row and rolling back.
 
-        Unlike a SELECT, an insert sees rows committed after the transaction's snapshot, and takes
-        no predicate lock.
+        A SELECT is not enough, because above READ COMMITTED it misses recently committed rows.
         """
         savepoint = conn.begin_nested()
         try:

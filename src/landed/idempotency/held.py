@@ -144,9 +144,10 @@ class HeldTransaction:
                 self._changes_at_commit += self._total_changes() - changes
 
     def mark_start(self) -> None:
-        """Create a savepoint if outside code, such as a test, owns the transaction.
+        """Create a savepoint at the start of the call, if the transaction belongs to outside code.
 
-        ``undo`` rolls back to this savepoint, so the outside code's earlier work is preserved.
+        A test fixture is an example. ``undo`` then rolls back only to the savepoint, and preserves
+        the fixture's earlier writes.
         """
         if self.is_external and not self._has_start:
             with self.internal() as conn:
@@ -376,7 +377,7 @@ class HeldTransaction:
     def _before_options(self, conn: Connection, options: dict[str, Any]) -> None:
         """Restart the transaction when the application changes the isolation level.
 
-        Some drivers would otherwise roll back silently.
+        Some drivers silently roll back an open transaction when its isolation level changes.
         """
         if conn.in_transaction() or "isolation_level" not in options:
             return
@@ -459,7 +460,7 @@ class HeldTransaction:
             raise
 
     def _is_lost(self) -> bool:
-        """Return whether the connection broke, or SQLite rolled everything back at an error."""
+        """Return whether a broken connection or an automatic SQLite rollback ended the transaction."""
         return self.conn.invalidated or (self._is_sqlite and not self._driver.in_transaction)
 
     def _write_locks(self) -> tuple[int, int]:
@@ -492,7 +493,10 @@ def record_changes(_session: Session, transaction: SessionTransaction, conn: Con
 
 
 def has_written_to_sqlite(session: Session) -> bool:
-    """Return whether the session's open transaction has changed a row, and so holds the write lock."""
+    """Return whether the session's open SQLite transaction has changed any rows.
+
+    If it has, the session holds SQLite's write lock.
+    """
     if not session.in_transaction():
         return False
     conn = session.connection()
@@ -508,7 +512,10 @@ def _transaction_of(session: Session, conn: Connection) -> Transaction | None:
 
 
 def _owns_transaction(session: Session, conn: Connection) -> bool:
-    """Return whether the session's commit would commit the connection's transaction."""
+    """Return whether ``session.commit()`` would send a real COMMIT on ``conn``.
+
+    It would not if the session joined a transaction that other code began.
+    """
     transaction = session.get_transaction()
     entry = None if transaction is None else transaction._connections.get(conn)
     return entry is not None and entry[1] is conn.get_transaction() and entry[2]

@@ -169,10 +169,10 @@ class KeyStore:
         return session_factory(self.sessions, kind)(join_transaction_mode="create_savepoint")
 
     def is_interchangeable(self, session: Session, own: Session) -> bool:
-        """Return whether ``session`` is configured like ``own``, a session that Landed opened.
+        """Return whether the application's ``session`` is configured like Landed's session.
 
-        Both must use the same engine. If Landed was given a sessionmaker, they must also have the
-        same class and settings.
+        ``own`` is Landed's session. Both must use the same engine. If Landed was given a
+        sessionmaker, both must also have the same class and settings.
         """
         if session.bind is not own.bind:
             return False
@@ -197,10 +197,10 @@ class KeyStore:
         return scope_of(self.name, None if caller is None else name_of(caller))
 
     def unprepared(self) -> Runtime | None:
-        """Return the ``Runtime`` for jobs and webhooks if its tables have yet to be prepared.
+        """Return the application's ``Runtime`` if its ``prepare()`` method still has to be called.
 
-        Return ``None`` if ``Runtime.prepare()`` has already run, if there is no runtime, or if
-        sessions are not bound to an engine.
+        That method sets up the tables for jobs and webhooks. Return ``None`` if it has already run,
+        if there is no runtime, or if sessions are not bound to an engine.
         """
         runtime = self.runtime
         if runtime is None or runtime.is_prepared or self.sessions is None:

@@ -58,10 +58,7 @@ _LOCK_NOT_AVAILABLE: Final = "55P03"
 
 
 class TransactionInfo(NamedTuple):
-    """The transaction settings that affect how the idempotency key table must be queried.
-
-    ``acquire_lock`` reads them from the isolation level and the current PostgreSQL role.
-    """
+    """Facts about a transaction's isolation level and role that affect idempotency key lookups."""
 
     has_snapshot: bool = False
     """It runs above READ COMMITTED, so it may not see a key that was stored before the lock was granted."""
@@ -75,7 +72,7 @@ def connection_of(target: Connection | Session) -> Connection:
 
 
 def sqlstate(error: DBAPIError) -> str | None:
-    """Return PostgreSQL's error code with any driver."""
+    """Return the SQLSTATE code of a PostgreSQL error, whichever driver raised it."""
     return getattr(error.orig, "sqlstate", None) or getattr(error.orig, "pgcode", None)
 
 
@@ -135,9 +132,10 @@ def is_free(conn: Connection, name: bytes) -> bool:
 
 
 def current_role(conn: Connection, *, only_restricted: bool = False) -> str | None:
-    """Return the PostgreSQL role chosen with ``SET ROLE``, if any.
+    """Return the PostgreSQL role chosen with ``SET ROLE``, or ``None``.
 
-    With ``only_restricted``, return it only if it has no access to the idempotency key table.
+    If ``only_restricted`` is true, a role that can access the idempotency key table also gives
+    ``None``.
     """
     if conn.dialect.name != "postgresql":
         return None
@@ -231,7 +229,10 @@ class KeyQueue:
             self._release(name)
 
     def _take(self, name: bytes) -> Future[None] | None:
-        """Take the lock and return ``None``, or, if it is taken, return a future for its release."""
+        """Try to acquire the named lock, and return ``None`` on success.
+
+        If another request holds the lock, return a future that completes when the lock is released.
+        """
         with self._lock:
             holder = self._holders.get(name)
             if holder is None:

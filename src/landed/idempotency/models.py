@@ -94,7 +94,7 @@ class IdempotencyError(Rejected):
 
 
 def key_in_use() -> IdempotencyError:
-    """Build the 409 for a duplicate whose original request is still in progress."""
+    """Build the HTTP 409 error for a retry whose original request is still running."""
     return IdempotencyError(
         RejectionReason.KEY_IN_USE,
         "A request with this idempotency key is still in progress. Retry with the same key.",
@@ -264,14 +264,15 @@ def _parse(lines: list[tuple[str, str]], name: str, parse: Callable[[str], T]) -
 
 
 def _single_header(lines: list[tuple[str, str]], name: str) -> str | None:
-    """Return a header's value.
+    """Return the value of the header ``name``, or ``None`` if it is absent.
 
-    A repeated header is rejected, because a proxy may have used the other value.
+    Raises ``IdempotencyError`` if the header is repeated, because its value is then ambiguous.
     """
     values = [value for found, value in lines if found == name]
     if len(values) > 1:
         raise IdempotencyError(
-            RejectionReason.MALFORMED, f"The request has more than one {name} header."
+            RejectionReason.MALFORMED,
+            f"The request has more than one {name} header. Send it only once.",
         )
     return values[0] if values else None
 
@@ -324,17 +325,20 @@ def create_tables(conn: Connection) -> None:
 
 
 def check_tables(conn: Connection) -> None:
-    """Check that the key tables exist and are up to date.
+    """Check that the idempotency key tables exist and have the current schema version.
 
     Raises:
-        IncompatibleStorageError: The tables are missing or have another version.
+        IncompatibleStorageError: The tables are missing or have another schema version.
     """
     get_encryption_keys()
     check_version(conn, TABLES)
 
 
 def key_digest(scope: str, key: str) -> bytes:
-    """Return the 32-byte SHA-256 digest under which a key is stored."""
+    """Return the SHA-256 hash under which an idempotency key is stored.
+
+    The hash covers the key and ``scope``, the key's owner.
+    """
     return digest_parts(scope.encode(), key.encode())
 
 

@@ -102,7 +102,7 @@ class OnceFunction:
 
     @property
     def writes_events(self) -> bool:
-        """Whether the function writes to the event log through aggregates, not to SQL tables."""
+        """Whether the function changes event-sourced aggregates instead of SQL tables."""
         return False
 
     @property
@@ -112,9 +112,10 @@ class OnceFunction:
 
     @property
     def stable_name(self) -> str:
-        """The ``name=`` option, or else ``module.function``.
+        """The name that identifies the function in stored idempotency records.
 
-        It is hashed into stored keys and fingerprints, so it must not change after deployment.
+        It is the decorator's ``name=`` option, or else ``module.function``. If the name changes,
+        retries of earlier calls are no longer recognized.
         """
         return self.name or full_name(self.function)
 
@@ -187,11 +188,11 @@ class OnceFunction:
         )
 
     def replays_despite(self, status: int) -> bool:
-        """Return whether to send a retry its stored response instead of the HTTP error ``status``.
+        """Return whether a retry should get its stored response instead of the error ``status``.
 
-        This applies when a request succeeded at first, but its retry fails validation. The result
-        is ``False`` if a ``key=`` function computes the idempotency key, because anyone could guess
-        that key and bypass the validation.
+        For example, a request succeeds, and its retry then fails validation. The result is always
+        ``False`` for idempotency keys computed by a ``key=`` function, because anyone could guess
+        such a key.
         """
         return is_final(status) and not callable(self.key)
 
@@ -220,8 +221,9 @@ class OnceFunction:
             text = parts[0] if len(parts) == 1 else _digest(*parts)
         if self.fence == "header":
             raise ConfigurationError(
-                f'{self.function.__name__} has fence="header", and this call has no headers. Derive the '
-                "fence from the arguments: fence=lambda id, version: (id, version)."
+                f'{self.function.__name__} has fence="header", but was called without an HTTP request, '
+                "so there is no Landed-Fence header. Read the resource's id and version from the "
+                "arguments instead: fence=lambda id, version: (id, version)."
             )
         values = {name: value for name, value in arguments.items() if name != self.session}
         return IdempotentRequest(
@@ -232,7 +234,10 @@ class OnceFunction:
         )
 
     def _field_defaults(self) -> dict[str, Any]:
-        """Return the values of defaults such as ``Query(False)``, which only FastAPI would resolve."""
+        """Return the plain default value of each parameter declared like ``x = Query(False)``.
+
+        FastAPI resolves these defaults for HTTP requests, but not for direct calls.
+        """
         return {
             p.name: p.default.get_default(call_default_factory=True)
             for p in self.parameters
@@ -326,8 +331,8 @@ class OnceFunction:
             given = unwrap_session(arguments.get(self.session or ""))
             if isinstance(given, Session) or (given is None and not self.store.is_async):
                 raise ConfigurationError(
-                    f"{self.function.__name__} is async and has a sync Session, which only works as a "
-                    "FastAPI route. Use `def`, or an AsyncSession."
+                    f"{self.function.__name__} is async and has a sync Session. That combination only "
+                    "works as a FastAPI route. Define the function with `def`, or use an AsyncSession."
                 )
             if given is not None:
                 result = await given.run_sync(call.with_given_session, given)
@@ -655,7 +660,7 @@ def _queue_name(request: IdempotentRequest) -> bytes:
 
 
 def _to_json(arguments: Mapping[str, Any]) -> bytes:
-    """Encode with sorted keys, so that equal calls have equal fingerprints."""
+    """Encode a call's arguments as JSON with sorted keys, so that equal calls have equal hashes."""
     values = {name: value for name, value in arguments.items() if not _is_task_context(value)}
     return msgspec.json.encode(values, enc_hook=_dump_model, order="deterministic")
 

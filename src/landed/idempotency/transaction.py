@@ -39,7 +39,7 @@ _pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
 
 
 class IdempotentRequest(NamedTuple):
-    """The values that identify one idempotent call, such as its key and fingerprint."""
+    """The values that identify one idempotent call, such as its idempotency key and request hash."""
 
     scope: str
     """Separates one caller's keys from another's."""
@@ -357,8 +357,8 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, inline: bool) -> None
 def is_transient(error: BaseException | None, *, has_key: bool = True) -> bool:
     """Return whether a database error is temporary, such as a deadlock, so that a retry is safe.
 
-    A lost connection only qualifies if the call has an idempotency key, because the commit may
-    have happened.
+    After a lost connection, the commit may or may not have succeeded. That error therefore counts
+    as temporary only if the call has an idempotency key.
     """
     if isinstance(error, DBAPIError):
         if error.connection_invalidated:

@@ -176,7 +176,7 @@ class AdmittedDelivery(NamedTuple):
 
 
 class UnadmittedDelivery(NamedTuple):
-    """A delivery that was rejected before it was stored, and its source if that is known."""
+    """A rejected webhook request, with the name of the source that it was sent to, if known."""
 
     rejected: RejectedDelivery
     namespace: str | None = None
@@ -226,10 +226,11 @@ class DeliveryVerifier:
         verified: Verified,
         delivery: Delivery,
     ) -> NewReceipt | RejectedDelivery:
-        """Hash a verified event's payload, and mark it as accepted, ignored or quarantined.
+        """Prepare a verified event for storage: hash its payload, and decide whether to handle it.
 
-        Returns a rejection instead if the event exceeds the source's maximum age. Call this
-        directly if there is no signature to check, as when following an event log.
+        The event is marked as accepted, ignored or quarantined (held for review). Returns a
+        rejection
+        instead if the event is older than its source allows.
         """
         if is_beyond_floor(event, source_config.age_floor_us(self.now_us())):
             return beyond_retention(source_config.namespace)
@@ -283,10 +284,10 @@ class DeliveryVerifier:
         )
 
     def _is_evidence(self, event: DeliveredEvent, source_config: SourceConfig) -> bool:
-        """Return whether the event's type reports the outcome of an API call made to its sender.
+        """Return whether the event reports the outcome of an API call that the application made.
 
-        Landed uses such events to confirm those calls, so they are not quarantined for lacking a
-        handler.
+        An example is a provider's webhook that confirms a refund. Landed processes such events
+        itself, so they need no handler.
         """
         contract = effects_of(self.registry).recipients.get(source_config.namespace)
         proving = () if contract is None else contract.evidence_events
@@ -303,7 +304,10 @@ def beyond_retention(namespace: str) -> RejectedDelivery:
 
 
 def headers_to_store(headers: Headers, source_config: SourceConfig) -> dict[str, str]:
-    """Return the headers that are stored with an event, and its query string."""
+    """Select the request headers to store with a webhook event, and truncate long values.
+
+    The request's query string is included as an extra entry.
+    """
     allowed = STORED_HEADERS | source_config.stored_headers
     return {
         name: lines[0] if name == QUERY else lines[0][:_HEADER_CHARS_MAX]

@@ -362,7 +362,7 @@ HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
 
 
 def with_query(headers: Headers, query: str | bytes) -> Headers:
-    """Return the headers, with the raw query string added as an extra entry."""
+    """Return a copy of a request's headers, with its query string added under the ``QUERY`` key."""
     found = {name: lines for name, lines in headers.items() if name != QUERY}
     if query:
         found[QUERY] = [query.decode("latin-1") if isinstance(query, bytes) else query]

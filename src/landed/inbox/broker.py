@@ -112,7 +112,8 @@ class Inbox(Source):
             url = self._url or environ.get(variable)
             if not url:
                 raise ConfigurationError(
-                    f"Inbox {self.name} has no broker. Set {variable}, or pass a URL or a reader."
+                    f"Inbox {self.name} has no broker. Set {variable}, or pass a URL or a reader "
+                    "to landed.inbox()."
                 )
             self._reader = self._connect(url)
 
@@ -125,7 +126,7 @@ class Inbox(Source):
         _LOG.warning("Inbox %s has no usable URL, so development mode reads no broker.", self.name)
 
     def declare(self, registry: Registry) -> None:
-        """Add the source, its handlers and its worker loop to the registry."""
+        """Register this inbox, its handlers, and the background loop that reads from its broker."""
         super().declare(registry)
         config = sources_of(registry)[self.name] = replace(
             sources_of(registry)[self.name], parse=self._parse_again, order_by=self._key_of
@@ -178,13 +179,19 @@ class Inbox(Source):
         return self._parse(Message(body, headers, id, type, key, position))
 
     def _parse(self, message: Message) -> list[DeliveredEvent]:
-        """Return the events of a message, or one event with a ``parse_error``."""
+        """Parse a broker message into events.
+
+        An invalid message gives a single event with ``parse_error`` set.
+        """
         headers = {n: v for n, v in message.headers.items() if not _CREDENTIAL.search(n)}
         own = {_ID: message.id, _TYPE: message.type, _KEY: message.key, _POSITION: message.position}
         headers |= {name: value for name, value in own.items() if value}
         try:
             if len(message.body) > self._max_body_bytes:
-                raise Invalid(f"The body is larger than max_body_bytes={self._max_body_bytes}.")  # noqa: TRY301
+                raise Invalid(  # noqa: TRY301
+                    f"The body is larger than max_body_bytes={self._max_body_bytes}. "
+                    "Raise that limit in landed.inbox(), or send smaller messages."
+                )
             events = _read_cloudevents(message) or [self._read_plain(message)]
             return [_with_headers(_checked(event), headers) for event in events]
         except Exception as e:  # noqa: BLE001  # includes the application's id= and type= functions
@@ -290,7 +297,7 @@ def _evaluate(
 
 
 def _attributes(message: Message) -> dict[str, str]:
-    """Return the CloudEvents attributes in a message's headers."""
+    """Extract the CloudEvents attributes from a broker message's headers."""
     headers = {_ATTRIBUTE.sub("ce-", name): value for name, value in message.headers.items()}
     return {name[3:]: value for name, value in headers.items() if name.startswith("ce-")}
 
@@ -334,7 +341,10 @@ def _salvage(message: Message, unreadable: DeliveredEvent) -> DeliveredEvent:
 
 
 def _is_envelope(body: bytes) -> bool:
-    """Return whether a body is a structured CloudEvent. The NATS binding sends one without a content type."""
+    """Return whether a message body is a whole CloudEvent: a JSON object with ``specversion``.
+
+    The body must be inspected because NATS sends such events without a content type.
+    """
     if b'"specversion"' in body:
         with suppress(ValueError):
             document = json.loads(body)
@@ -350,14 +360,23 @@ def _checked(event: DeliveredEvent) -> DeliveredEvent:
     for name in ("source", "id", "type", "schema_version", "subject", "sequence", "content_type"):
         value = getattr(event, name) or ""
         if not is_storable(value):
-            raise Invalid(f"The {name} contains a NUL or an unpaired surrogate.")
+            raise Invalid(
+                f"The event's {name} contains a NUL or an unpaired surrogate, which cannot be "
+                "stored."
+            )
         if len(value.encode()) > _ATTRIBUTE_BYTES_MAX:
-            raise Invalid(f"The {name} is longer than {_ATTRIBUTE_BYTES_MAX} bytes.")
+            raise Invalid(
+                f"The event's {name} is longer than {_ATTRIBUTE_BYTES_MAX} bytes, so it cannot "
+                "be stored."
+            )
     return event
 
 
 def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> DeliveredEvent:
-    """Return a copy of the event with these headers, and its extensions as ``ce-NAME`` headers."""
+    """Return a copy of the event with ``headers`` attached.
+
+    Each CloudEvents extension attribute is added as a ``ce-NAME`` header.
+    """
     stored = {**headers, **{f"ce-{name}": value for name, value in event.extensions.items()}}
     if event.content_type is not None:
         stored["content-type"] = event.content_type
@@ -375,7 +394,7 @@ class _StandIn(Provider):
     id_template: str | None = None
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Do nothing, because there is no secret."""
+        """Do nothing. Unlike a real provider, this fake has no signing secret to load."""
 
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False

@@ -31,7 +31,10 @@ HEADERS_MAX: Final = 100
 
 
 class Invalid(Exception):  # noqa: N818  # public name, raised by the application's validators
-    """The payload does not fit the schema. The event is quarantined with this message."""
+    """The error that a validator raises for an event with an invalid payload.
+
+    The event is quarantined (held for review), and the error's message is stored with it.
+    """
 
 
 class UnsupportedVersionError(Exception):
@@ -97,7 +100,7 @@ class SourceConfig:
 
 
 class QuarantineReason(StrEnum):
-    """The reasons for quarantining an authentic event."""
+    """The reasons for holding an event for an operator's review instead of handling it."""
 
     UNPARSEABLE = "unparseable"
     UNSUPPORTED_TYPE = "unsupported_type"
@@ -209,9 +212,9 @@ def form_name(excluded_paths: Paths) -> str:
 
 
 def _without(document: Json, paths: Paths) -> Json:
-    """Return a document without the members at ``paths``.
+    """Return a copy of a JSON document without the fields at ``paths``.
 
-    In a list, a path applies to each item.
+    If a path leads through a list, the field is removed from every item.
     """
     if paths and isinstance(document, list):
         return [_without(item, paths) for item in document]

@@ -142,7 +142,7 @@ def media_type(headers: Mapping[str, Sequence[str]]) -> str:
 def read(
     headers: Mapping[str, Sequence[str]], body: bytes, *, depth_max: int = DEPTH_MAX
 ) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
-    """Parse the CloudEvents of a delivery. Return a rejection if the syntax is invalid."""
+    """Parse an HTTP request into CloudEvents. Return a rejection if the request is malformed."""
     kind = media_type(headers)
     if kind == BATCH:
         return _batch(body, depth_max)
@@ -337,10 +337,9 @@ def _from_base64(value: Json) -> bytes | None:
 
 
 def header_value(text: str) -> str | None:
-    """Unquote and percent-decode an attribute's header value.
+    """Decode the value of a CloudEvents ``ce-*`` HTTP header, by unquoting and percent-decoding it.
 
-    Return ``None`` if the result is not valid UTF-8. The HTTP binding requires rejecting such a
-    value.
+    Return ``None`` if the result is not valid UTF-8.
     """
     plain = _QUOTED.sub(lambda quoted: _ESCAPED.sub(r"\1", quoted[1]), text.strip(" \t"))
     try:
@@ -351,7 +350,7 @@ def header_value(text: str) -> str | None:
 
 
 def _is_unicode(text: str) -> bool:
-    """Return whether a string can be encoded. JSON escapes can produce unpaired surrogates."""
+    """Return whether a string can be encoded as UTF-8, that is, has no unpaired surrogates."""
     try:
         text.encode()
     except UnicodeEncodeError:

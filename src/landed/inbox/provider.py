@@ -125,7 +125,10 @@ class Provider:
         self._authentication: Authentication | None = None
 
     def renamed(self, name: str) -> Self:
-        """Return a copy with another name, which reads the environment variables of that name."""
+        """Return a copy of this provider under another name.
+
+        The new name also determines which environment variables hold the copy's secrets.
+        """
         other = copy.copy(self)
         other.name, other._authentication = _checked_name(name), None
         return other
@@ -318,11 +321,11 @@ class Provider:
         return secrets.token_hex(32)
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
-        """Split the body of a batch delivery into its items."""
+        """Split the body of a webhook request that may batch several events into one item each."""
         return (body,) if self.id_headers else members(body)
 
     def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
-        """Parse one item of a delivery into events."""
+        """Parse a webhook body, or one item of a batched body, into events."""
         document = self.document(data)
         event = self._identify(headers, data, document)
         version = _plain(document, self.version_member) or _first(headers, self.version_header)
@@ -351,7 +354,7 @@ class Provider:
         return ProviderEvent(id, text(document[self.type_member]))
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
-        """Return the headers, without the signature, and the body of a test delivery."""
+        """Build an unsigned webhook request for a test, and return its headers and body."""
         if self.id_headers:
             return {self.id_headers[0]: id, self.type_header: type}, json.dumps(document).encode()
         # For providers without event ids, test_id keeps two test events distinct.
@@ -438,7 +441,10 @@ def digest(signed: bytes) -> str:
 
 
 def line(headers: Headers, name: str) -> str:
-    """Return the value of a header that must occur exactly once."""
+    """Return the value of the header ``name``.
+
+    Raise an error if it is missing, empty or repeated.
+    """
     (found,) = headers[name]
     return text(found)
 

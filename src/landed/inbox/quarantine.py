@@ -46,9 +46,9 @@ BULK_MAX: Final = 1000
 
 
 class Released(NamedTuple):
-    """An event released from quarantine, and the ids of its new tasks.
+    """The row id of an event that was released from quarantine, and its handler task ids.
 
-    There are no tasks if its type is now ignored.
+    No tasks are created if the source now ignores the event's type.
     """
 
     receipt_id: UUID
@@ -154,8 +154,8 @@ def release(
     if any(is_beyond_floor(event, floor_us) for event in events):
         raise TooOldError(
             "The event cannot be released, because it is older than the replay floor of "
-            f"{source_config.namespace}, the earliest event time for which duplicates are "
-            "detected. Reject the event instead."
+            f"{source_config.namespace}. Duplicates cannot be detected before that cutoff time. "
+            "Reject the event instead."
         )
     arrivals = route(db.conn, [reclassify(row, event, source_config, routes) for event in events])
     for arrival in arrivals:
@@ -195,7 +195,10 @@ def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
 
 
 def stored_event(row: RowMapping, body: bytes) -> DeliveredEvent:
-    """Rebuild an event from its body and a row that has the receipt's columns and ``headers``."""
+    """Rebuild a received event from its database row and its raw body.
+
+    ``row`` must have the columns of the receipts table, and a ``headers`` column.
+    """
     return DeliveredEvent(
         source=row["source"],
         id=row["event_id"],
@@ -275,11 +278,10 @@ _OWN: Final = (
 def accept(
     db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
 ) -> UUID:
-    """Enqueue the newest conflicting payload of an event that was redelivered with other content.
+    """Accept the changed payload of an event that was delivered again with different content.
 
-    The payload is stored as a separate event with the same event id, and its row id is returned. If
-    its handlers request an outgoing call with a key that was already used, that call is not
-    repeated.
+    The newest such payload is stored as a separate event and enqueued for its handlers. Returns
+    the new row id. Outgoing API calls that were already made under the same key are not repeated.
 
     Raises:
         ActionRejectedError: The payload was erased, or the current handlers do not accept it.

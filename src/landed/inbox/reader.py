@@ -149,7 +149,10 @@ class ReaderLoop:
         return count
 
     async def close(self) -> None:
-        """Disconnect, and release the inbox's lease so that another worker can read at once."""
+        """Disconnect from the broker, and give up any exclusive right to read this inbox.
+
+        Another worker can then take over at once.
+        """
         supervisor, self._supervisor = self._supervisor, None
         if supervisor is not None:
             await _cancel(supervisor)
@@ -157,10 +160,10 @@ class ReaderLoop:
                 await self._context.transact(partial(brokers.release, self.name, self._owner))
 
     async def _supervise(self, reader: Reader) -> None:
-        """Keep the task that reads the broker running, and record its connection status.
+        """Keep the task that reads from the broker running, and record its connection status.
 
-        If the reader is exclusive, the task runs only while this worker holds the inbox's lease,
-        which is renewed here.
+        Some brokers allow only one reader at a time. For those, this method acquires and renews a
+        lease in the database, and reads only while it holds the lease.
         """
         reading: asyncio.Task[None] | None = None
 

@@ -141,10 +141,10 @@ def new_receipt(
 
 
 def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
-    """Return the events with their handlers from all deployed versions of the application.
+    """Return the events, each with the handlers that any deployed application version has for it.
 
-    During a rolling deployment, an event is thus accepted even if only another version has a
-    handler for it.
+    During a rolling deployment, this process may receive an event that only a newer or older
+    version handles. That event is accepted too.
     """
 
     def topics(a: NewReceipt) -> set[str]:
@@ -373,7 +373,10 @@ def _headers(arrival: NewReceipt) -> str:
 
 
 def stored_headers(column: str | None) -> dict[str, str]:
-    """Parse the headers column of a payload. Return no headers if they are erased or cannot be decrypted."""
+    """Decode an event's request headers from the JSON stored in the database.
+
+    Return an empty dict if they were erased or cannot be decrypted.
+    """
     return json.loads(column) if column and column.startswith("{") else {}
 
 
@@ -425,9 +428,10 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
 
 
 def placeholder(receipt_id: UUID, position: Position) -> queue.QueueEntry:
-    """Return a queue row that makes later events with the same key wait for a quarantined one.
+    """Build a placeholder queue row for a quarantined event.
 
-    No worker runs the row. It is deleted when the event is released or rejected.
+    The row makes later events with the same ordering key, such as a customer id, wait. No worker
+    runs the row, and it is deleted when the event is released or rejected.
     """
     group = tasks.handler_group(position.domain, position.key)
     return queue.QueueEntry(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
@@ -474,7 +478,7 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
 def enqueue(
     db: AppConnection, stored: _Stored, positions: Mapping[UUID, Position], *others: Step
 ) -> list[UUID]:
-    """Enqueue each accepted event for each of its handlers. Return the ids of the outbox rows."""
+    """Create one task per handler for each accepted event, and return the task ids."""
     return tasks.add(
         db,
         [
@@ -532,10 +536,7 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
 
 
 def held_position(conn: Connection, receipt_id: UUID, namespace: str) -> Position | None:
-    """Return the place that a quarantined event holds among the events with the same ordering key.
-
-    Returns ``None`` if it holds none.
-    """
+    """Return a quarantined event's ordering key and sequence number, or ``None`` if it has none."""
     held = conn.execute(
         select(quarantine.c.order_key, quarantine.c.order_seq).where(
             quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
@@ -621,11 +622,12 @@ def handling(
 
 
 def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
-    """Compare a redelivered event with the stored one, and return whether it is a duplicate.
+    """Compare a redelivered event with the stored event that has the same id.
 
-    The result is a ``DuplicateReceipt`` if the payloads match. A different payload is stored, opens
-    an incident, and gives a ``ConflictingReceipt``. If a matching event could not be handled before
-    but can be now, it is enqueued and the result is a ``StoredReceipt``.
+    Returns:
+        A ``DuplicateReceipt`` if the payloads match. A ``ConflictingReceipt`` if they differ; the
+        new payload is then stored for review. A ``StoredReceipt`` if they match and the event,
+        which could not be handled before, has now been enqueued.
     """
     again = (
         arrival.fingerprint

@@ -191,7 +191,7 @@ _Identities = tuple[tuple[str, str, str], ...]
 
 
 class TooManyWaiting(Exception):  # noqa: N818  # backpressure, not a failure
-    """The queue of deliveries that wait for a commit is full."""
+    """Too many webhook requests are waiting to be written to the database."""
 
 
 @dataclass(slots=True)
@@ -215,7 +215,7 @@ class GroupLimits(NamedTuple):
 
 
 class ReceiptGroups:
-    """A writer that stores several verified deliveries in one transaction (group commit)."""
+    """A writer that stores concurrent webhook requests in one transaction, to save commits."""
 
     def __init__(
         self,
@@ -241,10 +241,12 @@ class ReceiptGroups:
         """Recently blocked deliveries, and when their block expires, in monotonic milliseconds."""
 
     async def take(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
-        """Store a delivery in the next shared transaction, and return its outcome after the commit.
+        """Store a webhook's events, and return the result once they are committed.
+
+        The transaction may be shared with other webhooks.
 
         Raises:
-            TooManyWaiting: The queue is full.
+            TooManyWaiting: Too many webhooks are already waiting to be stored.
         """
         if self._held.get(_identities(admitted), 0.0) > self._app_context.clock.monotonic_ms():
             return held()
@@ -263,7 +265,7 @@ class ReceiptGroups:
         return await member.done
 
     async def on_thread(self, work: Callable[[], None]) -> None:
-        """Run a function on the thread that stores deliveries, between two of its transactions."""
+        """Run ``work`` on the thread that writes webhooks to the database, between transactions."""
         await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     async def close(self) -> None:
@@ -303,9 +305,9 @@ class ReceiptGroups:
     def _commit(
         self, group: Sequence[AdmittedDelivery], wait_ms: int = GROUP_WAIT_MS
     ) -> list[DeliveryOutcome]:
-        """Store several deliveries in one transaction.
+        """Store several webhook requests in one transaction, and return the result of each.
 
-        If it is rolled back, retry each delivery separately. See rule H15 in docs/rules.
+        If the transaction is rolled back, each request is retried in its own transaction.
         """
         try:
             outcomes = self._transact(group, wait_ms)
@@ -473,9 +475,10 @@ def receive_in_transaction(
     *,
     on_event: EventCallback,
 ) -> DeliveryResponse:
-    """Verify and store a delivery in the caller's transaction, without committing.
+    """Verify a webhook request, and store its events in the caller's transaction.
 
-    The transaction's commit is made durable. No other setting is changed.
+    The caller must commit. The transaction is set to flush to disk on commit, so that the events
+    survive a crash.
     """
     verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
     admitted = verifier.admit(Delivery(headers=headers, body=body), namespace)
@@ -699,7 +702,10 @@ class Receiver:
         return response
 
     def _throttle(self, admitted: AdmittedDelivery) -> RejectedDelivery | None:
-        """Count an authentic delivery against its source's rate limit. Return a 429 if it exceeds the limit."""
+        """Apply the source's rate limit to a verified webhook.
+
+        Return a 429 rejection, or ``None``.
+        """
         wait_s = self._rates.take(admitted.source_config)
         if wait_s is None:
             return None

@@ -152,7 +152,10 @@ def retire(conn: Connection, name: str) -> list[str]:
 
 
 def retire_aliases(conn: Connection, aliases: Collection[str]) -> None:
-    """Mark the former names of renamed functions as no longer in use. Their subscriptions stay."""
+    """Mark the former names of renamed functions as no longer in use.
+
+    The event subscriptions stored under those names are not deleted.
+    """
     for name in sorted(aliases):
         conn.execute(update(meta).where(meta.c.name == _PREFIX + name).values(value=_RETIRED))
 
@@ -164,7 +167,10 @@ GRACE_US: Final = 60_000_000
 
 
 def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -> int:
-    """Open incidents for overdue tasks whose function is not in ``known``. Return how many were opened."""
+    """Open an incident for each overdue task whose function the application no longer defines.
+
+    ``known`` has the names of the functions that it defines. Returns the number of new incidents.
+    """
     names = {name for of, name in task_names(db) if of == HANDLE_QUEUE} - {*known, ""}
     if not names:
         return 0
@@ -189,11 +195,10 @@ def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -
 
 
 def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
-    """Open incidents for overdue outgoing calls to providers that this app version lacks.
+    """Open incidents for overdue calls to external APIs that the application does not define.
 
-    ``known`` names the providers that it has. This version's workers never poll the other
-    providers' queues, so those effects would wait unnoticed. Returns the number of effects
-    reported.
+    ``known`` has the names of the APIs that it defines. Its workers never make calls to other APIs,
+    so those calls would wait unnoticed. Returns the number of calls reported.
     """
     queues = {name for name, _ in task_names(db) if name.startswith(effect_queue(""))}
     queues -= {effect_queue(name) for name in known}

@@ -130,7 +130,10 @@ def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the arguments, results and errors of effects. Their digests are retained."""
+    """Erase the arguments, results and errors of these effects (calls to external APIs).
+
+    The hashes of their arguments remain.
+    """
     if not ids:
         return
     conn.execute(
@@ -173,7 +176,10 @@ def effect_identities(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the bodies of finished jobs and messages. The headers hold the digest, so they stay."""
+    """Erase the bodies and last errors of these finished jobs and outbox messages.
+
+    Their headers remain, including the hash of the body.
+    """
     if ids:
         conn.execute(
             update(outbox).where(outbox.c.outbox_id.in_(ids)).values(body=None, last_error=None)
@@ -192,7 +198,10 @@ def reference_digest(reference: str) -> str:
 
 
 def notes(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the descriptions and resolution notes of the closed incidents about these items."""
+    """Erase the descriptions and resolution notes of closed incidents.
+
+    ``ids`` identifies the events, calls or messages that the incidents are about.
+    """
     if not ids:
         return
     conn.execute(
@@ -250,9 +259,10 @@ class RetentionPolicy:
 
 
 class Erased(NamedTuple):
-    """The number of rows that one batch erased, by kind.
+    """The number of rows that one batch of a cleanup erased.
 
-    Level 1 erases payloads, and level 2 erases readable ids.
+    ``receipts`` are received events, and ``effects`` are calls to external APIs. Fields ending in
+    ``_1`` count erased payloads, and fields ending in ``_2`` count erased identifiers.
     """
 
     receipts_1: int
@@ -362,7 +372,10 @@ def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID
 
 
 def replay_floor(conn: Connection, namespace: str) -> int | None:
-    """Return the oldest event time that a source accepts, in microseconds, or ``None``."""
+    """Return the cutoff time before which a source's events are rejected as too old.
+
+    The time is in microseconds since 1970. Return ``None`` if the source has no cutoff.
+    """
     value = migrations.read(conn, f"replay_floor/{namespace}")
     return None if value is None else int(value)
 
@@ -412,9 +425,9 @@ _Age = Callable[[int], ColumnElement[bool]]
 def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
     """Return a function that builds the SQL condition "completed at least ``age_us`` ago".
 
-    ``level`` is 0 when erasing payloads, and the age is then wall-clock time. Otherwise ids are
-    being erased, and the webhook receiver's downtime does not count toward the age, because senders
-    may still retry after an outage.
+    Pass ``level=0`` to measure the age in wall-clock time, as for erasing payloads. Any other
+    value counts only the time in which webhooks could be received. Use that for erasing event ids,
+    because senders may still retry after an outage.
     """
     at = db.now
 
@@ -569,7 +582,10 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
 
 
 def spans_of(source_config: SourceConfig) -> SourceDelays:
-    """Return how long a source's events can be delayed by retries, transit and replays."""
+    """Return the longest delays, in seconds, with which a source's event can arrive again.
+
+    There is one delay each for the sender's retries, for transit, and for manual replays.
+    """
     return SourceDelays(
         retry_s=source_config.retry_s,
         transit_s=source_config.transit_s,
@@ -627,7 +643,7 @@ def check_retention(registry: Registry) -> None:
 def unsafe(
     registry: Registry, installation: InstallationDelays, limits: RetentionLimits
 ) -> Iterator[str]:
-    """Yield a message for each retention limit that is too short."""
+    """Yield an error message for each retention limit that would erase records too early."""
     periods = periods_of(registry, installation)
     for kind, limit, found in (
         ("receipts of", limits.receipts_s, periods.receipts),

@@ -34,9 +34,10 @@ _MILLITOKEN_US: Final = 1000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ceilings:
-    """The maximum numbers of items that a replay may process or create before it pauses.
+    """The limits at which a replay of past events is paused.
 
-    ``None`` means no limit.
+    They cap the events read, stored and quarantined, and the external API calls created. ``None``
+    means no limit.
     """
 
     events: int | None = None
@@ -156,7 +157,11 @@ def start(db: AppConnection, replay_id: UUID) -> None:
 
 
 def is_for_workers(namespaces: Sequence[str]) -> ColumnElement[bool]:
-    """Return the SQL condition for replays that a worker can run: approved or running, and not read from a file."""
+    """Return an SQL condition that selects the replays that a background worker should run.
+
+    These are the approved and running replays of the sources in ``namespaces``, except for those
+    that import events from a file.
+    """
     return and_(
         replays.c.state.in_(("approved", "running")),
         replays.c.kind != BACKFILL,
@@ -231,17 +236,17 @@ def selection_of(run: RowMapping) -> Mapping[str, Json]:
 
 
 def all_runs(conn: Connection, *, limit: int = 100) -> list[RowMapping]:
-    """Return the replays, newest first."""
+    """Return the replays of past events, newest first."""
     return list(
         conn.execute(select(replays).order_by(replays.c.created_at.desc()).limit(limit)).mappings()
     )
 
 
 def take_tokens(db: AppConnection, replay_id: UUID, *, wanted: int) -> int:
-    """Take up to ``wanted`` tokens from a replay's rate limit, and return how many were granted.
+    """Return how many events a replay may process now under its rate limit, at most ``wanted``.
 
-    The bucket is stored in the database and shared by all workers, so a restart does not refill it.
-    It starts empty and holds at most one second of tokens.
+    That number is deducted from a token bucket that all workers share through the database. The
+    bucket starts empty and holds at most one second's worth of events.
     """
     statement = select(
         replays.c.state,

@@ -266,7 +266,7 @@ def _provider_hmac(
 def _times(
     scheme: HmacScheme, headers: Mapping[str, Sequence[str]], tokens: Sequence[str]
 ) -> Sequence[str] | None:
-    """Return the delivery's timestamps, or ``None`` if the scheme signs none."""
+    """Return the timestamps in a webhook's headers, or ``None`` if the sender signs none."""
     if scheme.timestamp_header is not None:
         return headers.get(scheme.timestamp_header.lower(), ())
     prefix = scheme.timestamp_prefix
@@ -285,7 +285,7 @@ def _matching(
     values: Sequence[bytes | None],
     algorithm: str = "sha256",
 ) -> SigningKey | None:
-    """Return the key that produced one of the signatures. The body is hashed once per key."""
+    """Return the key whose HMAC of ``signed`` is among the signatures in ``values``, if any."""
     given = [value for value in values if value is not None]
     for key, secret in secrets if given else ():
         right = hmac.digest(secret, signed, algorithm)

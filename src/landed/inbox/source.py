@@ -228,7 +228,10 @@ class Source:
         former = check_strings(self.name, "aliases", aliases)
         accepted = (None,) if versions is None else check_strings(self.name, "versions", versions)
         if not accepted:
-            raise ConfigurationError(f"{self.name}: versions= is empty. Omit it to accept all.")
+            raise ConfigurationError(
+                f"{self.name}: versions= is empty. Omit it to accept all schema versions of the "
+                "event."
+            )
 
         def declare(function: F) -> F:
             spec = inspect_function(function, name=name, limits=limits)
@@ -429,7 +432,10 @@ class Source:
 
 
 async def _skip() -> None:
-    """Do nothing. This replaces the call of an async handler whose condition is false."""
+    """Do nothing.
+
+    This runs in place of an async handler whose ``when=`` function returned false.
+    """
 
 
 def check_strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
@@ -539,7 +545,7 @@ def _response(response: HttpResponse) -> WebhookResponse:
 
 
 class Intake:
-    """An application's webhook sources, and the receiver that they share."""
+    """A registry of an application's webhook sources, with the ASGI application that serves them."""
 
     def __init__(self, runtime: Runtime) -> None:
         self.runtime = runtime
@@ -563,7 +569,7 @@ class Intake:
         )
 
     async def app(self) -> WebhookApp:
-        """Return the ASGI application, which has one path for each source. Starts Landed if necessary."""
+        """Return the ASGI application that receives webhooks, starting Landed if necessary."""
         if self._app is not None:
             return self._app
         return await asyncio.to_thread(self.app_sync)

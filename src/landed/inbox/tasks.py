@@ -98,7 +98,10 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
     try:
         return event if handler.decode is None or row.body is None else handler.decode(event)
     except Invalid as e:  # another release accepted it, or the model has changed since
-        raise ConfigurationError(f"The payload does not fit the handler's model: {e}") from None
+        raise ConfigurationError(
+            f"The payload does not fit the handler's model: {e}. "
+            "Change the model so that it also accepts events that are already stored."
+        ) from None
 
 
 def load_events(

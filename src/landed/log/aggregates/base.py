@@ -31,7 +31,10 @@ _IMMUTABLE: Final = _EXACT | {float, Decimal, time}
 
 
 def copy_attributes(attributes: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a deep copy. Attributes that share an object still share one in the copy."""
+    """Return a deep copy of an aggregate's attributes.
+
+    If two attributes refer to the same object, so do their copies.
+    """
     memo: dict[int, Any] = {}
     return {
         name: value if type(value) in _IMMUTABLE else _copy(value, memo)
@@ -390,9 +393,10 @@ def find_event_method(attribute: object) -> EventMethod | None:
 
 
 def add_aggregate_id(stored: bytes, id: str) -> bytes:
-    """Add the aggregate's id to an encoded event.
+    """Return an event's JSON with the id of its aggregate added.
 
-    A UUID id is omitted, because the aggregate's key already contains it.
+    If the id is a UUID, the JSON is returned unchanged, because the log stores the event under
+    that UUID anyway.
     """
     return stored if dashed_uuid(id) else b'%b,"%b":%b}' % (stored[:-1], _ID.encode(), _ENCODE(id))
 
@@ -584,9 +588,9 @@ def get_pending_events(state: Aggregate) -> list[bytes]:
 
 
 def at_version(state: A, version: int) -> A:
-    """Set an aggregate's ``version``, the number of writes that changed it.
+    """Set an aggregate's ``version`` attribute, and return the aggregate.
 
-    Return the aggregate.
+    The version is the number of writes that have changed the aggregate.
     """
     object.__setattr__(state, "version", version)
     return state
@@ -629,7 +633,7 @@ def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
 
 
 def _walk_types(found: Any, seen: set[int]) -> Iterator[Any]:
-    """Yield a node of ``msgspec.inspect`` and all nodes below it."""
+    """Yield a type description from ``msgspec.inspect``, and all descriptions nested in it."""
     if id(found) in seen:
         return
     seen.add(id(found))

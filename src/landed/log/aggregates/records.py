@@ -45,9 +45,10 @@ _CACHE_SIZE: Final = 10_000
 
 
 def is_key_record(key: AggregateKey) -> bool:
-    """Return True for Landed's own records in the log, such as idempotency records and snapshots.
+    """Return whether a log key holds Landed's internal data instead of the application's events.
 
-    Most readers of the change feed should skip them.
+    Internal data includes idempotency records and snapshots. Most consumers of the log should skip
+    it.
     """
     return key.type == KEY_RECORDS
 
@@ -89,11 +90,11 @@ class Names:
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
 
     def owns(self, key: AggregateKey) -> bool:
-        """Return True if an aggregate key belongs to this application. Several can share a log."""
+        """Return whether a log key belongs to this application, not to another that shares the log."""
         return key.org == self.org
 
     def purge_cursor(self) -> AggregateKey:
-        """Return the log key of the record that stores where the last response purge stopped."""
+        """Return the log key that stores how far the cleanup of old responses has progressed."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "purged responses"))
 
     def kinds(self) -> AggregateKey:
@@ -362,7 +363,7 @@ async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -
 
 
 async def _read(log: Log, place: AggregateKey) -> list[Batch]:
-    """Return the event batches of an aggregate that have not been trimmed.
+    """Read the event batches that the log still stores for an aggregate.
 
     The result is empty if the aggregate was deleted or never existed.
     """

@@ -179,9 +179,10 @@ _ENCODE: Final = msgspec.json.Encoder(enc_hook=to_plain).encode
 
 
 class EventIdentity(NamedTuple):
-    """The fields that identify a stored event.
+    """The id and timestamp that identify a stored event.
 
-    The version alone is not enough, because a log restored from a backup can reuse versions.
+    An event's version number cannot identify it, because a log that was restored from a backup
+    can assign the same number to another event.
     """
 
     event_id: UUID | None
