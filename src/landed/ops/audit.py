@@ -170,9 +170,10 @@ def release_previewed(
     digest: bytes,
     routes: Routes,
 ) -> ActionResult:
-    """Release the quarantined events that an operator has reviewed, either all or none.
+    """Pass a reviewed set of quarantined (held back) events to their handlers, atomically.
 
-    ``digest`` is the hash of the event ids that the operator saw. See rule H43 in docs/rules.
+    ``digest`` comes from the preview that the operator reviewed. It is a hash of the event ids, and
+    ensures that no other events are released. See rule H43 in docs/rules.
 
     Raises:
         ActionRejectedError: The set has changed since the preview, or an event is still not
@@ -215,7 +216,7 @@ def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> Ac
 
 
 def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
-    """Resume a stopped queue, audited as ``queue.resume``."""
+    """Let workers process a stopped queue again, and record this in the audit log."""
 
     def work() -> tuple[Details, Details]:
         why = task_queue.pause_reason_of(db.conn, queue)
@@ -228,7 +229,7 @@ def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
 
 
 def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResult:
-    """Resume a paused replay, audited as ``replay.resume``."""
+    """Resume a paused replay run (a bulk reprocessing of events), with an audit record."""
 
     def work() -> tuple[Details, Details]:
         run = runs.load(db.conn, replay_id)
@@ -301,10 +302,10 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
 
 
 def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, str]) -> None:
-    """Record in the audit log that an operator viewed the history of these items.
+    """Record in the audit log that an operator viewed the timelines of events, effects or jobs.
 
-    The error messages in a history may quote a payload. Nothing is recorded unless payload
-    encryption is configured.
+    ``timelines`` maps each item's id to its kind. Views are audited because error messages in a
+    timeline may quote a payload. Nothing is recorded unless payload encryption is configured.
     """
     if get_encryption_keys().newest is None:
         return

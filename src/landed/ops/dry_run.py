@@ -74,7 +74,7 @@ async def preview(
 
 
 class _RollbackError(Exception):
-    """Raised to roll back the transaction of one item."""
+    """An exception raised on purpose, to roll back the changes that a dry run made."""
 
 
 class _DryRun:

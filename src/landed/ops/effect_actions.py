@@ -52,14 +52,16 @@ def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionRes
 
 
 def release(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Allow attempts again for an effect that is on hold.
+    """Undo ``hold``, so that an effect (outgoing call) can be sent again.
 
-    A pending effect becomes due immediately.
+    If the effect is waiting to be sent or retried, it is scheduled immediately.
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.held_by is None:
-            raise _rejection(effect, "release", "It is not held, so there is nothing to release.")
+            raise _rejection(
+                effect, "release", "The effect is not held, so there is nothing to release."
+            )
         _flag(db.conn, effect, held_by=None, held_reason=None)
         _close(db, action, effect)
         if effect.state in (EffectState.PENDING, EffectState.RETRY):
@@ -86,7 +88,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
                 effect,
                 "requeue",
                 "There is proof that it was executed, so a retry could execute it twice. "
-                "Run a lookup instead, to get its outcome from the provider.",
+                "Run a lookup instead (a status query to the provider) to get its outcome.",
             )
         _move(
             db.conn,
@@ -164,8 +166,8 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
                     "cancel",
                     (
                         f"It may already have been executed, and {effect.recipient} does not "
-                        "support tombstones (blocking an idempotency key). Run a lookup or "
-                        "resolve the effect manually."
+                        "support tombstones (blocking an idempotency key). Run a lookup "
+                        "(a status query to the provider) or resolve the effect manually."
                     ),
                 )
             _flag(db.conn, effect, is_cancel_requested=True)

@@ -110,11 +110,11 @@ def forget(
     *,
     with_names: bool = False,
 ) -> ActionResult:
-    """Erase the payloads that ``find_mentions`` found, except those of unfinished work.
+    """Erase the stored payloads that ``find_mentions`` found, such as for a GDPR request.
 
-    ``with_names`` also erases event ids and business keys. Their hashes remain, so duplicates are
-    still detected. The audit record, ``data.erase``, contains the counts, but neither the search
-    value nor the ids.
+    Payloads that are still needed for processing are kept. With ``with_names``, event ids and
+    business keys such as ``order/77`` are erased too. Their hashes remain, so duplicates are still
+    detected. The audit log records only how many items were erased.
     """
 
     def work() -> tuple[Details, Details]:
@@ -174,7 +174,7 @@ def _search(
 
 
 def _needed(conn: Connection, mentions: Mentions) -> Iterator[UUID]:
-    """Yield the ids in ``mentions`` whose payloads cannot be erased, as their work is unfinished."""
+    """Yield the ids of the matched items that are still in use, and so cannot be erased yet."""
     for row in _rows(conn, outbox.c.cause_id, mentions.receipts):
         if row.state not in ("done", "cancelled"):
             yield row.cause_id

@@ -38,7 +38,10 @@ class ManifestGap:
 
     @property
     def verdict(self) -> str:
-        """A summary such as ``3 of 120 missing``, or ``gap not measured`` without a sender's list."""
+        """A summary of how many of the sender's events are missing, such as ``3 of 120 missing``.
+
+        It is ``gap not measured`` if the sender provided no list of events to compare with.
+        """
         if self.expected is None:
             return NOT_MEASURED
         return f"{len(self.missing)} of {self.expected} missing"

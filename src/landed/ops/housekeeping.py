@@ -105,9 +105,9 @@ class Housekeeper(ConditionalLoop):
         )
 
     async def _pause_runs(self) -> int:
-        """Pause all running replays if the circuit breaker of any external API is open.
+        """Pause all event replay runs if any external API's circuit breaker has tripped.
 
-        Returns the number of replays that were paused.
+        Return the number of runs that were paused.
         """
         closed = [
             rate_limiter.recipient for rate_limiter in self._rate_limiters if rate_limiter.is_open
@@ -164,7 +164,7 @@ class Housekeeper(ConditionalLoop):
     async def _erase(self) -> int:
         """Erase one batch of data that has passed its retention period. Return the row count.
 
-        If more remains, the next poll continues.
+        Any remaining data is erased by later calls.
         """
         worker_context = self._worker_context
 

@@ -497,7 +497,8 @@ IncidentRow = Mapping[str, Any] | RowMapping
 class SubjectInfo(NamedTuple):
     """The display data for the event, effect or job that an incident is about.
 
-    ``about`` is its name, and ``words`` holds the values for the text templates.
+    The ``about`` attribute is the item's display name, such as ``order/77``. The ``words``
+    attribute holds the values to insert into the incident's message templates.
     """
 
     kind: str
@@ -609,9 +610,10 @@ class Subjects:
         return SubjectInfo(kind, name, {"detail": reason or incident["description"]})
 
     def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
-        """Return two display rows with the numbers and currencies that differ between payloads.
+        """Show how two payloads that arrived with the same event id differ.
 
-        They compare an event's stored payload with a different one that arrived under the same id.
+        Return one (label, text) row for each payload, listing only the differing numbers and
+        currency codes. Return an empty list if none differ.
         """
         query = select(payloads.c.body).where(payloads.c.receipt_id == receipt_id)
         first = _leaves(if_readable(self._conn.execute(query).scalar()))

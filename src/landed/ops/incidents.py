@@ -130,9 +130,9 @@ def _queues(conn: Connection) -> Iterator[DerivedIncident]:
 
 
 def _forged(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
-    """Yield an incident for each source with invalid signatures and no valid delivery since.
+    """Yield an incident for each webhook source whose recent requests had invalid signatures.
 
-    If valid deliveries still arrive, the secret is correct and the invalid ones are forgeries.
+    A source is skipped if a valid request has arrived since, because its secret is then correct.
     """
     rows = conn.execute(
         select(
@@ -381,7 +381,7 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
 
 
 def metrics(db: AppConnection, total: int) -> str:
-    """Return the number of open incidents and the brokers' gauges, in Prometheus' text format."""
+    """Return Prometheus metrics for the open incident count and for the message brokers."""
     return (
         "# HELP landed_open_incidents Open incidents: landed incidents list.\n"
         f"# TYPE landed_open_incidents gauge\nlanded_open_incidents {total}\n"
@@ -402,7 +402,11 @@ class IncidentList:
         return found if self._elsewhere is None else [*found, *self._elsewhere.entries()]
 
     def document(self, app_name: str, actor: str, after: str = "") -> Json:
-        """Return the document for the dashboard and for ``landed incidents list --json``."""
+        """Return the JSON overview of incidents: one page of open ones, plus recent activity.
+
+        The dashboard and ``landed incidents list --json`` show it. ``after`` is a pagination
+        cursor.
+        """
         entries, following = self.page(after)
         return {
             "app": app_name,
@@ -416,7 +420,7 @@ class IncidentList:
         }
 
     def _quiet(self) -> Json:
-        """Return the activity summary: the event count of the last 24 hours, and the newest time."""
+        """Return how many events arrived in the last 24 hours, and when the latest one arrived."""
         # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         since = UUID(int=(self.now_us - _DAY_US) // 1000 << 80)
         today = select(receipts.c.receipt_id).where(receipts.c.receipt_id > since)
@@ -475,9 +479,9 @@ class IncidentList:
         return [self._detailed(one) for one in found if one]
 
     def _causes(self, ids: Collection[UUID]) -> Mapping[UUID, str]:
-        """Return the open incident's id for each given event, effect or job that has one.
+        """Map the ids of events, effects or jobs to the ids of their open incidents.
 
-        An incident about one of its tasks counts too.
+        An incident about a handler that ran for an item counts as that item's incident.
         """
         about = {id: id for id in ids}
         handlings = select(outbox.c.outbox_id, outbox.c.cause_id).where(outbox.c.cause_id.in_(ids))
@@ -578,10 +582,7 @@ class IncidentList:
     # --- Loading and formatting
 
     def _groups(self, after: Position | None, limit: int) -> Sequence[Row[Any]]:
-        """Return a page of open incident rows, grouped by cause, oldest first.
-
-        For speed, only the causes of the oldest rows are counted, unless the page is then short.
-        """
+        """Return a page of open incidents, oldest first, with one row for each distinct cause."""
         oldest = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.opened_at)
         if after is not None:
             oldest = oldest.where(incidents.c.opened_at >= after.since)
@@ -692,9 +693,9 @@ class IncidentList:
 
 
 def _progress(last: Decision | None, *, running: int, decided: int) -> Json:
-    """Return the progress of the retries that an operator's last decision started.
+    """Return, as JSON, the progress of the retries that an operator started for an incident.
 
-    An incident stays open until its retries succeed.
+    The result is empty if there is nothing to report.
     """
     if last is None:
         return {}

@@ -49,20 +49,20 @@ _QUEUES = {
 
 
 def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
-    """Recreate the work queue from the unfinished tasks and effects, and return the row counts.
+    """Rebuild the work queue table from the unfinished tasks and effects (outgoing calls).
 
-    This is idempotent. Only scheduled delays and workers' leases are lost. Workers cannot claim
-    tasks until it commits.
+    Return the row counts. No work is lost, but scheduled delays and workers' claims on tasks are
+    reset. Workers cannot claim tasks until the transaction commits.
     """
     queue.stop_claims(db.conn)
     return queue.replace_all(db, [*outbox_work(db.conn), *effect_work(db.conn)])
 
 
 def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
-    """Return the queue rows that must exist for unfinished tasks and quarantined events.
+    """Return the rows that the work queue should contain for unfinished outbox tasks.
 
-    Quarantined events and tasks whose retries have stopped need a row only if they have an ordering
-    key. Such a row is a placeholder that blocks later work with the same key.
+    Quarantined events, and tasks that are no longer retried, are included only if they have an
+    ordering key. Their rows keep later tasks with the same key from running out of order.
     """
     rows = conn.execute(
         select(
@@ -109,7 +109,7 @@ def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
 
 
 def effect_work(conn: Connection) -> list[queue.QueueEntry]:
-    """Return the queue rows that must exist for unfinished effects."""
+    """Return the rows that the work queue should contain for unfinished effects (API calls)."""
     rows = conn.execute(
         select(
             effects.c.effect_id,

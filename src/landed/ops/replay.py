@@ -149,7 +149,10 @@ class DeliveryFile:
 
 
 class ReceiptList:
-    """The ids of a source's quarantined events, in a stable order for a replay to work through."""
+    """The ids of the events from one webhook source that were quarantined (held for review).
+
+    A replay reads this list by index, so the order is stable.
+    """
 
     def __init__(self, engine: Engine, namespace: str, *, not_after: UUID) -> None:
         def _work(conn: Connection) -> list[UUID]:
@@ -232,7 +235,7 @@ class HandledEvents:
 def chosen_handlers(
     registry: Registry, namespace: str, type: str, version: str | None, name: object
 ) -> Sequence[Handler]:
-    """Return an event's handlers: all of them, or only the one called ``name``."""
+    """Return the handlers registered for an event type, optionally filtered by ``name``."""
     return [
         handler
         for handler in registry.handlers_for(namespace, type, version)
@@ -315,7 +318,10 @@ class RunContext:
 
 
 class RunProgress(NamedTuple):
-    """A replay's progress. ``why`` is the reason for a pause or a wait."""
+    """The progress of a replay run: ``done`` out of ``total`` items are processed.
+
+    If the run is paused or waiting, ``why`` gives the reason.
+    """
 
     done: int
     total: int
@@ -372,7 +378,8 @@ def step(
 ) -> RunProgress:
     """Process the next batch of a replay's events, and return the replay's progress.
 
-    Nothing is processed while the rate limit is used up or live events are delayed.
+    Nothing is processed if the replay has reached its rate limit, or if workers are falling behind
+    on newly received events.
     """
     run = _load(run_context, replay_id)
     cursor = int(run["cursor"])
@@ -466,7 +473,10 @@ def store_admitted(
 def _release(
     run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
-    """Release a quarantined event if the current handlers accept it."""
+    """Pass a quarantined (held back) event to its handlers, if it is now acceptable.
+
+    Return two lists for the replay's counts: the results and the rejections.
+    """
     source_config = sources_of(run_context.registry)[run["namespace"]]
     try:
         released = quarantined_events.release(
@@ -520,10 +530,10 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """Process a replay's items one per transaction, pausing the replay at its planned limit.
+    """Process a replay's items one per transaction, and pause the replay at its limit.
 
-    This is the fallback after a whole batch exceeded a maximum count in the replay's plan. The
-    items that fit within the limit are still processed. See rule H31 in docs/rules.
+    A replay's plan sets maximum counts. If a batch would exceed one, the batch is rolled back and
+    this function processes the items that still fit. See rule H31 in docs/rules.
     """
     for number, take in enumerate(items):
         try:
@@ -560,7 +570,10 @@ def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None
 
 
 def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
-    """Pause a replay if too many of its effects have unknown outcomes. Return whether it paused."""
+    """Pause a replay if too many of the outgoing API calls it caused have an unknown outcome.
+
+    Return whether the replay was paused.
+    """
     if run["new_effects"] < UNKNOWN_SAMPLE_MIN:
         return False
     unknown = db.conn.execute(
@@ -626,7 +639,7 @@ class ReplayAgent(ConditionalLoop):
         return exists().where(runs.is_for_workers(list(sources_of(self._run_context.registry))))
 
     async def run_once(self) -> int:
-        """Process one batch of each replay, and return how many were not throttled."""
+        """Process one batch of events for each active replay. Return how many replays advanced."""
         context = self._run_context
         query = partial(runs.for_workers, namespaces=list(sources_of(context.registry)))
         rows = await asyncio.to_thread(read, context.engine, query)

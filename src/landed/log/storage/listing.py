@@ -32,10 +32,10 @@ from landed.log.storage.interface import Engine, submit_all
 def list_page(
     request: ListRequest, engine: Engine, done: Callable[[LogResponse | Listed], None]
 ) -> None:
-    """Call ``done`` with one page of the log's organizations, aggregate types or aggregates.
+    """List one page of the log's organizations, aggregate types or aggregates.
 
-    The list is built by scanning the log, so the pagination cursor is a log position. Shard 0
-    lists everything. A request for any other shard gets the response ``Misrouted``.
+    The page is passed to the callback ``done``. Its pagination cursor is a log position. Send list
+    requests to shard 0, which covers the whole log. Other shards respond ``Misrouted``.
     """
     if request.shard:
         done(Misrouted(True, 1, "everything is listed on shard 0"))
@@ -77,10 +77,10 @@ def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
 def _current(
     entries: Sequence[FeedEntry], responses: Sequence[LogResponse], *, is_last: bool
 ) -> tuple[ListedAggregate, ...]:
-    """Build the rows of one page of the aggregate list from log entries and current metadata.
+    """Build one page of the aggregate list from a page of log entries.
 
-    An aggregate is listed on the page that holds its latest change, so that it appears only once.
-    The last page also includes aggregates that changed again after the page was read.
+    ``responses`` holds the current metadata of each entry's aggregate. An aggregate that has
+    changed again since its entry is left for a later page, unless this is the last page.
     """
     return tuple(
         ListedAggregate(

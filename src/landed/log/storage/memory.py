@@ -170,10 +170,10 @@ class MemoryStore:
     def _reject_stale_read(
         self, read: Read, head: Head, version: int
     ) -> BelowFirstVersion | AggregateMissing:
-        """Build the error response for a read whose events were trimmed or deleted meanwhile.
+        """Return the error response for a read whose events were removed while it was running.
 
-        Events can be removed from storage before readers see the trim or delete. See rule R11 in
-        docs/rules.
+        The response is ``AggregateMissing`` after a delete, and ``BelowFirstVersion`` after a trim.
+        If neither happened, raise ``StorageDamagedError``. See rule R11 in docs/rules.
         """
         now = self._heads[read.key]
         if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
@@ -249,9 +249,9 @@ class MemoryStore:
 
 
 def _may_select(filters: ReadFilters, batch: Batch) -> bool:
-    """Return False if a batch's metadata proves that none of its events match the filters.
+    """Return whether a batch of events may contain an event that matches the read filters.
 
-    See rule R7 in docs/rules.
+    False means that the whole batch can be skipped. See rule R7 in docs/rules.
     """
     if not selects_batch(filters, batch):
         return False

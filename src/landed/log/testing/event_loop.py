@@ -144,7 +144,7 @@ class _Call(NamedTuple):
 
 
 class _Worker:
-    """A simulated worker thread. Its calls deliver their results in the order that they ran."""
+    """A simulated worker thread. It returns results in the order in which it ran the calls."""
 
     __slots__ = ("news_at",)
 
@@ -292,9 +292,10 @@ class SimLoop(base_events.BaseEventLoop):
         return self._now
 
     def stream(self, name: str) -> Random:
-        """Return a new random generator that is seeded from the simulation's seed and ``name``.
+        """Return a repeatable stream of random numbers, as a new ``Random`` instance.
 
-        Each name gives its own repeatable sequence, unaffected by draws from the others.
+        It is seeded from the simulation's seed and ``name``, so each name gives independent
+        numbers.
         """
         return Random(f"{self.seed}/{name}")  # noqa: S311  # repeatable on purpose
 

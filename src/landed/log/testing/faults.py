@@ -72,7 +72,10 @@ def draw_probability(rng: Random, most: float) -> float:
 
 
 def draw_faults(rng: Random, slow_s: float) -> FaultSettings:
-    """Return random fault settings, with delays scaled to a timeout of ``slow_s`` seconds."""
+    """Return randomly chosen fault probabilities and delays for a simulation.
+
+    Pass the timeout under test, in seconds, as ``slow_s``. Network stalls last up to twice as long.
+    """
     return FaultSettings(
         latency_s=(0.0002, rng.choice((0.0006, 0.005, 0.03))),
         stall=draw_probability(rng, 0.1),

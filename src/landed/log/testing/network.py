@@ -93,7 +93,7 @@ class NetworkPath(Protocol):
         """
 
     def landed(self, sender: SimTransport, count: int, /, *, is_end: bool, sent_at: float) -> None:
-        """Emit a ``net.landed`` event for a TCP segment that has reached its destination."""
+        """Report to the simulation's ``on_event`` callback that a TCP segment was delivered."""
 
     def reset_later(self, end: SimTransport, /) -> None:
         """Notify a transport, after a delay, that its connection was reset."""
@@ -310,7 +310,7 @@ class SimTransport(asyncio.Transport):
         self._loop.call_at(due, self._land, context=self.peer.context)
 
     def _pump(self, taken: int) -> None:
-        """Record that the peer has read ``taken`` bytes, and send buffered bytes that now fit."""
+        """Send more buffered data, now that the peer has freed ``taken`` bytes of the TCP window."""
         self._untaken -= taken
         if not self._outbox or self._lost:
             return
@@ -694,7 +694,7 @@ class Network:
         return self.faults.merge > 0 and self._rng.random() < self.faults.merge
 
     def landed(self, sender: SimTransport, count: int, *, is_end: bool, sent_at: float) -> None:
-        """Emit a ``net.landed`` event for a TCP segment that has reached its destination."""
+        """Report to the simulation's ``on_event`` callback that a TCP segment was delivered."""
         if self.tells_arrivals:
             self._tell(
                 "net.landed", sender.here, sender.there, bytes=count, is_end=is_end, sent_at=sent_at

@@ -24,14 +24,14 @@ from landed.log.storage.sqlite.maintenance import verify
 
 
 def make_snapshot(servers: Servers, address: StreamAddress) -> Snapshot:
-    """Upload a verified copy of this node's SQLite file to JetStream as a snapshot of the log.
+    """Upload a copy of this node's SQLite file as a log snapshot, and return its metadata.
 
-    Stream messages and snapshots from before the previous snapshot are then deleted. Return the new
-    snapshot's metadata.
+    The copy is verified first. After the upload, JetStream keeps the two newest snapshots. Earlier
+    snapshots are deleted, as are the stream messages that both remaining snapshots contain.
 
     Raises:
         StorageDamagedError: The file is corrupt, so it was not published.
-        StorageError: The snapshot failed. Nothing was purged.
+        StorageError: The snapshot failed. Nothing was deleted.
     """
     folder = address.file.with_name(address.file.name + ".snapshot")
     shutil.rmtree(folder, ignore_errors=True)  # left over after a crash
@@ -54,7 +54,10 @@ def _publish(servers: Servers, address: StreamAddress, copy: Path) -> Snapshot:
     position, last_ms = _opened_once(copy, state.metadata)
     report = verify(copy)
     if not report.is_sound:
-        raise StorageDamagedError(f"{address.file}: {report.findings[0]}")
+        raise StorageDamagedError(
+            f"Cannot create a snapshot, because a copy of the log file failed verification. "
+            f"{address.file}: {report.findings[0]}"
+        )
     state = stream.state() or state
     sequence = find_sequence(stream, state, position, last_ms)
     snapshots = Snapshots(servers, address.name)
@@ -66,9 +69,9 @@ def _publish(servers: Servers, address: StreamAddress, copy: Path) -> Snapshot:
 
 
 def _opened_once(copy: Path, metadata: dict[str, str]) -> tuple[int, int]:
-    """Open and close the snapshot file, so that a node that restores it needs no recovery.
+    """Run SQLite's crash recovery on a snapshot file, by opening and closing the file.
 
-    Return the position and timestamp of its last log entry.
+    Return the position and timestamp of the last log entry in the file.
     """
     limits = Limits(num_shards=int(metadata["num_shards"]), routing_rule=metadata["routing_rule"])
     store = SqliteStore(copy, limits=limits, replica_of=UUID(metadata["landed_log_id"]))

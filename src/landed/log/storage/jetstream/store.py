@@ -57,9 +57,9 @@ _CONTINUATION: Final = 2
 
 
 class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
-    """A change to one aggregate, as encoded in a JetStream message.
+    """One append, trim or delete of an aggregate, as encoded in a JetStream message.
 
-    Its index in the message determines its position in the log.
+    A row has no log position of its own. Rows are numbered consecutively within the message.
     """
 
     key: bytes
@@ -97,7 +97,7 @@ class GroupMessage(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def position(self) -> int:
-        """The log's last position after the changes in this message."""
+        """The position of the log's newest entry, once this message has been applied."""
         return self.first + len(self.rows) - 1 if self.rows else self.after
 
 
@@ -188,18 +188,18 @@ class AheadOfStreamError(IncompatibleStorageError):
 
 
 def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
-    """Return the sequence number of the last JetStream message that a local file contains.
+    """Return the sequence number of the last JetStream message applied to a node's SQLite file.
 
     The node resumes replication after that message. See rule J7 in docs/rules.
 
     Args:
         stream: The log's stream.
         state: The stream's current state.
-        position: The last position in the file.
-        last_ms: The server time of that entry.
+        position: The log position of the file's newest entry.
+        last_ms: That entry's timestamp, in milliseconds since the Unix epoch.
 
     Raises:
-        AheadOfStreamError: The stream ends before the file does, or has diverged from it.
+        AheadOfStreamError: The file has entries that the stream lacks.
         StorageError: The servers did not respond.
     """
 
@@ -227,10 +227,10 @@ def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: in
 
 
 def next_message(stream: Stream, sequence: int) -> GroupMessage:
-    """Return the first available message at or after a sequence.
+    """Return the first available JetStream message numbered ``sequence`` or higher.
 
     Raises:
-        StorageError: No server returned one.
+        StorageError: No server returned such a message.
     """
     for _ in range(TRIES):
         if found := stream.read(sequence, 1):
@@ -401,7 +401,8 @@ class JetStreamStore:
         if identity.log_id != log_id:
             raise IncompatibleStorageError(
                 f"{self._address.file} belongs to another log than stream "
-                f"{self._stream.name}. Specify another file, or remove this one if you no "
+                f"{self._stream.name}: the file has log id {identity.log_id} and the stream "
+                f"has {log_id}. Specify another file, or remove this one if you no "
                 "longer need its log."
             )
 
@@ -494,7 +495,9 @@ class JetStreamStore:
     # --- writing
 
     def claim(self) -> bool:
-        """Try to become the leader. Return False if another node published first.
+        """Try to make this node the log's leader, by publishing an empty message.
+
+        Return True on success, or False if another node published a message first.
 
         Raises:
             StorageError: The publish failed or its outcome is unknown.
@@ -625,9 +628,10 @@ class JetStreamStore:
             time.sleep(min(0.02 * tries, WAIT_MAX_S))
 
     def _find_owner(self, message: GroupMessage) -> SequenceOwner:
-        """Find out whether a publish succeeded, by reading the stream's next message.
+        """Check whether JetStream stored ``message``, after a publish with an unclear result.
 
-        Return whether that message is ``message``, belongs to another node, or was not found.
+        This reads the sequence number that the message would have received. Return ``OURS`` if
+        ``message`` is there, ``OTHER_NODE`` if a different message is, and ``NONE`` if nothing is.
         """
         sequence = self.sequence + 1
         stored = self._stream.read(sequence, 1)

@@ -357,10 +357,9 @@ class Stream:
         return [_stored(reply) for reply in replies]
 
     def newest(self, subject: str) -> StoredMessage | None:
-        """Return a subject's latest message, or None if there is none or no server responded.
+        """Return the latest message on a NATS subject, or None if none was found.
 
-        Both the leader and a replica are queried, because the leader may be damaged and a replica
-        may lag.
+        The stream's leader and one of its replicas are both queried, and the newer message wins.
         """
         request = {"last_by_subj": subject}
         message = (self._api("STREAM.MSG.GET", request) or {}).get("message")
@@ -460,7 +459,10 @@ class Snapshots:
         if before is not None and before.position >= position:
             if before.position == position:
                 return before
-            raise StorageError("Another node has already published a newer snapshot.")
+            raise StorageError(
+                "Another node has already published a newer snapshot, at log position "
+                f"{before.position}. This one, at position {position}, is not needed."
+            )
         digest = blake2b(digest_size=_DIGEST_BYTES)
         count = 0
         for part in _parts(file, self._part_bytes):

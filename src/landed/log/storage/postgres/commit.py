@@ -305,7 +305,7 @@ class EpochChangedError(StorageError):
 
 
 class _ServerChangedError(Exception):
-    """A standby was promoted, or the restore epoch was raised, while this connection was open."""
+    """The log was restored from a backup, or PostgreSQL failed over, since connecting."""
 
 
 class _LockTimeoutError(Exception):
@@ -383,7 +383,8 @@ class Committer:
                 self._roll_back()
                 raise
         raise StorageError(
-            "Could not begin a commit, because the database server changed during every attempt."
+            "Could not begin a commit, because the database server changed during every attempt. "
+            "Wait for the PostgreSQL failover or restore to finish, then retry."
         )
 
     def commit(self, validated: ValidatedGroup) -> CommitResult:
@@ -512,8 +513,9 @@ class Committer:
     ) -> tuple[list[Any], list[bool]]:
         """Begin a transaction, then lock and load the aggregates, in one round trip.
 
-        It waits for the advisory locks in ``waited``, and tries those in ``tried`` without waiting.
-        Return the loaded rows, and whether each lock in ``tried`` was acquired.
+        ``waited`` and ``tried`` are PostgreSQL advisory lock keys. The call blocks on the locks in
+        ``waited``, but takes those in ``tried`` only if they are free. Return the loaded rows, and
+        a list that says which locks in ``tried`` were acquired.
         """
         self.connect()
         assert self.identity is not None
@@ -666,10 +668,9 @@ def _ms(seconds: float) -> bytes:
 def _with_busy(
     arrivals: Sequence[WaitingChange], results: Sequence[ChangeResult]
 ) -> list[ChangeResult]:
-    """Return one result per request, in order of arrival.
+    """Return a result for every request in ``arrivals``, using ``Busy`` where one is missing.
 
-    A request that has no entry in ``results``, because its aggregate could not be locked, gets the
-    response ``Busy``.
+    A request is missing from ``results`` if its aggregate could not be locked.
     """
     validated = iter(results)
     following = next(validated, None)
@@ -704,13 +705,12 @@ _DONE: Final = "DELETE FROM landed.landed_log_dead WHERE position = %s"
 
 
 def reclaim(connection: psycopg.Connection[Any]) -> int:
-    """Delete some trimmed or deleted event batches from the database.
+    """Free database space by deleting some event batches that were already trimmed or deleted.
 
-    A trim or delete records the range of batches to remove. One transaction removes batches from
-    one range and updates the range's row, which is deleted once the range is empty.
+    A trim or delete only marks batches for removal. Call this repeatedly until it returns 0.
 
     Returns:
-        The number of batches removed, or 0 if there is no unlocked range.
+        The number of batches removed, or 0 if none remain or other sessions are removing them.
 
     Raises:
         psycopg.Error: The database failed.

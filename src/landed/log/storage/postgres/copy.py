@@ -160,7 +160,7 @@ class SourceTables:
             after = rows[-1][0]
 
     def heads(self) -> Iterator[CopiedHead]:
-        """Yield each aggregate's current version and status, ordered by aggregate number."""
+        """Yield each aggregate's current version and status, ordered by its internal numeric id."""
         after = 0
         while rows := self._query(_HEADS, _int(after)):
             for row in rows:
@@ -190,10 +190,10 @@ class SourceTables:
         )
 
     def _found(self) -> tuple[LogIdentity, ShardingSettings, bool] | None:
-        """Read the ``landed_log`` row, or return None if the database has no log.
+        """Return (identity, sharding settings, is complete) for the log in this database.
 
-        Return the log's identity, its sharding settings, and a flag that is False for an unfinished
-        copy.
+        "Is complete" is False if a copy into this database has not finished. Return None if the
+        database has no log.
         """
         row = self._connection.execute(
             "SELECT to_regclass('landed.landed_log') IS NOT NULL"
@@ -329,9 +329,9 @@ class TablesTarget(SourceTables):
         )
 
     def clear_heads(self) -> None:
-        """Delete the aggregate versions and client sequence numbers copied by an earlier run.
+        """Delete the aggregate versions and client sequence numbers left by an interrupted copy.
 
-        The source may have changed since that run was interrupted, so they are copied again.
+        They may be out of date, so a resumed copy reads them from the source log again.
         """
 
         def forget() -> None:
@@ -361,11 +361,10 @@ class TablesTarget(SourceTables):
         self._call("writing to", lambda: self._connection.execute(_DEAD))
 
     def publish(self) -> LogIdentity:
-        """Mark the copy as complete, so that it can be opened, and return its ``LogIdentity``.
+        """Mark the copied log as complete so that it can be opened, and return its identity.
 
-        The copy is treated like a restored backup: its restore counter is incremented, and new
-        entries get positions above the copied ones. If a crash interrupts that update, it is
-        finished when the log is next opened.
+        The log's restore epoch (its count of restores) is incremented, so that clients treat the
+        copy like a restored backup.
         """
         self._call(
             "finishing the copy in",

@@ -234,9 +234,9 @@ class PostgresEngine:
     def _rejection(self, change: Mutation) -> Rejection | None:
         """Return an error response if a write, trim or delete cannot be queued, otherwise None.
 
-        A request is rejected if it breaks the sharding rules, is too large, or retries a write
-        that a slow transaction is still committing. The response is ``Busy`` if the queue is
-        full or the running commit is stuck.
+        The reasons are: the request breaks the sharding rules, the request is too large, the queue
+        is full, the current commit is stuck, or the request repeats a write that is still being
+        committed.
         """
         if not isinstance(change, Trim) and len(change.parts) != 1:
             rejection = check_routing(change, self._limits)
@@ -249,10 +249,10 @@ class PostgresEngine:
         return self._in_flight(change) if self._is_slow else None
 
     def _in_flight(self, change: Mutation) -> SequenceInFlight | None:
-        """Detect a retry of a write that is still being committed.
+        """Return a ``SequenceInFlight`` response if ``change`` repeats a write being committed.
 
-        Return the ``SequenceInFlight`` response if the running transaction already contains this
-        client's sequence number, otherwise None.
+        Writes are matched by aggregate, client and sequence number. Return None if there is no
+        match.
         """
         if self._uncommitted is None or not isinstance(change, Write):
             return None
@@ -417,10 +417,10 @@ class PostgresEngine:
             self._loop.call_soon(self._begin)
 
     def _on_slow(self) -> None:
-        """Handle a commit that has run for 50 ms by rejecting queued retries of its writes.
+        """Reject queued requests that repeat a write in the current, slow transaction.
 
-        The retries get the response ``SequenceInFlight`` instead of waiting for the commit. See
-        rules I9 and I20 in docs/rules.
+        A timer calls this once the transaction has run for 50 ms. The requests get the response
+        ``SequenceInFlight`` instead of waiting. See rules I9 and I20 in docs/rules.
         """
         self._is_slow = True
         self._slow_timer = self._loop.call_later(self._limits.commit_wait_s, self._on_stuck)

@@ -148,7 +148,7 @@ def _page_statement(conditions: str) -> Statement:
 
 
 def _int(number: int) -> bytes:
-    """Encode a number as ``bigint``, clamped to the maximum. No larger value is stored."""
+    """Encode a query parameter as a PostgreSQL ``bigint``, capped at that type's maximum."""
     return min(number, _BIGINT_MAX).to_bytes(8, signed=True)
 
 
@@ -278,7 +278,7 @@ def _check_contiguous(read: Read, end: int, found: int, following: int | None) -
     if found != max(end - low + 1, 0):
         raise StorageDamagedError(
             f"Versions of aggregate {read.key} are missing: found {found} in the range {low} "
-            f"to {end}."
+            f"to {end}. The log is corrupt, so restore it from a backup."
         )
 
 
@@ -315,8 +315,8 @@ class Readers:
     ) -> None:
         """Create the pool without connecting.
 
-        ``on_finished`` is called after each batch of reads. ``on_position`` is called with the last
-        log position that a read of the change feed returned.
+        ``on_finished`` is called after each batch of reads. ``on_position`` is called after a read
+        of the log-wide list of changes, with the last log position that was read.
         """
         self._sessions = sessions
         self._limits = limits
@@ -460,9 +460,10 @@ class Readers:
     def _on_feed_response(
         self, read: FeedRead, done: ResponseCallback, until: float, response: LogResponse
     ) -> None:
-        """Pass a page of log entries to ``done``, or keep the long poll open if there are none.
+        """Handle the query result of a long-poll request for new log entries.
 
-        The poll stays open until event loop time ``until``, or until shutdown.
+        The result goes to the callback ``done``, unless it is empty. In that case the request keeps
+        waiting until shutdown or the deadline ``until``, a ``loop.time()`` value.
         """
         left = until - self._loop.time()
         if self._is_ending or not _is_nothing(read, response) or left <= 0:
@@ -475,7 +476,10 @@ class Readers:
             self._poll = self._loop.call_later(self._limits.feed_poll_s, self._poll_feed)
 
     def _poll_feed(self) -> None:
-        """Check for new log entries on behalf of waiting long polls. Equal polls share a query."""
+        """Query the log for new entries for every waiting long-poll request.
+
+        Identical requests share one query.
+        """
         if self._poll is not None:
             self._poll.cancel()
             self._poll = None

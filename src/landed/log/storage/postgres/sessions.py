@@ -303,7 +303,8 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
                 if xid + shift + MARGIN > TRANSACTIONS_MAX:
                     raise IncompatibleStorageError(
                         "This log cannot accept more writes, because it has exhausted its feed "
-                        "positions."
+                        f"positions (transaction number {xid + shift} is at or near the limit "
+                        f"of {TRANSACTIONS_MAX})."
                     )
                 connection.execute(
                     "UPDATE landed.landed_log SET restore_epoch = %s, cluster = %s, table_oid = %s, "
@@ -450,9 +451,10 @@ class Sessions:
     def _commits_of(self, server: ServerSettings) -> str:
         """Return the ``synchronous_commit`` setting to use for writes to this server.
 
-        This is the server's own setting, except that "local" and "remote_write" are raised to "on".
-        Raises ``ConfigurationError`` if the server can lose committed data and that was not
-        allowed.
+        This is the server's own setting, except that "local" and "remote_write" become "on".
+
+        Raises:
+            ConfigurationError: The server can lose commits, and ``accept_data_loss`` is not set.
         """
         if server.unsafe_settings and not self._accepts_loss:
             raise ConfigurationError(

@@ -125,16 +125,15 @@ class SourceFile:
                 )
 
     def heads(self) -> Iterator[CopiedHead]:
-        """Yield each aggregate's current version and status, ordered by aggregate number."""
+        """Yield each aggregate's current version and status, ordered by its internal numeric id."""
         for row in self._head_rows():
             yield CopiedHead(row.number, row.key.packed, row.head, row.last_position)
 
     def sequences(self) -> Iterator[CopiedSequence]:
         """Yield the highest sequence number that each client has used on each aggregate.
 
-        The log uses these to detect duplicate writes. They are ordered by aggregate and client. For
-        an aggregate's last writer, the number in the aggregate's own record overrides the
-        ``sequences`` table.
+        The log uses these numbers to detect duplicate writes. Results are ordered by aggregate,
+        then by client.
         """
         own = (
             (encode_pair(row.number, row.last_writer), 0, row.highest_seq, row.last_writer)
@@ -285,9 +284,9 @@ class FileTarget(SourceFile):
         self._insert(INSERT_PACK, pack(map(_drafted, entries)))
 
     def clear_heads(self) -> None:
-        """Delete the aggregate versions and client sequence numbers copied by an earlier run.
+        """Delete the aggregate versions and client sequence numbers left by an interrupted copy.
 
-        The source may have changed since that run was interrupted, so they are copied again.
+        They may be out of date, so a resumed copy reads them from the source log again.
         """
         with Transaction(self._connection):
             for table in ("aggregates", "heads", "sequences", "anchors"):
@@ -324,10 +323,10 @@ class FileTarget(SourceFile):
             drop(self._connection, [one.position for one in batches if not self._is_readable(one)])
 
     def publish(self) -> LogIdentity:
-        """Finish the copy by renaming the temporary file to the target path.
+        """Finish the copy by renaming the temporary file, and return the new log's identity.
 
-        Return the log's id and its restore epoch. That counter is one higher than the source's, so
-        that clients treat the copy like a restored backup.
+        Its restore epoch (the count of restores) is one higher than the source log's, so that
+        clients treat the copy like a restored backup.
         """
         with Transaction(self._connection):
             self._connection.execute("DELETE FROM anchors")

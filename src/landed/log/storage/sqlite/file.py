@@ -437,16 +437,16 @@ _INDEX_LAST: Final = slice(16, 20)
 
 
 def check_wal_recovery(path: Path) -> None:
-    """Check that SQLite has not silently dropped commits from a corrupt write-ahead log.
+    """Check that SQLite's crash recovery did not silently drop committed transactions.
 
-    After a crash, SQLite ignores everything from the first bad frame onward. Each commit is flushed
-    before the next one starts. If more frames follow an ignored commit, that commit was therefore
-    durable and is now corrupt.
+    SQLite ignores its write-ahead log (WAL) from the first corrupt frame onward. Normally that
+    drops only the last, unfinished transaction. If the ignored part has a commit followed by more
+    frames, then a finished transaction was lost.
 
-    Call this before opening a write connection, because closing one deletes the write-ahead log.
+    Call this before opening a write connection, because closing that connection deletes the WAL.
 
     Raises:
-        StorageDamagedError: Durable commits were discarded.
+        StorageDamagedError: Committed transactions were dropped.
         StorageError: The file cannot be read.
     """
     if not path.with_name(path.name + "-wal").exists():
@@ -483,9 +483,10 @@ def _check_frames(path: Path) -> None:
 
 
 def _frames_behind(wal: BinaryIO, last: int) -> Iterator[bool]:
-    """Yield, for each write-ahead log frame after ``last``, whether it ends a commit.
+    """Scan SQLite's write-ahead log after frame number ``last``, yielding one bool per frame.
 
-    Frames left over from before the write-ahead log was last reset are skipped.
+    True means that the frame commits a transaction. Stale frames from before SQLite last reset the
+    file are skipped.
     """
     header = wal.read(_WAL_HEADER_BYTES)
     if len(header) < _WAL_HEADER_BYTES:

@@ -50,7 +50,7 @@ HALF: Final = 2**63
 
 
 def to_column(number: int) -> int:
-    """Convert an unsigned 64-bit number to a signed column value, preserving order."""
+    """Shift an unsigned 64-bit number into SQLite's signed integer range, keeping sort order."""
     return number - HALF
 
 
@@ -790,10 +790,10 @@ def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None
 
 
 def _chunks_of(connection: sqlite3.Connection, numbers: Iterable[int]) -> dict[int, bytearray]:
-    """Load the ``heads`` table rows that hold these aggregates, as buffers to modify.
+    """Load the table rows that store the versions of the aggregates with these ids.
 
-    Each row has fixed-size slots for several aggregates. Slots that do not exist yet are filled
-    with zeros, which fail the checksum when read.
+    Return a mutable buffer for each row, by row number. One row holds several aggregates, and is
+    padded with zeros to its full size.
     """
     chunks = sorted({number // _SLOTS for number in numbers})
     found = dict(connection.execute(f"{_STATES} ({', '.join('?' * len(chunks))})", chunks))

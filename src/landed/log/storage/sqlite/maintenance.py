@@ -456,9 +456,10 @@ def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
 
 
 def _recover(connection: sqlite3.Connection, path: Path) -> None:
-    """Save the aggregate versions that a crash left out of date, before a repair.
+    """Finish crash recovery on the log file, so that it is safe to repair.
 
-    Otherwise the recovery at the next open could undo the repair.
+    This recomputes and saves any outdated aggregate versions. If that were left until the log is
+    next opened, it could overwrite the repair.
     """
     settings = read_meta(connection, path)
     until = int(settings[HEADS_UNTIL])

@@ -119,11 +119,11 @@ def find_heads_by_key(
 def _nearest(
     connection: sqlite3.Connection, side: str, keys: Sequence[bytes]
 ) -> Iterator[tuple[bytes, int, bytes, bytes]]:
-    """Find the aggregate row that is closest to each key in the key index.
+    """Look up each aggregate key, falling back to the neighbouring row if it is absent.
 
-    ``side`` is ``_FROM`` to search at or after the key, or ``_BEFORE`` to search before it. Yield
-    (searched key, row's number, row's key, row's encoded state). The caller must verify the
-    checksums.
+    With ``side=_FROM``, find the first row at or after the key. With ``side=_BEFORE``, find the
+    last row before it. Yield (searched key, aggregate's internal id, aggregate's key, encoded
+    version and status). The caller must verify the checksums.
     """
     if len(keys) == 1:  # the simple query is twice as fast
         for row in connection.execute(_FOR_ONE[side], keys).fetchall():
@@ -172,10 +172,10 @@ def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterat
 
 
 def find_highest_seq(connection: sqlite3.Connection, aggregate: int, client: bytes) -> int:
-    """Return the highest sequence number that a client has used on an aggregate, or 0.
+    """Return a client's highest sequence number on an aggregate from the ``sequences`` table.
 
-    This reads only the ``sequences`` table. The current number of the aggregate's last writer is
-    stored with the aggregate's version instead.
+    Return 0 if the table has no such row. Do not use this for the client that wrote to the
+    aggregate last. That client's current number is in ``HeadRow.highest_seq``.
 
     Raises:
         StorageDamagedError: The row or one of its neighbours is corrupt.
@@ -287,11 +287,10 @@ def _chunk(
     low: int,
     with_bodies: bool,
 ) -> list[FoundEntry]:
-    """Return a run of an aggregate's event batches, starting at version ``low``.
+    """Return the next few event batches of an aggregate from version ``low``, oldest first.
 
-    Each batch links to the previous one, and only every 64th version is indexed. The search
-    therefore starts at the next indexed version, or at the latest batch, and follows the links back
-    to ``low``. The result is in ascending order.
+    Only every 64th version is indexed, and each batch links to the one before it. The result
+    therefore ends at the next indexed version, or at the aggregate's latest batch.
     """
     anchor = connection.execute(_ANCHOR, (stored.number, generation, low)).fetchone()
     position = stored.last_position if anchor is None else anchor[1]
@@ -341,9 +340,10 @@ def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool
 def _reject_stale_read(
     read: Read, head: Head, stored: HeadRow
 ) -> BelowFirstVersion | AggregateMissing:
-    """Build the error response for a read whose events were trimmed or deleted meanwhile.
+    """Return the error response for a read whose events were removed while it was running.
 
-    See rule R11 in docs/rules.
+    The response is ``AggregateMissing`` after a delete, and ``BelowFirstVersion`` after a trim. If
+    neither happened, raise ``StorageDamagedError``. See rule R11 in docs/rules.
     """
     now = stored.head
     if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
@@ -360,9 +360,9 @@ def _has_batch_conditions(filters: ReadFilters) -> bool:
 
 
 def _may_select(filters: ReadFilters, entry: PackedEntry) -> bool:
-    """Return False if a batch's metadata proves that none of its events match the filters.
+    """Return whether a batch of events may contain an event that matches the read filters.
 
-    See rule R7 in docs/rules.
+    False means that the batch can be skipped without decoding it. See rule R7 in docs/rules.
     """
     first_event_seq = entry.event_seq - entry.event_count + 1
     return (
@@ -469,11 +469,10 @@ FindHighestSeq = Callable[[int, bytes], int]
 
 
 def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
-    """Recompute the versions of the aggregates that changed after log position ``until``.
+    """Replay the log entries after position ``until`` to recompute aggregate versions.
 
-    Versions are saved lazily, so they can be out of date after a crash. Return the current version
-    and status of each such aggregate, by key. Replaying entries that a saved version already
-    includes is safe, because entries hold absolute values.
+    The versions saved in the file can be out of date after a crash. Return the current version and
+    status of each aggregate that those entries changed, by key. The file is not modified.
 
     Raises:
         StorageDamagedError: A row is corrupt.
@@ -497,10 +496,10 @@ def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
 
 
 def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
-    """Return an aggregate's version and status after applying one log entry to ``row``.
+    """Apply a log entry to an aggregate's version and status, and return the updated row.
 
-    Crash recovery calls this for each entry in order. Entries that ``row`` already includes do
-    not affect the final result.
+    Crash recovery calls this for each entry in log order. It may safely start with entries that
+    were already applied to ``row``.
     """
     number, last_position = row.number, row.last_position
     client, highest_seq = row.last_writer, row.highest_seq

@@ -69,13 +69,12 @@ class DirtyHeadBatch(NamedTuple):
 
 
 class DirtyHeads:
-    """The aggregate versions and statuses that have changed but are not yet saved to the file.
+    """A write-back cache of aggregate versions and statuses not yet saved to the SQLite file.
 
-    Each commit saves at most a few of them. After a crash they are recomputed from the log.
+    They are saved gradually, and recomputed from the log entries after a crash.
 
-    Only the commit thread modifies this object. A reader must take a reference to ``rows``
-    before it queries the file. That mapping is replaced rather than emptied, so the reference
-    keeps every version that the file lacked at the time.
+    Only the commit thread modifies this object. Other threads must read the ``rows`` attribute
+    before they query the file, or they can miss a version that is saved in between.
     """
 
     rows: Mapping[bytes, HeadRow]
@@ -103,11 +102,13 @@ class DirtyHeads:
         self._changed.update(rows)
 
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
-        """Return the unsaved aggregate versions to write with the next commit, or None.
+        """Choose which cached aggregate versions the next commit should also save to the file.
 
-        ``changes`` is the number of changes in that commit, and ``position`` is the last committed
-        log position. Nothing is returned until the saved versions are almost ``changes_max``
-        entries behind the log. Call ``mark_clean`` after the versions are saved.
+        Return None if no save is due yet. Otherwise save the result, then call ``mark_clean``.
+
+        Args:
+            changes: The number of log entries in the next commit.
+            position: The last committed log position.
         """
         if not self._queue:
             behind = position + changes - self.until
@@ -142,7 +143,7 @@ class DirtyHeads:
     def _begin(self, rows: dict[bytes, HeadRow], position: int) -> None:
         """Queue the aggregate versions in ``rows`` to be saved over the next several commits.
 
-        Versions that change from now on are saved after this queue is empty.
+        Later changes are collected separately, and wait until all of ``rows`` has been saved.
         """
         self._queue = sorted(rows.values(), key=_NUMBER)
         self._at = 0
@@ -183,14 +184,11 @@ class GroupRows:
 
 
 class Appender:
-    """The component that writes changes to the SQLite file, on its only write connection.
+    """The writer of a SQLite log file. It owns the file's only write connection.
 
-    A commit writes the log entries, the state of new aggregates, and the highest sequence number of
-    each client that is no longer an aggregate's last writer. The state of existing aggregates is
-    saved later (see ``DirtyHeads``).
-
-    Each aggregate's latest row is cached in its ``AggregateState``, so the next append needs no
-    lookup.
+    Each commit stores the log entries, any new aggregates, and the client sequence numbers used to
+    detect duplicate writes. The new versions of existing aggregates are cached in ``DirtyHeads``
+    and saved later.
     """
 
     def __init__(self, connection: sqlite3.Connection, dirty: DirtyHeads, *, position: int) -> None:
@@ -398,10 +396,10 @@ class Appender:
         return row
 
     def _change_writer(self, row: HeadRow, client: bytes, draft: GroupRows) -> int:
-        """Make ``client`` an aggregate's last writer, and return its highest sequence number.
+        """Handle a write by a different client than the one that last wrote to the aggregate.
 
-        An aggregate's record stores the sequence number of its last writer only. The previous
-        writer's number is added to ``draft``, to be saved in the ``sequences`` table.
+        The previous client's highest sequence number is added to ``draft``, the rows to commit.
+        Return the highest sequence number that the new ``client`` has used on the aggregate, or 0.
         """
         number, displaced = row.number, row.last_writer
         if displaced is not None:
@@ -623,11 +621,10 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
 
 
 def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry], int]:
-    """Find the next event batches to remove, by following one trimmed or deleted range backwards.
+    """Find the next trimmed or deleted event batches to remove from the file, newest first.
 
-    Return their entries and the position to continue from, which is 0 when the range is finished. A
-    range ends at the first batch or at one that was already removed. It also ends at a corrupt
-    entry, whose link cannot be trusted.
+    Return their log entries, and the log position at which the next call should continue. That
+    position is 0 if the range ``dead`` has no more batches, or if a corrupt entry was reached.
     """
     obsolete: list[PackedEntry] = []
     position = dead.start
