@@ -48,7 +48,7 @@ _IN_TRANSACTION, _ABORTED = 2, 3
 
 
 class Request(Protocol):
-    """The interface through which a Django request tells Landed when to commit or roll back."""
+    """The information about a Django request that Landed needs to decide whether to commit."""
 
     def is_atomic(self, alias: str) -> bool:
         """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
@@ -66,7 +66,7 @@ class Request(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class DjangoFunction(OnceFunction):
-    """A function whose writes and stored response commit in one ``atomic()`` block."""
+    """A ``@landed.once`` function whose writes and response commit in one ``atomic()`` block."""
 
     _reported_aliases: set[str] = field(default_factory=set, compare=False)
 
@@ -87,7 +87,8 @@ class DjangoFunction(OnceFunction):
     ) -> Result:
         """Call the function in ``atomic()``, or return the stored response for a retry.
 
-        ``http`` is the request if the function is a view. See ``OnceFunction.run`` for the rest.
+        ``http`` is the Django request if the function is a view. The other arguments are the same
+        as for ``OnceFunction.run``.
         """
         db, function = check_database(self.alias), self.function
         # The ORM calls of an async function come back to this thread, and so use this connection.
@@ -247,10 +248,9 @@ def _prepare(engine: Engine, alias: str) -> None:
 
     @event.listens_for(engine, "after_cursor_execute")
     def record(_conn: Connection, cursor: Any, sql: str, *_rest: Any) -> None:
-        """Count a SQL statement that Landed runs as part of the current idempotent call.
+        """Track Landed's own SQL statements, such as enqueuing a job, as work of the current call.
 
-        Enqueuing a job, for example, bypasses Django's cursors. Without this listener, the call
-        would appear to have written nothing.
+        These statements bypass Django's cursors, so their writes would otherwise go unnoticed.
         """
         for held in connections[alias].execute_wrappers:
             if isinstance(held, HeldAtomic):
@@ -292,20 +292,20 @@ class HeldAtomic:
 
     @contextmanager
     def internal(self) -> Iterator[Connection]:
-        """Yield the connection for Landed's own statements."""
+        """Yield the SQLAlchemy connection on which Landed runs its own SQL in this transaction."""
         yield self.conn
 
     def mark_start(self) -> None:
-        """Skip the initial savepoint, because Django's ``atomic()`` block already provides one."""
+        """Do nothing.
 
-    def recover(self) -> None:
-        """Skip recovery from a failed SQL statement.
-
-        With Django, ``must_roll_back`` checks for it.
+        No starting savepoint is needed, because ``atomic()`` can already roll back.
         """
 
+    def recover(self) -> None:
+        """Do nothing. With Django, failed SQL statements are detected by ``must_roll_back``."""
+
     def call_listeners(self) -> None:
-        """Do nothing, because Django calls the ``on_commit`` functions."""
+        """Do nothing. Django itself runs the ``transaction.on_commit`` callbacks after a commit."""
 
     def has_uncommitted_writes(self) -> bool:
         """Return ``False``, because ``atomic()`` commits all writes without an explicit commit."""
@@ -317,7 +317,7 @@ class HeldAtomic:
         return self._has_writes or has_hooks
 
     def undo(self) -> None:
-        """Roll back the call's work, and keep the block open."""
+        """Roll back the idempotent function's writes without leaving the ``atomic()`` block."""
         db = self._db
         db.needs_rollback = self._is_rollback_requested = False
         if self._start is None:
@@ -444,7 +444,10 @@ class HeldAtomic:
         self._has_writes |= rowcount != 0 or not sql.startswith(("UPDATE", "DELETE"))
 
     def begin_block(self) -> str | None:
-        """Create a savepoint for the function's outermost ``atomic()`` block, and return its id."""
+        """Create a savepoint when the idempotent function enters its own ``atomic()`` block.
+
+        Return the savepoint's id, or ``None`` if the function has requested a rollback.
+        """
         self._db.needs_rollback = self._is_rollback_requested
         return None if self._is_rollback_requested else self._db.savepoint()
 
@@ -457,7 +460,7 @@ class HeldAtomic:
             self._has_writes = self._had_writes_at.get(name, self._has_writes)
 
     def _isolate(self, execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
-        """Run a statement so that its failure affects nothing else, as in autocommit mode."""
+        """Run a SQL statement so that its failure does not abort the surrounding transaction."""
         db, cursor = self._db, context["cursor"].cursor
         db.needs_rollback = self._is_rollback_requested
         if db.vendor == "sqlite":  # there, a failed statement does not abort the transaction
@@ -543,9 +546,9 @@ class _SavepointIds(list[str | None]):
 
     @property
     def is_autocommit(self) -> bool:
-        """Whether the function is outside any ``atomic()`` block that it opened itself.
+        """Whether the idempotent function would be in autocommit mode if Landed were not used.
 
-        Without Landed, it would then be in autocommit mode.
+        This is true outside the ``atomic()`` blocks that the function opens itself.
         """
         return not self
 

@@ -68,7 +68,8 @@ def _digest_body(raw: Any, request: Any) -> BodyDigest:
         return _digest_parsed({}, {})
     raise ConfigurationError(
         f"The body of the request to {raw.path} was read as a stream before @landed.once could "
-        "fingerprint it. Read request.body there instead, or read the stream in the view."
+        "fingerprint it. Use request.body in code that runs before the view, such as middleware, "
+        "or read the stream in the view."
     )
 
 

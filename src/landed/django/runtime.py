@@ -126,9 +126,10 @@ class DjangoRuntime(Runtime):
     # --- Startup ----------------------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Set up Landed's tables and registrations before their first use.
+        """Prepare Landed's tables and registered functions before their first use.
 
-        A separate connection is used if possible, so that a request's rollback cannot undo this.
+        A separate connection is used if possible, so that a request's rollback cannot undo the
+        setup.
         """
         if self.is_prepared:
             return
@@ -160,9 +161,9 @@ class DjangoRuntime(Runtime):
     # --- The application's transaction ------------------------------------------------------------
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
-        """Split the arguments of a call such as ``job.later(...)`` into the session and the rest.
+        """Return ``(None, args)``, meaning that a call such as ``job.later(...)`` has no session.
 
-        Django code passes no session, so the result is always ``(None, args)``.
+        With SQLAlchemy the first argument is a session. Django code does not pass one.
         """
         del name
         return None, args
@@ -170,7 +171,8 @@ class DjangoRuntime(Runtime):
     def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
         """Return whether this thread is inside a Django ``atomic()`` block.
 
-        With ``include_tests``, a ``TestCase``'s own block or an in-memory database counts too.
+        With ``include_tests``, also return ``True`` inside a ``TestCase``'s transaction, or if the
+        database is in-memory SQLite.
         """
         wrapper = connections[self.alias]
         return _has_transaction(wrapper) or (include_tests and _is_isolated(wrapper))
@@ -181,7 +183,10 @@ class DjangoRuntime(Runtime):
         Outside of ``atomic()``, it gets a transaction of its own, which commits immediately.
         """
         if db is not None:
-            raise TypeError("With Django, Landed uses the current transaction. Omit the session.")
+            raise TypeError(
+                "With Django, Landed uses the current transaction. Omit the session argument "
+                "from this call."
+            )
         wrapper, running = connections[self.alias], _RUNNING.get()
         if running is not None and running.tx is not None:
             _check_connection(running, wrapper)

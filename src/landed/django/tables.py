@@ -18,7 +18,7 @@ _INSTALLATION: Final = ("meta", "contracts", "subscriptions", "fingerprint_schem
 
 
 def migrate(wrapper: Wrapper) -> None:
-    """Create the tables, or upgrade them to this release. Other kinds of database are skipped."""
+    """Create or upgrade Landed's tables. Do nothing unless the database is PostgreSQL or SQLite."""
     if wrapper.vendor in VENDORS:
         with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
             for table_set in TABLE_SETS:
@@ -26,7 +26,7 @@ def migrate(wrapper: Wrapper) -> None:
 
 
 def drop(wrapper: Wrapper) -> None:
-    """Drop the tables with all their rows."""
+    """Drop Landed's tables, with all their rows."""
     if wrapper.vendor in VENDORS:
         with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
             for table_set in TABLE_SETS:

@@ -90,9 +90,10 @@ _FORM_MESSAGES: Final[dict[str, str]] = {
 
 
 def is_view(once: OnceFunction) -> bool:
-    """Return whether a ``once`` function must be wrapped as a Django view.
+    """Return whether a ``@landed.once`` function must be wrapped as a Django view.
 
-    That is the case if it runs in Django's transaction, or if its first parameter is a request.
+    This is true if the function runs in Django's transaction, or if its first parameter is a
+    request.
     """
     if isinstance(once, DjangoFunction):
         return True
@@ -155,10 +156,10 @@ def decorate_method(
     caller: Caller,
     declared: dict[object, OnceFunction],
 ) -> Any:
-    """Return the wrapped method for ``@method_decorator(landed.once)``, or ``None`` otherwise.
+    """Wrap a method decorated with ``@method_decorator(landed.once)`` as an idempotent view.
 
-    Django applies such a decorator to a placeholder at startup, and to the bound method at every
-    request. ``declared`` caches the inspected methods between requests.
+    Return ``None`` if ``function`` does not come from ``method_decorator``. Django reapplies the
+    decorator on every request, so ``declared`` caches the methods that were already inspected.
     """
     if getattr(function, "__qualname__", "") == "_update_method_wrapper.<locals>.dummy":
         declare(function, options)  # only to validate the options
@@ -187,8 +188,8 @@ def decorate_method(
 class _Hook:
     """A descriptor for ``@landed.once`` on methods such as ``perform_create`` or ``form_valid``.
 
-    It makes the request handler that calls the method (``create`` or ``post``) idempotent instead,
-    so that a retry does not repeat the validation.
+    The descriptor makes the whole request handler (``create`` or ``post``) idempotent, so that a
+    retry skips validation as well.
     """
 
     def __init__(self, once: OnceFunction, caller: Caller) -> None:
@@ -204,7 +205,7 @@ class _Hook:
     def __call__(self, *_args: Any, **_given: Any) -> Any:
         raise ConfigurationError(
             f"Another decorator hides @landed.once on {self._once.function.__name__}. Write "
-            "@landed.once above it, or decorate the handler."
+            "@landed.once above the other decorator, or decorate the handler, such as post()."
         )
 
     def __set_name__(self, owner: Any, name: str) -> None:
@@ -236,8 +237,8 @@ def _check_order(function: Callable[..., Any]) -> None:
     is_operation = type(getattr(function, "__self__", None)).__module__ == "ninja.operation"
     if isinstance(function, type):
         raise ConfigurationError(
-            f"@landed.once cannot decorate the class {name}. Write it on the handler, or write "
-            '@method_decorator(landed.once, name="dispatch") on the class.'
+            f"@landed.once cannot decorate the class {name}. Write it on the handler, such as post(), "
+            'or write @method_decorator(landed.once, name="dispatch") on the class.'
         )
     if is_operation or hasattr(function, "_ninja_operation"):
         fix = "Write @landed.once directly below @api.post(...), without decorate_view."
@@ -264,10 +265,10 @@ def _not_a_handler(function: Callable[..., Any]) -> ConfigurationError:
 
 
 def _record_operation(operation: Any) -> None:
-    """Wrap a django-ninja operation (an endpoint) so that it attaches itself to each request.
+    """Make a django-ninja endpoint store its ``Operation`` object on each request it handles.
 
-    Landed needs it to build the response. It cannot be saved in advance, because a router copies
-    the operation for each place where it is mounted.
+    Landed needs the ``Operation`` to build the response. The object is not known in advance,
+    because a router copies it each time the router is mounted.
     """
     from ninja.decorators import decorate_view  # noqa: PLC0415  # only ninja calls this
 
@@ -385,7 +386,10 @@ def _check_nesting(outer: OnceFunction, inner: OnceFunction) -> None:
 
 
 def _report_overrides(view: Any, name: str, method: str) -> None:
-    """Warn if an undecorated view method calls the idempotent one, because its own code runs on every retry."""
+    """Warn if a view method without ``@landed.once`` calls the idempotent method ``name``.
+
+    The calling method is not protected, so its code runs again on every retry.
+    """
     for handler in (getattr(view, method, None), getattr(view, name, None)):
         if handler is None or hasattr(handler, _PROTECTED):
             return
@@ -547,9 +551,9 @@ class _Exchange:
         return None if response is None else self._record(response)
 
     def _roll_back_other_databases(self) -> None:
-        """Roll back the ``ATOMIC_REQUESTS`` transactions of the other databases.
+        """Roll back ``ATOMIC_REQUESTS`` transactions on the databases Landed does not manage.
 
-        Landed has handled the exception, so they would otherwise commit.
+        Landed has caught the view's exception, so Django would otherwise commit those transactions.
         """
         own = self._once.alias if isinstance(self._once, DjangoFunction) else None
         for db in connections.all(initialized_only=True):

@@ -77,7 +77,9 @@ class Api:
         contract: Contract | None = None,
     ) -> None:
         if max_response_bytes < 1:
-            raise ConfigurationError(f"Api {name}: max_response_bytes must be positive.")
+            raise ConfigurationError(
+                f"Api {name}: max_response_bytes must be positive, not {max_response_bytes!r}."
+            )
         self.name = name
         self.url = url or ""
         self.headers = headers or {}
@@ -104,7 +106,7 @@ class Api:
         self.pools = ConnectionPools()
 
     def use_fake(self) -> None:
-        """Print requests and respond with 200 instead of sending them, for development mode."""
+        """Switch to development mode, which prints each request and returns 200 without sending it."""
         self.transport = httpx.MockTransport(_fake_response)
 
     def load(self, environ: Mapping[str, str]) -> None:
@@ -118,8 +120,8 @@ class Api:
             self.resolve_headers()
         except KeyError as e:
             raise ConfigurationError(
-                f"Api {self.name}: the headers function needs {e}, which is not set. Set it "
-                "in the environment."
+                f"Api {self.name}: the headers function needs {e}, which is not set. Set that "
+                "environment variable."
             ) from None
 
     def resolve_headers(self) -> Mapping[str, str]:
@@ -145,9 +147,9 @@ class Api:
         return not any(fnmatchcase(one, pattern) for one in paths for pattern in self.read_only)
 
     def serves(self, url: httpx.URL) -> bool:
-        """Return whether a URL has the same host and port as this API.
+        """Return whether a URL has this API's host and port.
 
-        Without a base URL, any URL does.
+        Always true if the API has no base URL.
         """
         return not self.url or url.netloc == httpx.URL(self.url).netloc
 

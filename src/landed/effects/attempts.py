@@ -171,9 +171,9 @@ class BegunAttempt(Struct, frozen=True, gc=False):
 
 
 class AttemptNotBegun(NamedTuple):
-    """An effect for which no attempt was started.
+    """The result when an attempt to send an effect could not be started.
 
-    It changed concurrently, was put on hold by an operator, or may not be sent yet.
+    The effect was changed concurrently, was put on hold by an operator, or may not be sent yet.
     """
 
     effect: EffectView | None
@@ -341,7 +341,10 @@ _RECORD: Final = Each(
 
 
 def _begin_before(effect: EffectView, contract: Contract) -> int | None:
-    """Return the deadline for retrying an unknown outcome, or ``None`` if none applies."""
+    """Return the latest safe time to retry an effect whose outcome is unknown.
+
+    The time is in microseconds since the Unix epoch. Return ``None`` if there is no such limit.
+    """
     if effect.first_unknown_attempt is None or effect.is_absence_final:
         return None
     return resend_limit_us(effect.history, contract)
@@ -744,10 +747,10 @@ _MOVE: Final = Each(
 
 
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
-    """Return whether the effect's final state is proven, assumed or set by an operator.
+    """Return whether an effect's final state is proven, assumed, or set by an operator.
 
-    A success is always proven. A failure also requires that no earlier attempt was executed. If
-    that was only assumed or stated by an operator, the failure gets the same certainty.
+    A success is always proven. A failure is only as certain as the evidence that no earlier attempt
+    was executed.
     """
     if isinstance(outcome, Success) or effect.certainty is None:
         return Certainty.PROVEN

@@ -123,10 +123,10 @@ class Recorder:
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
-        """Return the attempt's per-host concurrency slot if it must move to this request's host.
+        """Return the attempt's concurrency reservation if ``request`` needs it at a different host.
 
-        Return ``None`` if the request counts against the API's own host, or if a write may already
-        have been sent.
+        Concurrency is limited per host. Return ``None`` if the request counts against the API's own
+        host, or if a write request may already have been sent.
         """
         if any(not isinstance(one.outcome, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
@@ -216,10 +216,10 @@ class Recorder:
 
 
 class Unrestricted(Recorder):
-    """A ``Recorder`` that allows any number of write requests and records none of them.
+    """A request ``Recorder`` that allows any number of write requests and records none.
 
-    It serves ``@effect.lookup`` and ``@effect.tombstone`` functions, which check or block an effect
-    instead of executing it.
+    Used for functions that look up or cancel an effect at the provider (``@effect.lookup`` and
+    ``@effect.tombstone``).
     """
 
     def _begin(self, request: httpx.Request) -> Exchange:

@@ -66,7 +66,7 @@ UNKNOWN_OUTCOME: Final = "unknown_outcome"
 
 
 class Delays(Struct, frozen=True, kw_only=True):
-    """What to schedule after an effect changes state: a retry, a status lookup or callbacks.
+    """The delays before an effect's next retry and status lookup, and its completion callbacks.
 
     The delays are in microseconds.
     """
@@ -151,10 +151,9 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
 
 
 def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
-    """Add the ``@effect.done`` callbacks of other deployed versions to each state change.
+    """Add the ``@effect.done`` callbacks of other application releases to each state change.
 
-    During a rolling deploy, another version of the application may have callbacks that this one
-    lacks.
+    During a rolling deploy, another running release may define callbacks that this process lacks.
     """
     subscribers = Subscribers(conn, {effect_topic(move.effect.effect_type) for move in moves})
     found = []
@@ -438,11 +437,10 @@ def _park(db: AppConnection, effect: EffectView) -> None:
 def _supersede_older(
     db: AppConnection, newer: EffectView, contract: Contract, delays: Delays
 ) -> None:
-    """Cancel the older versions of an update, now that a newer version has succeeded.
+    """Cancel the unfinished effects that the successful effect ``newer`` has made obsolete.
 
-    These are the unfinished effects with the same ``order_by`` value. Those that may already have
-    been
-    executed get an immediate status check instead.
+    These effects have the same ``order_by`` value and a lower version number. Any that may already
+    have been executed get an immediate status check instead.
     """
     rows = db.conn.execute(
         select(effects.c.effect_id).where(
@@ -512,7 +510,10 @@ def replace_effect(
             'one with a revision number: key="{order}/{revision}".'
         )
     if old.superseded_by is not None:
-        raise NotReplaceableError(f"{prefix} it already has a replacement. Replace that one.")
+        raise NotReplaceableError(
+            f"{prefix} it already has a replacement. Pass the replacement's key as replaces= "
+            "instead."
+        )
     if old.state is EffectState.CONFIRMED or old.is_contradicted or old.is_given_up:
         raise NotReplaceableError(
             f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
@@ -665,13 +666,14 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
 
 
 def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
-    """Return whether sending this effect could overwrite a newer version that was already sent.
+    """Return whether sending an effect could overwrite data that a newer effect already sent.
 
-    This applies only to providers that cannot reject old versions but can block an idempotency key.
-    If the result is ``True``, the caller blocks the key instead of sending the effect.
+    "Newer" means the same ``order_by`` value and a higher version number. The check applies only to
+    providers that can block an idempotency key but cannot reject outdated writes. If the result is
+    ``True``, block the effect's key instead of sending the effect.
 
-    Call this in the transaction that starts the attempt. The effect's ``order_by`` value stays
-    locked until that transaction ends.
+    Call this in the transaction that starts the attempt. The ``order_by`` value stays locked until
+    that transaction ends.
     """
     if (
         effect.order_policy != OrderPolicy.STRICT.value

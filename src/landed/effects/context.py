@@ -55,11 +55,10 @@ class WorkerContext:
         self.on_event("crash_point", {"point": point})
 
     def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
-        """Return the provider's guarantees (its contract) from when the effect was enqueued.
+        """Return the provider contract (its declared guarantees) that the effect was enqueued with.
 
-        The effect's current timeout and retry limits are applied to them. Return ``None`` if the
-        contract is
-        missing, or this version of Landed cannot parse it.
+        The timeout and retry limits are taken from the effect's current definition. Return ``None``
+        if the contract is missing or cannot be parsed.
         """
         known = effects_of(self.registry).contracts.get(effect.contract_digest)
         if known is None:
@@ -77,7 +76,7 @@ class WorkerContext:
         return effects_of(self.registry).effect_types.get((effect.recipient, effect.effect_type))
 
     def delays(self, effect: EffectView) -> completion.Delays:
-        """Return the delays for the next retry and lookup, using capped backoff with jitter."""
+        """Return the backoff delays before an effect's next retry and status lookup."""
         effect_type = self.effect_type(effect)
         worker_settings = self.worker_settings
         backoff_us = self._backoff_us(effect, effect.attempt_no - 1)

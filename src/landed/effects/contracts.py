@@ -103,7 +103,10 @@ class Key:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lookup:
-    """The guarantees of a provider's status lookup. The function itself is ``@effect.lookup``."""
+    """What a provider guarantees when Landed asks it whether an effect was executed.
+
+    Register the function that makes this request with ``@effect.lookup``.
+    """
 
     lag_s: float | None = 0.0
     """Seconds until an executed effect is visible to the lookup.
@@ -277,7 +280,7 @@ class Contract:
         return {name: str(value or "not recorded") for name, value in values.items()}
 
     def evidence_of(self, effect_type: str) -> tuple[str, ...]:
-        """Return the types of the webhook events that prove that this effect was executed."""
+        """Return the webhook event types that prove that an effect of this type was executed."""
         return tuple(event.type for event in self.evidence_events if event.proves == effect_type)
 
     @property
@@ -345,7 +348,7 @@ def contract_of(declaration: bytes) -> Contract:
     """
     document = parse_json(declaration)
     if not isinstance(document, dict):
-        raise ValueError("A contract must be a JSON object.")  # noqa: TRY004  # bytes are bad
+        raise ValueError(f"A contract must be a JSON object, not {type(document).__name__}.")  # noqa: TRY004  # bytes are bad
     fields = dict(document)
     for name, part in _PARTS.items():
         if fields.get(name) is not None:
@@ -398,10 +401,9 @@ RESEND_MARGIN_S: Final = 60.0
 
 
 def resend_margin_s(contract: Contract) -> float:
-    """Return the safety margin, in seconds, between the last retry and the key's expiry.
+    """Return how many seconds before an idempotency key expires the last retry must start.
 
-    The margin covers clock skew and one whole attempt, so that the retry ends while the provider
-    still remembers the idempotency key.
+    The margin allows for clock skew and the duration of one attempt.
     """
     return RESEND_MARGIN_S + contract.timeout_s
 
@@ -543,7 +545,7 @@ class FenceText(NamedTuple):
 
 
 def fence_text(fence: FenceText) -> str:
-    """Format a domain, key and version as the header value ``DOMAIN/KEY/VERSION``."""
+    """Format the ``Landed-Fence`` header, ``DOMAIN/KEY/VERSION``, used to reject outdated writes."""
     return f"{quote(fence.domain, safe='')}/{quote(fence.key, safe='')}/{fence.version}"
 
 
@@ -611,8 +613,8 @@ def _made_of(digest: bytes) -> UUID:
 
 
 def resend_until_us(key_known_since_us: int, key_retention_us: int, margin_us: int) -> int:
-    """Return the latest time to start a retry with the same key, in microseconds.
+    """Return the latest time at which a retry can still rely on the same idempotency key.
 
-    The margin covers clock skew and a whole attempt, which must end before the key expires.
+    This is ``margin_us`` before the provider forgets the key, in microseconds since the Unix epoch.
     """
     return key_known_since_us + key_retention_us - margin_us

@@ -15,9 +15,9 @@ from landed.worker.transactions import Cause
 
 
 def load_results(db: AppConnection, _registry: Registry, rows: Sequence[OutboxRow]) -> CallBuilder:
-    """Read the finished effects for a batch of queued ``@effect.done`` callbacks.
+    """Load the finished effects that a batch of queued ``@effect.done`` callbacks will receive.
 
-    Return a function that builds the call of one callback, with its effect as the argument.
+    Return a function that takes a queue row and its callback, and builds the call to make.
     """
     ids = [row.cause_id for row in rows if row.cause_id is not None]
     effects = {effect.effect_id: effect for effect in views(db.conn, ids)}

@@ -182,8 +182,8 @@ class Effect(Task[Result], Generic[P]):
         if needs_headers and (self._single_write or not uses_parameter(function, api)):
             raise ConfigurationError(
                 f"effect {self.name}: {self._provider.name} expects fence and expiry headers "
-                f"(version and deadline), which are added only to a write through `{api}`. "
-                f"Use {api}.post(path, ...), without single_write=True."
+                "(version and deadline) to reject outdated or late requests. Landed adds them "
+                f"only to a write through `{api}`. Use {api}.post(path, ...), without single_write=True."
             )
         for parameter in self.function.parameters[1:]:
             if parameter.name in ("deadline", "replaces"):
@@ -292,7 +292,7 @@ class Effect(Task[Result], Generic[P]):
         if len(correlation) > _CORRELATION_CHARS_MAX:
             raise ConfigurationError(
                 f"effect {self.name}: the arguments in its key have more than {_CORRELATION_CHARS_MAX} "
-                "characters, which is too long to match them with events. Use a shorter key."
+                "characters, the limit for matching an effect with webhook events. Use a shorter key."
             )
         payload = canonical_json(document)
         request = records.EffectRequest(
@@ -448,7 +448,7 @@ class Effect(Task[Result], Generic[P]):
         if final_after is not None and self._provider.contract.lookup is not None:
             raise ConfigurationError(
                 f"{self.name}.lookup: the contract of {self._provider.name} already defines a lookup. "
-                "Remove either that definition or final_after=."
+                "Remove either lookup= from the Contract or final_after= from this decorator."
             )
 
         def register(found: F) -> F:
@@ -602,11 +602,10 @@ class Effect(Task[Result], Generic[P]):
         return self._lookup is not None
 
     def adjust(self, contract: Contract) -> Contract:
-        """Return a copy of a stored provider contract with this effect's current settings applied.
+        """Return a copy of a provider contract, updated with this effect's current settings.
 
-        These are its timeout, its retry limit, and its ``lookup`` and ``tombstone`` functions. A
-        change to
-        them therefore also applies to effects that were enqueued before the deploy.
+        The settings are the timeout, the retry limit, and the ``lookup`` and ``tombstone``
+        functions. This lets new settings apply to effects that are already enqueued.
         """
         limits, fields = self.limits, dict[str, Any]()
         if limits.timeout_s is not None:

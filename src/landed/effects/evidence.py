@@ -345,7 +345,7 @@ class NewEvidence:
         self._seen: frozenset[UUID] = frozenset()
 
     def skip_before(self, time_us: int) -> None:
-        """Ignore events that were received before this time."""
+        """Ignore webhook events received before ``time_us`` (microseconds since the Unix epoch)."""
         self._since_us = max(self._since_us, time_us)
 
     def find_effects(self, conn: Connection) -> list[UUID]:
@@ -366,10 +366,10 @@ class NewEvidence:
 
 
 def _may_be_named(row: Any, words: set[bytes]) -> bool:
-    """Return whether webhook bodies may mention the effect in ``row``.
+    """Return whether recent webhook events might refer to the effect in ``row``.
 
-    ``words`` holds the words of those bodies. They must include the effect's idempotency key, or
-    the arguments that form its key. This fast filter can give false positives.
+    ``words`` is the set of words in the events' bodies. An effect matches if the set contains its
+    idempotency key, or the arguments that form its key. False positives are possible.
     """
     if str(row.idempotency_key).encode() in words:
         return True
@@ -434,9 +434,9 @@ def _names(body: bytes, key: str, wanted: Mapping[str, str]) -> bool:
 
 
 def _is_about(value: Json, wanted: Mapping[str, str]) -> bool:
-    """Return whether a single JSON object contains all the given values.
+    """Return whether one JSON object in ``value`` has all the fields and values in ``wanted``.
 
-    The items of a list count as separate objects.
+    Fields of enclosing objects count, but fields from different items of a list are not combined.
     """
     left = {name: text for name, text in wanted.items() if not _has(value, name, text, lists=False)}
     return not left or any(_is_about(item, left) for item in _items(value))

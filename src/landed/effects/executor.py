@@ -57,9 +57,9 @@ class ClaimedEffect(Struct, frozen=True, gc=False):
 
 
 class AttemptToSend(Struct, frozen=True, gc=False):
-    """An effect that this worker has taken from the queue, with everything needed to send it.
+    """A dequeued effect, with the data that a worker needs to send it.
 
-    ``begun`` is its started attempt, or ``None`` if no attempt could be started.
+    ``begun`` is the attempt that was recorded as started, or ``None`` if none could be started.
     """
 
     claim: queue.Claim
@@ -102,7 +102,7 @@ class RecipientAgent(QueueRunner[W]):
         self._attempts = Attempts(worker_context, rate_limiter)
 
     def claims_of(self, item: W) -> Sequence[queue.Claim]:
-        """Return this worker's lease on the effect's queue row, as a list of one item."""
+        """Return a one-item list with the lease that reserves this effect for this worker."""
         return [item.claim]
 
     def _read(self, db: AppConnection, claims: Sequence[queue.Claim]) -> list[ClaimedEffect]:
@@ -140,14 +140,13 @@ class Executor(RecipientAgent[AttemptToSend]):
         return self._rate_limiter.paused_for_s()
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[AttemptToSend]:
-        """Record the start of an attempt for each dequeued effect, and return them for sending.
+        """Record the start of an attempt for each dequeued effect, and return the effects to send.
 
-        Rate limit capacity is reserved first, so a started attempt never waits for it.
+        Rate limit capacity is reserved first, so that a started attempt can be sent immediately.
 
         Raises:
-            StorageError: The transaction failed, or its outcome is unknown (crash-15). Nothing is
-                sent. Any attempt that was committed is later marked as unknown by
-                ``AttemptRecovery``.
+            StorageError: The transaction failed, or may not have committed. Nothing is sent. If it
+                did commit, the attempts time out and their outcomes are marked as unknown.
         """
         taken = self._rate_limiter.take_some(len(claims))
         begun = 0

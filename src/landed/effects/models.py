@@ -36,7 +36,7 @@ TERMINAL: Final = frozenset(
 
 
 class Certainty(StrEnum):
-    """Whether an effect's final state is proven, assumed from a guarantee, or set by an operator."""
+    """How reliable an effect's final state is: proven, assumed, or set by an operator."""
 
     PROVEN = "proven"
     CONTRACTUAL = "contractual"
@@ -123,7 +123,7 @@ class Method(StrEnum):
 
 
 class Success(NamedTuple):
-    """The recipient has durably executed the effect."""
+    """The outcome when the provider has durably executed the effect."""
 
     result: bytes
     recipient_ref: str | None = None
@@ -131,21 +131,21 @@ class Success(NamedTuple):
 
 
 class Accepted(NamedTuple):
-    """The recipient has durably accepted the request, and the result is pending."""
+    """The outcome when the provider has stored the request and will execute it later."""
 
     recipient_ref: str | None = None
     code: str = ""
 
 
 class RejectedByRecipient(NamedTuple):
-    """The recipient rejected the request. It was not executed and never will be."""
+    """The outcome when the provider has rejected the request and will never execute it."""
 
     result: bytes = b""
     code: str = ""
 
 
 class Fenced(NamedTuple):
-    """A rejection because the provider has newer data, or has blocked the idempotency key."""
+    """The outcome when the provider rejects a request as outdated, or has blocked its key."""
 
     code: str = ""
 
@@ -168,14 +168,14 @@ class NotSent(NamedTuple):
 
 
 class InFlight(NamedTuple):
-    """The recipient is still processing a request with the same key. This is not a failure."""
+    """The outcome when the provider is still processing a request with the same idempotency key."""
 
     retry_after_s: float | None = None
     code: str = ""
 
 
 class KeyConflict(NamedTuple):
-    """The recipient has seen the key with a different payload."""
+    """The outcome when the provider has seen the idempotency key with a different payload."""
 
     code: str = ""
 
@@ -227,7 +227,7 @@ class Present(NamedTuple):
 
 
 class InProgress(NamedTuple):
-    """The recipient is still processing the effect."""
+    """The result of a status lookup that found the provider still processing the effect."""
 
 
 class Absent(NamedTuple):
@@ -251,7 +251,7 @@ LookupOutcome = Present | InProgress | Absent | Inconclusive
 
 
 class TombstoneWritten(NamedTuple):
-    """The effect was not executed, and the recipient will reject its key from now on."""
+    """The provider's confirmation that it has not executed the effect, and never will."""
 
 
 class AlreadyCompleted(NamedTuple):

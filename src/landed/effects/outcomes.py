@@ -200,11 +200,10 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
 
 
 def _explain_halt(attempt: Attempt) -> EffectReason:
-    """Return why an attempt with an unknown outcome is not retried, such as ``FUNCTION_ERROR``.
+    """Return the reason, shown to operators, for not retrying an unknown outcome.
 
-    This is for functions that failed without writing through Landed's HTTP client, so that Landed
-    cannot
-    tell what was sent. Operators see the reason in the incident.
+    Used when the effect function failed without writing through Landed's HTTP client, so that
+    Landed cannot tell what was sent.
     """
     seen = attempt.unrecorded
     if attempt.follows_unknown:

@@ -33,7 +33,10 @@ _REMEMBERED_MAX: Final = 50_000
 
 @dataclass(slots=True, eq=False)
 class _Host:
-    """The calls in progress to one host, and its circuit breaker. Times are monotonic."""
+    """The number of calls in progress to one host, and the state of its circuit breaker.
+
+    Times are milliseconds on the monotonic clock.
+    """
 
     name: str
     active_ms: float = 0.0
@@ -128,7 +131,7 @@ class RateLimiter:
 
     @property
     def free_by_type(self) -> Mapping[str, int]:
-        """The remaining capacity of each effect that has its own ``concurrency`` limit, by name."""
+        """The number of further calls that each ``concurrency`` limit allows, by effect name."""
         return dict(self._free_by_type)
 
     def take_some(self, wanted: int) -> int:
@@ -204,10 +207,10 @@ class RateLimiter:
         return host is not None and not self._room_at(host)
 
     async def move(self, slot: Slot, name: str) -> bool:
-        """Move a running attempt from its current host's concurrency limit to that of ``name``.
+        """Count a running attempt against the concurrency limit of the host ``name`` instead.
 
-        Wait briefly if that host is busy. Return ``False`` if it stays busy or is paused by
-        failures.
+        Wait briefly if that host is at its limit. Return ``False`` if no capacity becomes free, or
+        if the host's circuit breaker is open.
         """
         _remember(self._host_of, slot.effect_id, name)
         until_ms = self._now_ms() + slot.wait_max_s * 1000
@@ -294,7 +297,10 @@ class Slot:
         return not self.is_denied
 
     def enter_sync(self, host: str) -> bool:
-        """Call ``enter`` from the thread of a synchronous effect."""
+        """Reserve a call at ``host``, blocking the calling thread.
+
+        The sync version of ``enter``.
+        """
         if self.is_released:
             return False
         return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()

@@ -101,7 +101,7 @@ class EvidenceWatcher(ConditionalLoop):
         self._evidence = evidence.NewEvidence(recipient, types, now_us=context.app_context.now_us())
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return a SQL condition that this provider has an effect whose result is not known."""
+        """Return a SQL condition that is true if any effect of this provider has no known result."""
         del parts
         return exists().where(effects.c.recipient == self._recipient, completion.IS_UNRESOLVED)
 
@@ -485,7 +485,7 @@ class AttemptRecovery(ConditionalLoop):
         self._worker_context = worker_context
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return a SQL condition that some attempt has passed its deadline without an outcome."""
+        """Return a SQL condition that is true if any attempt is past its deadline with no outcome."""
         return exists().where(attempts.is_overdue(parts.at))
 
     async def run_once(self) -> int:

@@ -211,9 +211,10 @@ _BY_IDENTITY: Final = Prepared(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrderedEffect:
-    """The place that a new effect requests in a sequence of effects that must be applied in order.
+    """The ordering options of a new effect that must be sent in order with other effects.
 
-    ``domain`` and ``key`` identify the sequence. If ``version`` is ``None``, the effect goes last.
+    Effects with the same ``domain`` and ``key`` are ordered by their ``version`` number. If
+    ``version`` is ``None``, the new effect goes last.
     """
 
     domain: str
@@ -223,7 +224,7 @@ class OrderedEffect:
 
 
 class OrderPosition(NamedTuple):
-    """An effect's version number in its sequence, and whether a higher one was enqueued first."""
+    """An ordered effect's version number, and whether a higher number was already enqueued."""
 
     version: int
     is_behind_head: bool
@@ -260,8 +261,8 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
     taken = classify_version(version, head_version=head, is_version_taken=is_taken)
     if isinstance(taken, SameVersion):
         raise OrderConflictError(
-            f"Version {version} of {order.domain}/{order.key} belongs to another effect. Use "
-            "a new version."
+            f"Version {version} of {order.domain}/{order.key} belongs to another effect. Each effect "
+            "with the same order_by= value needs its own version number."
         )
     return OrderPosition(version, taken.is_behind_head)
 
@@ -323,7 +324,7 @@ class EffectRequest(Struct, frozen=True, kw_only=True):
 
 
 class EffectRef(NamedTuple):
-    """A reference to an enqueued effect. It exists only if your transaction commits."""
+    """A reference to an enqueued effect. The effect is stored only if your transaction commits."""
 
     effect_id: UUID
     key: str
@@ -473,7 +474,10 @@ def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
 
 
 def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
-    """Return the digest of the payload. A retry of a rejected effect reuses the stored one."""
+    """Return the hash of an effect's payload.
+
+    A retry of a rejected effect keeps the original hash.
+    """
     if intent.after is not None:
         return intent.after.fingerprint
     return db.context.content_digest(intent.fingerprint.digest)

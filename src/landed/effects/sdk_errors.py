@@ -85,7 +85,7 @@ def classify_response(contract: Contract, response: Any) -> Send | None:
 
 
 def classify_returned(api: Api | None, contract: Contract, returned: Any) -> Send | None:
-    """Return the outcome shown by a response that an effect function returned, such as succeeded.
+    """Classify the HTTP response that an effect function returned, for example as a success.
 
     Return ``None`` if the function returned something other than a response.
     """

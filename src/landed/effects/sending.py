@@ -196,7 +196,7 @@ _END_PAUSE_MAX_S: Final = 1.0
 
 
 class Attempts:
-    """The component that sends one recipient's effects and stores their outcomes."""
+    """The component that sends effects to one provider and stores the outcome of each attempt."""
 
     def __init__(self, worker_context: WorkerContext, rate_limiter: RateLimiter) -> None:
         self._worker_context = worker_context
@@ -348,9 +348,9 @@ class Attempts:
         *,
         started_ms: float,
     ) -> AttemptOutcome:
-        """Call the effect function once and return the outcome.
+        """Call the effect function once, and return the attempt's outcome.
 
-        A timeout or an escaping error means unknown.
+        The outcome is unknown if the call times out or raises an unhandled exception.
         """
         passed_s = (self._worker_context.database.monotonic_ms() - started_ms) / 1000
         margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)

@@ -78,7 +78,7 @@ def classify_version(
 
 
 class FenceVerdict(StrEnum):
-    """The result of comparing a request's version with the highest that the recipient has accepted."""
+    """A provider's decision to accept a write request, or to reject it as outdated."""
 
     TAKE = "take"
     """The version is the highest so far, or repeats the highest with the same key."""
@@ -105,7 +105,7 @@ def compare_fence(
 
 
 class Trigger(Enum):
-    """An event that can change the state of an effect. Each is a row of ``TABLE``."""
+    """An event that can change an effect's state, such as a successful response or a timeout."""
 
     REQUESTED_AGAIN = "requested_again"
     REQUESTED_OTHERWISE = "requested_otherwise"
@@ -269,7 +269,7 @@ def _holds(condition: str, situation: EffectSituation) -> bool:
 
 
 class LateMove(Enum):
-    """What to do with an outcome that arrives after its attempt has ended, as by a timeout."""
+    """The action to take when a response arrives after its attempt was marked as ended."""
 
     RECORD = "record"
     """Only store the outcome."""
@@ -319,9 +319,9 @@ def late(
 
 
 def late_target(step: LateMove, state: EffectState) -> EffectState:
-    """Return an effect's next state after a response that arrived once its attempt had ended.
+    """Return an effect's next state after a late response, such as one after a timeout.
 
-    The result is ``CONFIRMED`` if ``step`` is ``LateMove.CONFIRM``, and ``state`` otherwise.
+    Return ``CONFIRMED`` if ``step`` is ``LateMove.CONFIRM``. Otherwise return ``state`` unchanged.
     """
     return EffectState.CONFIRMED if step is LateMove.CONFIRM else state
 
@@ -447,17 +447,17 @@ def trigger_of(outcome: AttemptOutcome) -> Trigger:
 
 
 def is_unknown_outcome(outcome: AttemptOutcome) -> bool:
-    """Return whether an outcome leaves it unknown if the attempt was executed."""
+    """Return whether an attempt with this outcome may or may not have been executed."""
     return isinstance(outcome, Ambiguous | InFlight | KeyConflict | Abandoned)
 
 
 def first_unknown_after(
     history: AttemptHistory, contract: Contract, outcome: AttemptOutcome, attempt_no: int
 ) -> int | None:
-    """Return the number of the earliest attempt that is still unknown once ``outcome`` is applied.
+    """Return the number of an effect's earliest attempt whose outcome is still unknown.
 
-    ``outcome`` is the result of attempt ``attempt_no``. Return ``None`` if no attempt has an
-    unknown outcome any more, as after a success.
+    The result takes into account that attempt ``attempt_no`` just ended with ``outcome``. Return
+    ``None`` if no unknown outcome remains, as after a success.
     """
     if is_unknown_outcome(outcome):
         return (

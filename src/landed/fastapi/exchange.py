@@ -128,16 +128,16 @@ _in_progress: Final[set[tuple[str, str | None]]] = set()
 
 
 class Route(Protocol):
-    """The interface that the request-handling code needs from a route with ``@landed.once``."""
+    """The interface of a FastAPI route that is decorated with ``@landed.once``."""
 
     once: OnceFunction
     has_callers: bool
     """False if all requests share one caller."""
 
     async def find_response(self, exchange: Exchange) -> None:
-        """Send the stored response if a request that FastAPI rejected retries a completed request.
+        """Replay the stored response if FastAPI rejected the retry of a completed request.
 
-        The retry must come from the same sender as the original request.
+        The retry must come from the same client as the original request.
         """
 
 
@@ -247,7 +247,7 @@ class Exchange:
 
     @property
     def transaction(self) -> IdempotentTransaction:
-        """The transaction that ``begin`` started."""
+        """The database transaction of this request. Available after ``begin`` has been called."""
         assert self._transaction is not None
         return self._transaction
 
@@ -432,9 +432,10 @@ class Exchange:
         return own
 
     def begin(self, session: Session, arguments: dict[str, Any]) -> bool:
-        """Lock the idempotency key, start delaying commits, and return whether to run the route.
+        """Lock the idempotency key, and return whether the route's function should run.
 
-        ``False`` means that a stored response or an error is sent, and the function is skipped.
+        The session's commits are then deferred until the response is stored. ``False`` means that a
+        stored response or an error is sent instead.
         """
         once = self._route.once
         self._transaction = IdempotentTransaction(
@@ -557,8 +558,9 @@ class Exchange:
     def may_replay(self, stored: StoredResponse) -> bool:
         """Return whether a retry that failed validation may still receive the stored response.
 
-        It must come from the original sender. That is assumed if the route identifies its users, if
-        only the body was invalid, or if the headers match those of the original request.
+        Only the original client may receive it. The client is assumed to be the same if the route
+        identifies its users, if only the body was invalid, or if the headers match the original
+        request.
         """
         if self._route.has_callers:
             return True

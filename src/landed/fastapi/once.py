@@ -179,7 +179,7 @@ def make_endpoint(
 
 
 class _LookupEnded(Exception):  # noqa: N818  # not an error
-    """Raised after a stored response is looked up, so that dependencies roll back and do not commit."""
+    """An internal signal that makes FastAPI dependencies roll back after a stored response lookup."""
 
 
 class _Lookup:
@@ -197,7 +197,7 @@ class _Lookup:
         exchange.begun.clear()
 
     def protect(self, session: Session) -> None:
-        """Begin a transaction or savepoint, so that the login dependency's writes can be undone."""
+        """Begin a transaction or savepoint, so that writes made during login can be undone."""
         if session.in_transaction() and session not in self._exchange.begun:
             self._savepoint = session.begin_nested()  # a middleware's session, with work of its own
         else:
@@ -517,9 +517,9 @@ class _SessionRoute(_Route):
 
 
 class _AggregateRoute(_Route):
-    """An idempotent route whose function writes to the event log through aggregates.
+    """An idempotent route that appends events to the event log instead of using a session.
 
-    Its response is built before the events are written, so that one write stores both.
+    The response is built first, so that it is stored atomically with the events.
     """
 
     def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
@@ -555,10 +555,10 @@ class _AggregateRoute(_Route):
 
 
 class _Renderer:
-    """A converter from a route function's result or exception to the response that is stored.
+    """A builder of the stored response from a route function's return value or exception.
 
-    It is used for functions that write to the event log. They can run more than once for a request,
-    so ``reset`` undoes their changes to it.
+    Used for routes that write to the event log. Their function may be called several times for one
+    request, so call ``reset`` before each call.
     """
 
     def __init__(
@@ -579,7 +579,10 @@ class _Renderer:
         self.response = Response()
 
     def reset(self) -> None:
-        """Undo the changes that the function made to the request, before it is called again."""
+        """Restore the request's background tasks, response status, headers and upload offsets.
+
+        Call this before running the route's function again for the same request.
+        """
         injected = self._exchange.injected
         self._exchange.tasks.tasks[:] = self._tasks
         injected.status_code, injected.raw_headers[:] = self._status, self._headers

@@ -103,10 +103,12 @@ class _LazyMount(Mount):
 
 
 def check_app(app: object) -> None:
-    """Validate the idempotent routes of an application and of those mounted in it, once.
+    """Validate the idempotent routes of an application and its mounted applications.
+
+    An application that was already validated is skipped.
 
     Raises:
-        ConfigurationError: ``install`` was not called, or a route's response class is a stream.
+        ConfigurationError: ``landed.install(app)`` was not called, or a route streams its response.
     """
     if not isinstance(app, Starlette):
         return
@@ -134,7 +136,7 @@ def check_app(app: object) -> None:
 
 
 def missing_install(function: Callable[..., Any]) -> ConfigurationError:
-    """Build the error for an idempotent route in an application without ``install``."""
+    """Build the error for an idempotent route when ``landed.install(app)`` was not called."""
     return ConfigurationError(
         f"{function.__name__} uses @landed.once, but Landed is not installed on its application. Write "
         "landed.install(app) after app = FastAPI(...). A mounted application needs its own call."
@@ -174,9 +176,9 @@ def _has_endpoint(router: Any, endpoint: object) -> bool:
 
 
 def _adds_caller(dependant: Any, idempotent: Any) -> bool:
-    """Return whether the ``caller=`` dependency may add a login check that the route lacks.
+    """Return whether ``@landed.once(caller=...)`` may add a login check that the route lacks.
 
-    That is the case if it runs dependencies that the route does not already use.
+    This is true if the ``caller`` function needs dependencies that the route does not already use.
     """
 
     def calls(node: Any) -> Iterator[Any]:
@@ -222,7 +224,7 @@ def key_router(
             if once.writes_events:
                 raise ConfigurationError(
                     f"{once.function.__name__} stores its keys in the event log, so key_router() would "
-                    "report them as absent. Register it on a separate Landed application."
+                    "report them as absent. Register that function on a separate Landed application."
                 )
 
     async def respond(

@@ -56,7 +56,7 @@ class FlaskDatabase:
 
     @property
     def app(self) -> flask.Flask:
-        """The current application, or else the one that was used last."""
+        """The current Flask application or, outside an application context, the one used last."""
         if (current := self._current_app()) is not None:
             return current
         if self._app is None:
@@ -68,7 +68,7 @@ class FlaskDatabase:
 
     @property
     def engine(self) -> Engine:
-        """The default engine of ``app``."""
+        """The default SQLAlchemy engine of the current Flask application."""
         engine: Engine = self.app.extensions[_ENGINE]
         return engine
 
@@ -111,7 +111,7 @@ class FlaskDatabase:
             if any(count for other, count in self._requests.items() if other != url):
                 raise ConfigurationError(
                     "Two Flask applications with different databases use one Landed object at the same "
-                    "time. Its jobs, effects and webhooks belong to one database, so create one for each."
+                    "time. A Landed object supports one database. Create a Landed object for each application."
                 )
             self._requests[url] += 1
 
@@ -123,7 +123,10 @@ class FlaskDatabase:
 
     @contextmanager
     def providing(self, session: Session) -> Iterator[None]:
-        """Make ``session`` the ``db.session`` of an application context within the block."""
+        """Make ``db.session`` return ``session`` inside the ``with`` block.
+
+        A Flask application context is pushed if needed.
+        """
         with ExitStack() as stack:
             # A handler must not share `g` with others, even if its thread inherited a context.
             if self._current_app() is None or isinstance(session.bind, Connection):
@@ -235,7 +238,7 @@ class FlaskRuntime(Runtime):
         return context
 
     def reopen(self) -> None:
-        """Close the pool, so that the next use opens the current database."""
+        """Close the connection pool, so that Landed reconnects to the current app's database."""
         super().reopen()
         self._is_opened_early = False
 
@@ -249,7 +252,10 @@ class FlaskRuntime(Runtime):
         super().check_not_started(name)
 
     def _open_early(self, *_: object) -> None:
-        """Create the tables before a script's or test's session takes SQLite's only write lock."""
+        """On SQLite, create Landed's tables before a script or test starts its own transaction.
+
+        SQLite allows only one writer, so creating the tables later could block.
+        """
         engine = self.sessions.kw.get("bind")
         if self._is_opened_early or self.is_prepared or engine is None or engine.name != "sqlite":
             return

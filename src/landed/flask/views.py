@@ -62,7 +62,7 @@ _LOGGER: Final = logging.getLogger("landed")
 
 
 def install(app: flask.Flask) -> None:
-    """Add the hooks that idempotent views need. Repeating the call has no effect."""
+    """Add the request hooks for ``@landed.once`` views to a Flask app, unless already added."""
     if _EXTENSION in app.extensions:
         return
     app.extensions[_EXTENSION] = True
@@ -262,9 +262,9 @@ class Exchange:
         return identity
 
     def decide(self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]) -> Any:
-        """Run a view that writes to the event log, at most once per key, and return its response.
+        """Run a view that writes to the event log, at most once per idempotency key.
 
-        The response is built before the events are written, so that one write stores both.
+        Return the view's response, which is stored atomically with the events.
         """
         self.is_claimed = True
         app, responses = flask.current_app, []
@@ -352,7 +352,7 @@ class Exchange:
         return [(name, value) for name, value in sent if name.lower() not in own]
 
     def close(self) -> None:
-        """Roll back unless the response is stored, and release the session and the key."""
+        """Release the session and idempotency key, rolling back if no response was stored."""
         transaction, self._transaction = self._transaction, None
         with self._cleanup:
             if transaction is not None and not transaction.held.is_released:
@@ -432,7 +432,11 @@ def _start_exchange(app: flask.Flask, **_: object) -> None:
 
 
 def _roll_back_unhandled(_app: flask.Flask, exception: Exception, **_: object) -> None:
-    """Roll back before the handler for 500 runs, whatever status it returns."""
+    """Roll back the request's transaction when a view raises an unhandled exception.
+
+    This runs before Flask's 500 error handler, so the rollback happens even if that handler returns
+    a success status.
+    """
     # Flask-RESTful also sends this signal for the HTTP errors that it handles.
     is_handled = isinstance(exception, HTTPException) and (exception.code or 0) < 500
     if not is_handled and (exchange := getattr(flask.request, _EXCHANGE, None)) is not None:
