@@ -213,25 +213,28 @@ class Landed(Registrations):
         name: str | None = None,
         fence: FencePolicy = None,
     ) -> Any:
-        """Make a route or function idempotent. Write it below the route's own decorator.
+        """Make a route or function idempotent. Place this decorator below the route decorator.
 
-        The first request runs as it would without the decorator, except that its writes and its response
-        commit together. A retry changes nothing and receives the stored response. A server error rolls
-        everything back. docs/guides/once.md has the details.
+        On the first request, the function's writes and its response are committed together. A retry
+        changes nothing and receives the stored response. A server error rolls everything back. See
+        docs/guides/once.md.
 
         Args:
-            function: A function that writes through a SQLAlchemy session parameter, Flask-SQLAlchemy's
-                ``db.session`` or the Django ORM, or that takes aggregates as parameters.
+            function: A function that writes through a SQLAlchemy session parameter,
+                Flask-SQLAlchemy's ``db.session`` or the Django ORM, or that takes aggregates as
+                parameters.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
-            key: ``"required"`` or ``"optional"`` for the ``Idempotency-Key`` header. A function such as
-                ``lambda cart: cart.id`` derives the key from the arguments that it names instead. It
-                returns a str, int, UUID or tuple of them, and also applies to direct calls.
+            key: Whether the ``Idempotency-Key`` header is ``"required"`` or ``"optional"``.
+                Alternatively, a callable such as ``lambda cart: cart.id`` that computes the key
+                from the function's arguments, even in direct calls. The key is a str, int, UUID or
+                tuple of them.
             wait: Seconds that a duplicate waits for the original request before it gets a 409.
-            name: Defaults to ``module.function``. Derived keys, derived fences and the keys of ``run`` are
-                bound to it, so it must not change after deployment.
-            fence: Rejects a request with 412 unless its version is the highest so far for its ordering
-                key. ``"header"`` reads both from ``Landed-Fence``. A function returns ``(key, version)``
-                from the arguments that it names.
+            name: Identifies the function in stored records; ``module.function`` by default. Do not
+                change it after deployment, or duplicates of earlier calls may run again.
+            fence: Rejects out-of-order requests with 412. Each request has an ordering key, such as
+                an order id, and a version number that must be the highest so far for that key. Pass
+                ``"header"`` to read both from the ``Landed-Fence`` header, or a callable that
+                computes ``(key, version)`` from the function's arguments.
 
         Raises:
             ConfigurationError: The function cannot be made idempotent. The message shows the fix.
@@ -333,15 +336,16 @@ class Landed(Registrations):
     ) -> APIRouter:
         """Create FastAPI routes that let a client check whether its request was executed.
 
-        ``GET PREFIX/KEY`` returns the state of an idempotency key, and
-        ``POST PREFIX/KEY/tombstone`` blocks an unused key. ``/.well-known/landed-recipient``
-        publishes ``capabilities``. The routes cover functions that store their keys in the
-        application's own database.
+        ``GET PREFIX/KEY`` returns the state of an idempotency key. ``POST PREFIX/KEY/tombstone``
+        blocks an unused key, so that a delayed request with that key is never executed. Only keys
+        stored in the application's database are covered, not those in the event log.
 
         Args:
-            capabilities: What the service guarantees to its clients.
-            prefix: The path of the key routes.
-            caller: Overrides the application's ``caller``. It must match the idempotent routes'.
+            capabilities: The service's idempotency guarantees, which are published at
+                ``/.well-known/landed-recipient``.
+            prefix: The URL prefix of the routes.
+            caller: Overrides the application's ``caller``. Use the same one as the idempotent
+                routes.
         """
         from landed.fastapi.setup import key_router
 
@@ -582,10 +586,12 @@ class Landed(Registrations):
         )
 
     async def start(self) -> None:
-        """Load secrets, validate all registrations and create missing tables. Starts no worker.
+        """Load secrets, validate the registered functions, and create missing tables.
+
+        This does not start a worker.
 
         Raises:
-            ConfigurationError: A secret is missing, or a registration cannot work.
+            ConfigurationError: A secret is missing, or a registered function is misconfigured.
             StorageError: The database failed.
         """
         self.runtime.load_secrets(os.environ)
@@ -614,13 +620,15 @@ class Landed(Registrations):
 
     @asynccontextmanager
     async def lifespan(self, app: object = None) -> AsyncIterator[None]:
-        """Start Landed and its worker for the duration of the block. ``install`` does this for FastAPI.
+        """Start Landed and its background worker, and stop both when the ``async with`` block ends.
+
+        With FastAPI, ``install`` does this for you.
 
         Args:
             app: A FastAPI application whose idempotent routes are validated first.
 
         Raises:
-            ConfigurationError: A secret is missing, or a declaration cannot work.
+            ConfigurationError: A secret is missing, or a route, handler or job is misconfigured.
         """
         check_routes(self._once.values(), app)
         if self._is_running:  # an application may use both this and install()

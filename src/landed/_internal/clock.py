@@ -97,9 +97,9 @@ class NonDecreasingClock:
             return self._last_us
 
     def not_below(self, stored_us: int) -> int:
-        """Advance the clock to ``stored_us`` if it is behind that time.
+        """Advance the clock to ``stored_us``, a Unix time in microseconds, if the clock is behind.
 
-        Return how many microseconds the clock was behind.
+        Return how many microseconds the clock was advanced.
         """
         behind_us = stored_us - self.now_us()
         if behind_us > 0:

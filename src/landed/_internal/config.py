@@ -53,10 +53,9 @@ def redacted(address: str) -> str:
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """Return ``message`` with the credentials of known URLs masked.
+    """Mask the credentials in ``message`` wherever it quotes one of ``words``.
 
-    ``words`` lists the URLs to look for. Each item may also be a connection string, or a
-    command-line option such as ``--log=URL``.
+    Each item of ``words`` is a URL, a connection string, or an option such as ``--log=URL``.
     """
     for word in words:
         for address in (word, word.partition("=")[2]):

@@ -96,11 +96,14 @@ class NotSentError(LandedError):
 
 
 class OutcomeUnknownError(LandedError):
-    """The request was sent, but no reliable response arrived. It may or may not have been applied.
+    """The request was sent, but no reliable response arrived.
 
-    Read the aggregate's new events, then retry with the same sequence number, so that the log can
-    detect a duplicate. ``reason`` is one of ``timeout``, ``eof``, ``reset``, ``protocol``,
-    ``closing``, ``cancelled`` or ``server``.
+    It may or may not have been applied. To retry a write to the event log, first read the
+    aggregate's new events. Then resend the write with the same sequence number, which lets the log
+    detect a duplicate.
+
+    ``reason`` is ``timeout``, ``eof``, ``reset``, ``protocol``, ``closing``, ``cancelled`` or
+    ``server``.
     """
 
     outcome = Outcome.UNKNOWN
@@ -211,9 +214,9 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
 
 
 def is_final(status: int) -> bool:
-    """Return whether an HTTP error status is final, so that retries get the stored response.
+    """Return whether an error response with this HTTP status is stored and replayed to retries.
 
-    Client errors (4xx) are final, except those that a retry may fix, such as 401 and 429.
+    This is true for client errors (4xx), except those that a retry may fix, such as 401 and 429.
     """
     return 400 <= status < 500 and status not in _NOT_FINAL
 

@@ -107,17 +107,17 @@ def fingerprint_raw(data: bytes) -> Fingerprint:
 
 
 def join_parts(parts: Iterable[bytes]) -> bytes:
-    """Concatenate length-prefixed parts, so that different lists never give the same bytes."""
+    """Concatenate byte strings, each prefixed with its length, so that the result is unambiguous."""
     return b"".join([len(part).to_bytes(8, "big") + part for part in parts])
 
 
 def digest_parts(*parts: bytes) -> bytes:
-    """Return the SHA-256 digest of length-prefixed parts."""
+    """Return one SHA-256 digest of several byte strings, each prefixed with its length."""
     return hashlib.sha256(join_parts(parts)).digest()
 
 
 def keyed_digest(key: bytes, *parts: bytes) -> bytes:
-    """Return the HMAC-SHA-256 of length-prefixed parts."""
+    """Return one HMAC-SHA-256 of several byte strings, each prefixed with its length."""
     return hmac.digest(key, join_parts(parts), "sha256")
 
 
@@ -137,7 +137,9 @@ def _check_depth(data: bytes, depth_max: int) -> None:
 def _unrepeated(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     members = dict(pairs)
     if len(members) != len(pairs):
-        raise NotExactError("repeated_member", "A JSON object contains the same key twice.")
+        raise NotExactError(
+            "repeated_member", "A JSON object contains the same key twice. Remove the duplicate."
+        )
     return members
 
 
@@ -182,7 +184,13 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
         # RFC 8785 sorts by UTF-16 code units.
         for name in sorted(value, key=lambda text: text.encode("utf-16-be", "surrogatepass")):
             if not isinstance(name, str):
-                raise NotExactError("syntax", "A JSON object key is not a string.")
+                raise NotExactError(
+                    "syntax",
+                    (
+                        f"A JSON object key is not a string. Convert the {type(name).__name__} key "
+                        "to str."
+                    ),
+                )
             pieces.append(f"{separator}{encode_basestring(name)}:")
             _write(value[name], depth + 1, pieces)
             separator = ","
@@ -195,7 +203,13 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
             separator = ","
         pieces.append("]" if separator == "," else "[]")
     else:
-        raise NotExactError("syntax", f"{type(value).__name__} is not a JSON type.")
+        raise NotExactError(
+            "syntax",
+            (
+                f"{type(value).__name__} is not a JSON type. Use a dict, list, str, number, bool or "
+                "None."
+            ),
+        )
 
 
 def _number(value: float) -> str:
@@ -203,7 +217,8 @@ def _number(value: float) -> str:
     if isinstance(value, int):
         if abs(value) >= _INTEGER_LIMIT:
             raise NotExactError(
-                "number_out_of_domain", f"A JSON number has more than {_DIGITS_MAX} digits."
+                "number_out_of_domain",
+                f"A JSON number has more than {_DIGITS_MAX} digits. Send it as a string.",
             )
         return str(int(value))
     if not math.isfinite(value):

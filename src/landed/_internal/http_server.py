@@ -32,17 +32,18 @@ async def serve(
     connections_max: int | None = None,
     is_open: bool = False,
 ) -> None:
-    """Serve until SIGTERM or SIGINT, then finish the requests in progress and return.
+    """Serve an ASGI application until SIGTERM or SIGINT, then finish the requests in progress.
 
     Args:
         app: The ASGI application.
         listening: A bound socket.
         on_ready: Called once the server accepts connections.
         on_stop: Called at shutdown to close long-lived connections.
-        running: Entered instead of the application's lifespan, so that its errors are raised here.
+        running: A context manager that replaces the ASGI lifespan. Its errors reach the caller.
         grace_s: Seconds to wait for requests in progress at shutdown.
         connections_max: Maximum concurrent connections. Further ones get status 503.
-        is_open: Whether the application has no authentication. See ``is_direct_host``.
+        is_open: Whether the application has no authentication. If true, the ``Host`` header must be
+            an IP address or ``localhost``, which prevents DNS rebinding attacks.
     """
     config = uvicorn.Config(
         _Open(app) if is_open else app,

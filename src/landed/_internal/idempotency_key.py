@@ -67,7 +67,7 @@ def key_text(value: str) -> str:
             '"8e03978e-40d5-43e8-bc93-6894a57f9324", or contain only letters, digits and -_.:~+/='
         )
     if not text.strip():
-        raise BadKeyError("The idempotency key is blank.")
+        raise BadKeyError("The idempotency key is blank. Send a random value, such as a UUID.")
     if len(text) > KEY_LENGTH_MAX:
         raise BadKeyError(
             f"The idempotency key must have at most {KEY_LENGTH_MAX} characters, not {len(text)}."
@@ -75,7 +75,7 @@ def key_text(value: str) -> str:
     if not _UUID.fullmatch(text):
         return text
     if UUID(text).int == 0:
-        raise BadKeyError("The nil UUID is not a valid idempotency key.")
+        raise BadKeyError("The nil UUID is not a valid idempotency key. Send a random UUID.")
     return text.lower()
 
 

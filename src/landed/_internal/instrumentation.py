@@ -19,7 +19,7 @@ EventCallback = Callable[[str, Mapping[str, object]], None]
 
 
 def ignore_event(_name: str, _fields: Mapping[str, object]) -> None:
-    """Discard the event. This is the default callback."""
+    """Do nothing. This is the default callback for instrumentation events."""
 
 
 # --- OpenTelemetry spans, recorded only if the application has configured a tracer provider.
@@ -36,7 +36,7 @@ class SpanUpdater(Protocol):
     """Callback that adds attributes to a span. ``error`` marks the span as failed."""
 
     def __call__(self, *, error: str | None = None, **attributes: object) -> None:
-        """Update the span."""
+        """Add ``attributes`` to the tracing span. Passing ``error`` marks the span as failed."""
 
 
 def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]:

@@ -110,7 +110,7 @@ class PayloadKeys:
     __hash__ = None  # type: ignore[assignment]  # never used as a key
 
     def has(self, name: str) -> bool:
-        """Return whether the set contains a key. ``name`` is the key's id in hexadecimal."""
+        """Return whether this set has the encryption key whose hexadecimal id is ``name``."""
         return bytes.fromhex(name) in self._ciphers
 
     def protect(self, payload: StoredPayload) -> bytes:
@@ -267,15 +267,13 @@ KEY_BYTES_MIN: Final = 16
 
 
 def load_digest_key(given: bytes | None) -> bytes | None:
-    """Return the configured secret key for payload fingerprints.
+    """Return the secret that Landed uses to hash payloads, or ``None`` if none is configured.
 
-    ``None`` means that the key stored in the database is used.
-
-    The sources are, in order: ``given``, ``LANDED_DIGEST_KEY`` and the file named by
-    ``LANDED_DIGEST_KEY_FILE``. The application cannot start if the key is lost.
+    The secret is taken from ``given``, ``LANDED_DIGEST_KEY`` or the file named by
+    ``LANDED_DIGEST_KEY_FILE``, in that order. Without one, Landed uses the secret in its database.
 
     Raises:
-        ConfigurationError: The key is shorter than 16 bytes, or its file cannot be read.
+        ConfigurationError: The secret is shorter than 16 bytes, or its file cannot be read.
     """
     if given is not None:
         return _checked(given, "digest_key=")
@@ -286,7 +284,7 @@ def load_digest_key(given: bytes | None) -> bytes | None:
 def _checked(key: bytes, where: str) -> bytes:
     if len(key) < KEY_BYTES_MIN:
         raise ConfigurationError(
-            f"{where}: the digest key must have at least {KEY_BYTES_MIN} bytes."
+            f"{where}: the digest key must have at least {KEY_BYTES_MIN} bytes, but has {len(key)}."
         )
     return key
 

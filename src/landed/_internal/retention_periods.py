@@ -16,9 +16,9 @@ DAY_S = 24 * 3600.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SourceDelays:
-    """The delays after which an event source may redeliver an event, in seconds.
+    """How late a webhook provider or message broker may deliver an event again.
 
-    ``None`` means unknown.
+    Values are durations in seconds, and ``None`` means unknown.
     """
 
     retry_s: float | None
@@ -31,10 +31,10 @@ class SourceDelays:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecipientDelays:
-    """The delays of an external API that Landed calls, such as how long it remembers a key.
+    """The time limits of an external API, such as how long it remembers an idempotency key.
 
-    They determine how long the records of those calls must be retained. Values are in seconds, and
-    ``None`` means unknown.
+    These limits determine how long Landed must retain its records of calls to that API. Values are
+    durations in seconds, and ``None`` means unknown.
     """
 
     series_s: float | None
@@ -77,9 +77,10 @@ class RetentionLimits:
 
 
 class ArrivalPath(NamedTuple):
-    """A scenario in which a duplicate arrives late, and the delays that it involves.
+    """One way in which a duplicate event can arrive late, such as a retry by the provider.
 
-    ``total_s`` is the sum of the delays in seconds, or ``None`` if there is no upper bound.
+    ``parts`` lists each delay by name. ``total_s`` is their sum in seconds, or ``None`` if
+    unbounded.
     """
 
     name: str
@@ -99,7 +100,7 @@ class RetentionPeriod(NamedTuple):
 
     @property
     def unknown_inputs(self) -> tuple[str, ...]:
-        """The names of the unknown delays that make the period unlimited."""
+        """The names of the delays that are unknown. Any unknown delay makes retention unlimited."""
         return tuple(
             sorted({name for path in self.paths for name, span in path.parts if span is None})
         )

@@ -114,9 +114,10 @@ def raise_backlog(sockets: Iterable[Listening]) -> None:
 def server_context(
     certificate: Path, key: Path, *, client_ca: Path | None = None
 ) -> ssl.SSLContext:
-    """Return a server context. With ``client_ca``, clients need a certificate from that CA.
+    """Return a TLS context for a server.
 
-    To renew the certificate, call ``load_certificate`` on the same context.
+    With ``client_ca``, clients need a certificate from that CA. To renew the server's certificate,
+    call ``load_certificate`` on the returned context.
 
     Raises:
         ConfigurationError: A file cannot be read, or the key does not match the certificate.

@@ -83,7 +83,10 @@ class OpenFiles:
                 )
 
     def close(self, connection: sqlite3.Connection) -> None:
-        """Close the last connection, which removes the write-ahead log, and release the locks."""
+        """Close ``connection`` and release the file locks.
+
+        Pass the database's last open connection. SQLite removes the write-ahead log when it closes.
+        """
         for descriptor in self._held:
             with suppress(OSError):
                 fcntl.fcntl(descriptor, _SET_LOCK or 0, _lock(fcntl.F_UNLCK, 0, 0))
@@ -94,9 +97,9 @@ class OpenFiles:
         self.leave()
 
     def leave(self) -> None:
-        """Close the file descriptors that hold the locks, without unlocking them explicitly.
+        """Close the file descriptors through which this process holds locks on the database.
 
-        This is safe in a forked child, because the parent keeps its locks.
+        This is safe in a forked child: no unlock is requested, so the parent keeps its locks.
         """
         while self._held:
             os.close(self._held.pop())

@@ -12,7 +12,7 @@ class HandlingError(LandedError):
 
 
 class PayloadMismatchError(HandlingError):
-    """An effect or job was enqueued with a key that is already in use with different arguments."""
+    """A job or external call was enqueued again with the same key but different arguments."""
 
     def __init__(self, name: str, key: str, *, recorded: bytes, requested: bytes) -> None:
         super().__init__(
@@ -29,18 +29,24 @@ class ScheduleMismatchError(HandlingError):
 
 
 class OrderConflictError(HandlingError):
-    """Two external calls (effects) were enqueued for the same position in a sequence.
+    """Two external calls (effects) have the same ordering key and the same version number.
 
-    They have the same ordering key and version, so Landed cannot tell which to send first.
+    Calls that share an ordering key are sent in version order, so their versions must differ.
     """
 
 
 class EffectInProgressError(HandlingError):
-    """The effect named by ``replaces=`` is being sent, or its outcome is unknown."""
+    """An external call (effect) cannot be replaced, because it may already have been executed.
+
+    The call passed as ``replaces=`` is being sent right now, or its outcome is unknown.
+    """
 
 
 class NotReplaceableError(HandlingError):
-    """The effect named by ``replaces=`` does not exist, was executed, or already has a replacement."""
+    """The external call (effect) passed as ``replaces=`` cannot be replaced.
+
+    The call does not exist, was already executed, or was already replaced.
+    """
 
 
 class NotInTransactionError(HandlingError):

@@ -126,10 +126,10 @@ def _in_database(
     remarks: list[str],
     erasing: dict[str, bool] | None,
 ) -> dict[str, Any]:
-    """Return how many stored events, effects, jobs and responses mention ``what``.
+    """Count the stored events, external calls, jobs and responses that mention ``what``.
 
-    ``what`` is a name such as ``order/77``. If ``erasing`` is ``None``, only append a preview to
-    ``lines``. Otherwise erase the payloads, with the options in ``erasing``. Warnings are appended
+    ``what`` is an identifier such as ``order/77``. Their payloads are also erased, using the
+    options in ``erasing``, unless that is ``None``. Output is appended to ``lines``, and warnings
     to ``remarks``.
     """
     from landed._internal.mentions import reference_pattern

@@ -74,7 +74,10 @@ def list_(
     devices = _devices(db, queue)
     if unknown:
         if db is None or queue:
-            raise ConfigurationError("--unknown lists effects, so it cannot be used with --queue.")
+            raise ConfigurationError(
+                "--unknown lists effects, so it cannot be used with --queue. Remove --queue, "
+                "and pass --app or --database."
+            )
         return _unknown_effects(db, after)
     if after and (db is None or Position.parse(after) is None):
         raise ConfigurationError(f"--after takes the cursor of the previous page, not {after!r}.")
@@ -195,7 +198,10 @@ def resolve(
             "failed effect again, or `discard` to give it up."
         )
     if first and resolution is not Resolution.RETRY:
-        raise ConfigurationError("--first applies only to `retry`.")
+        raise ConfigurationError(
+            "--first applies only to `retry`. Remove the option, or run `landed incidents "
+            "resolve ID retry --first`."
+        )
     if (db is None or resolution is Resolution.LOOKUP) and (
         approver or no_approver or expect_count
     ):

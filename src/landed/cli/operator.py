@@ -88,16 +88,16 @@ def done(result: ActionResult, line: str, repeated: str = "", **subject: object)
 def command(
     group: typer.Typer, name: str | None = None, *, why: str | None = None
 ) -> Callable[[Callable[..., CommandResult]], Callable[..., CommandResult]]:
-    """Return a decorator that adds a function to a command group.
+    """Return a decorator that registers a function as a CLI command in ``group``.
 
-    Two parameters are injected, and their options are added to the command. ``db`` is an
-    ``OpenedDatabase``; annotate it with ``| None`` if it is optional. ``action`` holds the actor
-    and the reason.
+    If the function has a ``db`` parameter, it receives an ``OpenedDatabase``. Annotate the
+    parameter with ``| None`` to make the database optional. An ``action`` parameter receives who
+    ran the command and why.
 
     Args:
         group: The command group.
         name: The command's name. Defaults to the function's name.
-        why: The default reason. Without it, ``--reason`` is required.
+        why: The default for the command's ``--reason`` option, which is otherwise required.
     """
 
     def add(function: Callable[..., CommandResult]) -> Callable[..., CommandResult]:
@@ -185,9 +185,9 @@ class OpenedDatabase(NamedTuple):
         return read(self.engine, work)
 
     def act(self, act: Callable[..., T], *arguments: Any, **named: Any) -> T:
-        """Call ``act(connection, *arguments, **named)`` in a new transaction and return its result.
+        """Call the function ``act`` in a new transaction, and return its result.
 
-        Commands use this to run administrative operations, such as resuming a replay.
+        The function receives the connection, followed by ``arguments`` and ``named``.
         """
         return self.transact(lambda conn: act(self.app_context.on(conn), *arguments, **named))
 

@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 
 
 def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
-    """Return the stored reports on missing webhook events for a replay, oldest first.
+    """Return a replay's reports of webhook events that were sent but never received, oldest first.
 
-    Each has a ``phase``, which says whether it was taken ``"before"`` or ``"after"`` the replay.
+    A report's ``phase`` says whether it was made ``"before"`` or ``"after"`` the replay.
     """
     from sqlalchemy import select
 
@@ -61,9 +61,9 @@ def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
 def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
     """Store a report of the webhook events that the provider sent but Landed never received.
 
-    ``row`` is the replay, and ``phase`` is ``"before"`` or ``"after"`` it. One report is stored per
-    phase. The provider's events are read from the ``--manifest`` file. Without that file, the
-    report says "not measured".
+    ``row`` is the replay's database row, and ``phase`` is ``"before"`` or ``"after"``. The sent
+    events are read from the file passed to ``landed replay create --manifest``. Without that file,
+    the report says "not measured". Does nothing if the phase already has a report.
     """
     from landed.ops import gaps as ops_gaps
 
@@ -252,7 +252,8 @@ def create(
             return _dry_run(db, plan)
         if source is None:
             raise ConfigurationError(
-                "--dry-run applies only to a backfill from --source, or to --kind rerun."
+                "--dry-run applies only to a backfill from --source, or to --kind rerun. "
+                "Remove it from `landed replay create`."
             )
         _load_secrets(db)
         return _dry_run(db, plan, DeliveryFile(source))
@@ -276,16 +277,23 @@ def _check_options(
 
     if (kind is RunKind.BACKFILL) != (source is not None):
         raise ConfigurationError(
-            "--source FILE is required for a backfill, and applies to no other kind."
+            "--source FILE is required for a backfill, and applies to no other kind. Pass "
+            "it to `landed replay create` only with --kind backfill."
         )
     if (kind is RunKind.RERUN) != (since is not None):
         raise ConfigurationError(
             '--kind rerun and --since must be used together: --kind rerun --since "2026-12-13T08:00"'
         )
     if kind is not RunKind.RERUN and is_narrowed:
-        raise ConfigurationError("--until, --type and --handler apply only to --kind rerun.")
+        raise ConfigurationError(
+            "--until, --type and --handler apply only to --kind rerun. Remove them, or run "
+            "`landed replay create --kind rerun`."
+        )
     if kind is not RunKind.BACKFILL and stale:
-        raise ConfigurationError("--stale-signatures applies only to a backfill from --source.")
+        raise ConfigurationError(
+            "--stale-signatures applies only to a backfill from --source. Remove it from "
+            "`landed replay create`."
+        )
 
 
 @command(replay)

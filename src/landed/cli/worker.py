@@ -232,10 +232,9 @@ class _Shutdown:
 
 
 def exit_after(seconds: float) -> None:
-    """Exit the process after a delay, unless it has exited by then.
+    """Force the process to exit with status 1 if it is still running after ``seconds``.
 
-    An unresponsive database blocks a thread, and Python waits for its threads. Exiting is as safe
-    as a crash, because every step is recorded before it is taken.
+    Otherwise, a thread that is blocked on an unresponsive database would prevent shutdown.
     """
 
     def force_exit() -> None:

@@ -71,9 +71,9 @@ class Live:
         self._arrived: dict[str, Json] = {}
 
     async def lines(self) -> AsyncIterator[str]:
-        """Yield server-sent events.
+        """Poll for changed incidents and webhook events, and yield server-sent events.
 
-        The first poll sends no updates, because the page has just loaded.
+        The state at the first poll is not sent, because the browser has just loaded it.
         """
         yield "retry: 1000\n\n"
         pause_s = _PAUSE_S if self._events is None else _DEVELOPERS_PAUSE_S
@@ -117,11 +117,7 @@ def _plain(document: Json) -> Json:
 
 
 def server_stops() -> bool:
-    """Return whether uvicorn is shutting down.
-
-    uvicorn waits for open responses without notifying them. Its signal handler is a bound method,
-    through which the server's state can be read.
-    """
+    """Return whether the uvicorn server is shutting down, so that streaming responses can end."""
     server = getattr(signal.getsignal(signal.SIGTERM), "__self__", None)
     return bool(getattr(server, "should_exit", False))
 
@@ -303,10 +299,10 @@ class Dashboard:
         return 200, {"by": actor, "reason": why}
 
     async def _audit_access(self, actor: str, at: Callable[[Connection], Collection[UUID]]) -> None:
-        """Record in the audit log that an operator viewed the history of some items.
+        """Record in the audit log that ``actor`` viewed the history of events, jobs or effects.
 
-        ``at`` returns the ids of the items. Nothing is recorded unless payloads are encrypted. A
-        history is sensitive because its error messages may contain payload data.
+        ``at`` is a query that returns their ids. Nothing is recorded unless payload encryption is
+        enabled.
         """
         if get_encryption_keys().newest is None:
             return

@@ -99,13 +99,14 @@ class Events:
         return await self._transact(work)
 
     async def send(self, options: Json, key: str) -> tuple[int, Json]:
-        """Sign and deliver a test event. Return the HTTP status and the event or an error.
+        """Sign and deliver a test webhook. Return the HTTP status and the JSON response body.
 
         Args:
-            options: The request body. ``payload`` is the whole event, or ``data`` is its
-                ``event.object``. ``id`` names a stored event to copy; otherwise ``provider`` and
-                ``type`` describe it. If ``fresh`` is false, the copy keeps the stored event's id.
-            key: The request's idempotency key, from which the event id is derived.
+            options: The request body. To copy a stored event, give its ``id``, and set ``fresh`` to
+                false to reuse its event id. Otherwise give ``provider`` and ``type``. Give either
+                the whole webhook body as ``payload``, or only the object that the event is about as
+                ``data``.
+            key: The request's idempotency key, from which a new event id is derived.
         """
         first = await self._first(options.get("id"))
         payload = options.get("payload") or {}

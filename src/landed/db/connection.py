@@ -158,7 +158,7 @@ class AppContext:
         object.__setattr__(self, "_time", NonDecreasingClock(self.clock))
 
     def on(self, conn: Connection) -> AppConnection:
-        """Bind this context to a connection that is in a transaction."""
+        """Return ``conn`` paired with this application's name, clock and hashing secret."""
         return AppConnection(conn, self)
 
     def now_us(self) -> int:
@@ -205,17 +205,16 @@ class AppContext:
 
 @dataclass(frozen=True, slots=True)
 class AppConnection:
-    """A connection in a transaction, with the context of the application that owns the records."""
+    """A database connection in a transaction, paired with the application's name, clock and secret."""
 
     conn: Connection
     context: AppContext
 
     @property
     def now(self) -> ColumnElement[int]:
-        """An SQL expression for the current time, on the clock that leases and due times use.
+        """An SQL expression for the current time, in microseconds since the Unix epoch.
 
-        On PostgreSQL, this is ``clock_timestamp()``, because ``now()`` is constant within a
-        transaction. On SQLite, it is this process's clock, as a bound parameter.
+        PostgreSQL uses the server's ``clock_timestamp()``. SQLite uses this process's clock.
         """
         if is_postgres(self.conn.dialect):
             return DATABASE_CLOCK
@@ -400,9 +399,9 @@ def configure_sqlite(engine: Engine) -> None:
 
 
 def overwrite_erased(engine: Engine) -> bool:
-    """Truncate SQLite's write-ahead log, whose old pages may contain erased or unencrypted data.
+    """Truncate SQLite's write-ahead log, so that no old copies of erased data remain on disk.
 
-    Return ``False`` if a reader blocked the truncation. The caller should then retry later.
+    Return ``False`` if a reader blocked the truncation; retry later. Does nothing on PostgreSQL.
     """
     if engine.dialect.name != "sqlite":
         return True
@@ -549,9 +548,10 @@ def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
 def configure_transaction(
     conn: Connection, wait_ms: int | None = None, *, by_key: bool = False
 ) -> None:
-    """Set a synchronous commit, an idle timeout and a lock timeout for a PostgreSQL transaction.
+    """Configure a PostgreSQL transaction with a synchronous commit and an idle timeout.
 
-    With ``by_key``, its statements use indexes even if the statistics say that a table is small.
+    ``wait_ms`` sets the lock timeout in milliseconds. ``by_key`` makes the query planner prefer
+    indexes even for small tables. Does nothing on SQLite.
     """
     if is_postgres(conn.dialect):
         waits = (

@@ -88,10 +88,10 @@ class WorkerDatabase:
         )
 
     async def query(self, work: Callable[[AppConnection], T], *, in_place: bool = False) -> T:
-        """Run ``work``, whose statements do not need to be atomic together, and return its result.
+        """Call ``work`` with a connection and return its result. Its statements need not be atomic.
 
-        On SQLite, ``work`` must only read. With ``in_place``, it may run on an event loop, so it
-        must not block.
+        PostgreSQL commits each statement separately. On SQLite, ``work`` must only read. If
+        ``in_place`` is true, ``work`` may be called on an event loop, so it must not block.
 
         Raises:
             StorageError: The database failed.
@@ -127,9 +127,9 @@ HEARTBEAT_GAP_MAX_US: Final = 60_000_000
 
 
 def ingest_us() -> ColumnElement[int]:
-    """Return an SQL expression for the total time in which events could be received.
+    """Return an SQL expression for the total uptime of event ingestion, in microseconds.
 
-    The value is in microseconds. It stops growing while no receiving process is running.
+    The value grows only while at least one process is able to receive events.
     """
     ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)

@@ -93,7 +93,10 @@ class BridgedConnection:
 
     @property
     def adapted(self) -> Any:
-        """SQLAlchemy's adapter of the driver's connection. Use it only within ``call``."""
+        """The async driver's connection, as wrapped by SQLAlchemy.
+
+        Use it only on its own event loop.
+        """
         return self._adapted
 
     def call(self, function: Callable[..., R], *args: Any, **kwargs: Any) -> R:

@@ -88,9 +88,9 @@ def reencrypt_stored(
 def _rewrite(
     conn: Connection, table: Table, columns: Sequence[Column[Any]], last: Sequence[Any]
 ) -> tuple[int, Sequence[Any] | None]:
-    """Re-encrypt the next batch of rows after the primary key ``last``.
+    """Re-encrypt the next batch of rows whose primary key is greater than ``last``.
 
-    Return its size and last key, which is ``None`` at the end.
+    Return the number of rows and the last row's primary key, or ``(0, None)`` if no rows are left.
     """
     ids = list(table.primary_key.columns)
     # Lock the rows, so that a concurrently erased payload is not written back.
@@ -136,7 +136,7 @@ def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
 
 
 def _is_there(column: Column[Any]) -> ColumnElement[bool]:
-    """Return a condition that a value is present. Empty strings are never encrypted."""
+    """Return an SQL condition that a column is neither NULL nor an empty string."""
     if isinstance(column.type, PayloadText):
         return type_coerce(column, Text) != ""
     return column.is_not(None)

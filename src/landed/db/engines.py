@@ -86,7 +86,7 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
 
 
 def watch_engine(engine: Engine | AsyncEngine) -> None:
-    """Install Landed's listeners on the application's engine: for errors, and to find its event loop."""
+    """Add listeners to an engine that recover from connection errors and record its event loop."""
     source = sync_engine_of(engine)
     watch_errors(source)
     if source.dialect.is_async:
@@ -94,7 +94,10 @@ def watch_engine(engine: Engine | AsyncEngine) -> None:
 
 
 def watch_errors(engine: Engine) -> None:
-    """Install the listeners for failovers and cancelled statements. Repeating the call has no effect."""
+    """Add listeners to an engine that clean up after failovers, failed commits and cancellations.
+
+    It is safe to call this more than once.
+    """
     discard_read_only_connections(engine)
     roll_back_failed_commits(engine)
     dialect = engine.dialect
@@ -142,11 +145,12 @@ def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> 
 
 
 def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -> Engine:
-    """Create a synchronous engine with its own pool, whose connections are opened like the given one's.
+    """Create a synchronous engine with the connection settings of ``engine`` and a separate pool.
 
     Args:
         engine: The application's engine.
-        is_dedicated: The engine was created for Landed, so its pool size applies without a minimum.
+        is_dedicated: Whether ``engine`` was configured for Landed alone. If true, its pool size is
+            used as is, instead of being raised to Landed's minimum.
 
     Raises:
         ConfigurationError: The database is neither PostgreSQL nor SQLite.
@@ -168,7 +172,7 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
 
 
 def grow_pool(engine: Engine, connections: int) -> None:
-    """Raise the limit of an engine's pool to at least ``connections + POOL_SIZE_MIN``."""
+    """Enlarge an engine's pool to allow at least ``connections + POOL_SIZE_MIN`` connections."""
     pool = engine.pool
     if isinstance(pool, QueuePool) and pool._max_overflow >= 0:
         pool._max_overflow = max(pool._max_overflow, connections + POOL_SIZE_MIN - pool.size())
@@ -358,7 +362,10 @@ def _for_sqlite3(kwargs: dict[str, Any]) -> dict[str, Any]:
 
 
 def _enable_keepalives(driver: Any) -> None:
-    """Detect a vanished server within a minute. Stricter settings of the application remain."""
+    """Enable TCP keepalives, so that an unreachable database server is detected within a minute.
+
+    Stricter keepalive settings that are already on the socket are kept.
+    """
     # A Unix socket has no such options, and not every driver or platform exposes them.
     with suppress(AttributeError, OSError):
         holder = driver if hasattr(driver, "fileno") else driver._transport.get_extra_info("socket")

@@ -113,7 +113,7 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
 
 
 def version(conn: Connection, tables: TableSet = CORE) -> int:
-    """Return the version of the tables in the database, or 0 if they do not exist."""
+    """Return the schema version of Landed's tables, or 0 if they do not exist."""
     if not inspect(conn).has_table(applied.name, schema_on(conn)):
         return 0
     newest = select(func.max(applied.c.version)).where(applied.c.tables == tables.name)
@@ -146,13 +146,14 @@ DIGEST_KEY_CHECK: Final = "digest_key_check"
 
 
 def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = True) -> None:
-    """Check that the database is durable and belongs to this application. Safe to call concurrently.
+    """Migrate the database if ``auto_migrate`` is true, and check that this application can use it.
 
-    The first start stores the application's name and a check value of its digest key.
+    The first call stores the application's name and a checksum of its hashing secret (the digest
+    key). Later calls compare both. It is safe to call this from several processes at once.
 
     Raises:
-        ConfigurationError: The name or the digest key differs, or the database may lose commits.
-        IncompatibleStorageError: The tables have another version.
+        ConfigurationError: The name or the secret differs, or the database may lose commits.
+        IncompatibleStorageError: The schema version does not match this release.
         StorageError: The database failed.
     """
     if auto_migrate:
@@ -197,9 +198,10 @@ def read_digest_key(conn: Connection) -> bytes:
 
 
 def export_digest_key(conn: Connection) -> str | None:
-    """Delete the digest key and return it, or return ``None`` if it was already exported.
+    """Remove the secret for Landed's keyed hashes from the database, and return it.
 
-    The application must supply the key from then on.
+    Return ``None`` if it was already removed. Afterwards, the application needs
+    ``LANDED_DIGEST_KEY``.
     """
     found = read(conn, DIGEST_KEY)
     conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY))
@@ -244,7 +246,7 @@ def _check(db: AppConnection) -> None:
 
 
 def check_application(db: AppConnection) -> None:
-    """Check the version of the tables, the application's name and its digest key."""
+    """Check that the stored schema version, application name and hashing secret match this process."""
     check_version(db.conn)
     name = write_if_absent(db.conn, APP_NAME, db.context.name)
     if name != db.context.name:
@@ -271,10 +273,9 @@ NEWEST: Final = "newest_us"
 
 
 def keep(db: AppConnection) -> None:
-    """Store the current time, so that the clock cannot go back past it after a restart.
+    """Store the current time, so that Landed's clock cannot resume before it after a restart.
 
-    Each worker calls this every few seconds, so after a crash the stored time may be that much
-    behind.
+    Workers call this every few seconds.
     """
     now_us = db.now_us()
     write(db.conn, NEWEST, str(max(now_us, _marked(db.conn))))

@@ -51,7 +51,10 @@ class Notifier:
         return f"{self._name}/{os.getpid()}"
 
     def notify(self) -> None:
-        """Request a notification. Does not block, and may be called from any thread."""
+        """Ask the background thread to send a PostgreSQL ``NOTIFY``.
+
+        Thread-safe, and does not block.
+        """
         if self._pid != os.getpid():  # the thread did not survive a fork
             self._reset()
         with self._changed:
@@ -162,7 +165,11 @@ class _Listener:
                 self._stopped.wait(RECONNECT_S)
 
     def _listen(self) -> bool:
-        """Listen until the connection fails. Return ``False`` if there is no point in trying again."""
+        """Receive PostgreSQL notifications until the connection fails.
+
+        Return whether to reconnect. That is pointless if ``LISTEN`` cannot work, for example behind
+        a connection pooler.
+        """
         pooled = self._engine.raw_connection()
         connection: Any = pooled.dbapi_connection
         pooled.detach()

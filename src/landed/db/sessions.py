@@ -137,7 +137,7 @@ class DeferredEnqueue(Awaitable[T]):
         return self._db.run_sync(self.do).__await__()
 
     def do(self, session: Session) -> T:
-        """Run the write now, and return its result."""
+        """Run this deferred write now, after any earlier pending ones, and return its result."""
         # Earlier calls that were not awaited go first: messages with one key must keep their order.
         for earlier in takewhile(lambda other: other is not self, session.info[_DEFERRED]):
             earlier.do_at_commit(session)
@@ -155,9 +155,10 @@ class DeferredEnqueue(Awaitable[T]):
             self._done_within = _innermost(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
-        """Return whether this deferred write is still wanted after ``rolled_back`` was rolled back.
+        """Return whether this deferred write survives the rollback of a transaction or savepoint.
 
-        If the rollback undid the write's execution, the write is marked to run again.
+        It survives if it was requested outside ``rolled_back``. If it ran inside, it will run
+        again.
         """
         if _is_within(self._done_within, rolled_back):
             self._done_within = None

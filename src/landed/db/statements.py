@@ -97,7 +97,7 @@ def sql_literals(*words: str) -> list[ColumnElement[str]]:
 
 
 class StatementParts:
-    """The parameters and helpers from which a statement is built for one dialect."""
+    """A helper for building an SQL statement, which provides its bound parameters for one dialect."""
 
     def __init__(
         self,
@@ -161,7 +161,10 @@ class StatementParts:
         return element.in_(bindparam(f"its_{name}", type_=ID, expanding=True))
 
     def insert(self, table: Table, **values: Any) -> Insert:
-        """Return an INSERT of ``values`` and of all parameters that are named like a column."""
+        """Return an INSERT that fills each column from the parameter of the same name.
+
+        ``values`` adds or overrides columns.
+        """
         own = {name: value for name, value in self._columns.items() if name in table.c}
         columns = {**own, **values}
         # Without a WHERE, SQLite parses the ON of ON CONFLICT as part of a join.
@@ -279,7 +282,10 @@ def _rows_for_postgres(
 
 
 def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
-    """Encrypt payload values. The column type cannot do that for values inside a JSON document."""
+    """Encrypt ``values`` if ``kind`` is an encrypted column type, or else return them unchanged.
+
+    Bulk writes send their rows as JSON, which bypasses the column type's own encryption.
+    """
     if kind is not PAYLOAD and kind is not PAYLOAD_TEXT:
         return values
     protect = (
@@ -339,9 +345,10 @@ class Each(Prepared):
 
 
 class Step(NamedTuple):
-    """A write statement and the parameters of each row, to be executed by ``run_steps``.
+    """A write statement and the rows of parameters to execute it with. See ``run_steps``.
 
-    A step without rows is skipped. Several rows require a statement of type ``Each``.
+    A step without rows is skipped. With several rows, the statement must be an ``Each`` (bulk)
+    statement.
     """
 
     statement: Prepared
@@ -362,9 +369,9 @@ def run_steps(db: AppConnection, *steps: Step) -> None:
 
 
 def insert_and_run(db: AppConnection, first: Step, *inserts: Step) -> bool:
-    """Execute an INSERT with RETURNING, and further inserts only if it returned a row. Return whether it did.
+    """Execute the INSERT ``first``, and then ``inserts`` only if ``first`` inserted a row.
 
-    On PostgreSQL, this is one statement.
+    Return whether a row was inserted. ``first`` must have a RETURNING clause.
     """
     if is_postgres(db.conn.dialect):
         return _execute_combined(db, (first, *inserts), is_conditional=True).first() is not None

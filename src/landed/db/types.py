@@ -111,7 +111,7 @@ PAYLOAD_TEXT: Final = PayloadText()
 
 
 def is_protected(column: ColumnElement[StoredPayload | None]) -> ColumnElement[bool]:
-    """Return a condition that a payload column's value is encrypted."""
+    """Return an SQL condition that is true if the value in ``column`` is encrypted."""
     return func.substr(column, 1, len(MARK), type_=LargeBinary) == literal(MARK, LargeBinary)
 
 
@@ -151,7 +151,7 @@ def _schema_on_sqlite(named: Any) -> Any:
 
 
 def _with_schema_translate(preparer: Any, schemas: Any) -> Any:
-    """Keep Landed's tables in ``main`` on a connection that has the application's schema_translate_map."""
+    """Exempt Landed's tables from the application's ``schema_translate_map`` on SQLite."""
     translating = _translate(preparer, schemas)
     translated = translating.schema_for_object
     translating.schema_for_object = lambda named: "main" if _is_landed(named) else translated(named)
@@ -201,8 +201,8 @@ def forbid_column_updates(
     Args:
         table: The table.
         columns: Columns that must never change.
-        erasable: Payload columns, which may be set to NULL or encrypted again.
-        blankable: Columns that may quote a payload, which may be emptied or encrypted again.
+        erasable: Columns that may only be set to NULL or re-encrypted.
+        blankable: Text columns that may only be set to an empty string or re-encrypted.
     """
     # "{differs}" is replaced with the dialect's NULL-safe inequality operator.
     changed = [f"NEW.{name} {{differs}} OLD.{name}" for name in columns]

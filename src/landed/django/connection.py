@@ -83,7 +83,7 @@ def is_in_memory(wrapper: Wrapper) -> bool:
 
 
 def is_test_block(block: object) -> bool:
-    """Return whether ``TestCase`` opened an atomic block, and will roll it back."""
+    """Return whether an ``atomic`` block is the one that Django's ``TestCase`` wraps around a test."""
     return getattr(block, "_from_testcase", False) and not hasattr(block, "is_landed")
 
 

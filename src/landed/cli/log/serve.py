@@ -245,7 +245,7 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
 
 
 async def _serve(options: ServeOptions) -> None:
-    """Open the engine, serve until shutdown, and close everything in reverse order."""
+    """Open the event log's storage, serve clients until shutdown, then close everything."""
     from landed._internal.admin_server import serve_admin
     from landed._internal.clock import SystemClock
     from landed._internal.errors import StorageError
