@@ -169,7 +169,11 @@ class BusyError(LogRejectedError):
 
 
 class NotLeaderError(LogRejectedError):
-    """The node is not the leader and does not accept writes (codes 2011, 2027, 3005, 4006)."""
+    """A write was sent to a server that is not the cluster's leader.
+
+    Only the leader accepts writes. ``leader_address`` is its address, if known. The protocol's
+    error codes for this are 2011, 2027, 3005 and 4006.
+    """
 
     retry_action = RetryAction.SEND_AGAIN
     code = 2011
@@ -182,7 +186,7 @@ class NotLeaderError(LogRejectedError):
 
 
 class NoFeedError(LogRejectedError):
-    """The server cannot list changes across all aggregates (the feed).
+    """The server does not support the change feed, which lists changes to all aggregates.
 
     Read each aggregate separately instead.
     """
@@ -205,7 +209,7 @@ class PoolUnavailableError(NotSentError):
 
 
 class PoolClosedError(PoolUnavailableError):
-    """The pool is closed."""
+    """A request was made after the log client, or its connection pool, was closed."""
 
     retry_action = RetryAction.GIVE_UP
 

@@ -79,7 +79,7 @@ _PERMANENT: Final = frozenset({StepResult.MISSING, StepResult.WRITE_REJECTED})
 
 
 class Decision(NamedTuple):
-    """The result of running a request handler: its response, and flags that control what is stored."""
+    """A request handler's response, and whether to store that response and the new events."""
 
     response: bytes
     """The encoded response, returned to the caller and to every retry."""
@@ -90,7 +90,7 @@ class Decision(NamedTuple):
 
 
 class Request(NamedTuple):
-    """An idempotent request and the aggregates that it uses."""
+    """A request's idempotency key and hash, and the aggregates that its handler receives."""
 
     scope: str
     """The namespace of the idempotency key, which identifies the caller."""
@@ -341,7 +341,7 @@ class AggregateStore:
         states: Mapping[str, Aggregate],
         decision: Decision,
     ) -> Outcome:
-        """Store the response and the events atomically."""
+        """Write a request's response and its new events to the log in one atomic commit."""
         _, record, aggregate_keys = command
         parts = [record_part(record, KeyRecord(command.request.fingerprint, decision.response))]
         is_changed = not decision.is_rejection and _has_pending_events(states)
@@ -396,7 +396,10 @@ class AggregateStore:
             raise _TransientError(str(error)) from error
 
     async def _load(self, command: _Command, *, is_fresh: bool) -> dict[str, _Loaded]:
-        """Return the command's aggregates from the cache, or from the log if ``is_fresh`` is true."""
+        """Return the aggregates that a request uses, by parameter name.
+
+        Cached copies are used where available. If ``is_fresh`` is true, the log is always read.
+        """
         loaded = {}
         for name, (kind, id) in command.request.aggregates.items():
             aggregate_key = command.aggregate_keys[name]
@@ -446,10 +449,10 @@ class AggregateStore:
         return loaded
 
     async def _read_after(self, aggregate_key: AggregateKey, start: _Loaded) -> list[Batch] | None:
-        """Return the event batches written after a cached state.
+        """Return the event batches that were written after the cached state ``start``.
 
-        Return None if the log no longer has that state's last event, for example after a restore
-        from a backup. The caller must then discard the cached state.
+        Return None if the cache no longer matches the log, for example after a restore from a
+        backup. The caller must then discard the cached state.
         """
         if start.last_event is None:
             return await self._batches(aggregate_key, 1)
@@ -473,7 +476,7 @@ class AggregateStore:
     async def _batches(
         self, aggregate_key: AggregateKey, first_version: int, *, last_version: int | None = None
     ) -> list[Batch]:
-        """Return the batches in a version range, reading all pages."""
+        """Read an aggregate's events in a range of versions, and return one batch per write."""
         found: list[Batch] = []
         next_version: int | None = first_version
         while next_version is not None:
@@ -587,9 +590,10 @@ class ApplicationLog:
 
     @asynccontextmanager
     async def host_on_current_loop(self) -> AsyncIterator[None]:
-        """Run the log on the current event loop during the block, to avoid switching threads.
+        """Run the log's I/O on the current event loop until the ``async with`` block ends.
 
-        An in-memory log is not moved, because its contents would be lost when the block ends.
+        This avoids a switch to a background thread on each call. It has no effect on an in-memory
+        log, which would lose its contents.
         """
         if self._is_hosted or self._resolve_url().startswith("memory"):
             yield

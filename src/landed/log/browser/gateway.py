@@ -79,7 +79,10 @@ class SentEvent(msgspec.Struct):
 
 
 class QueuedNumber(msgspec.Struct):
-    """The sequence number and id of an event in a browser's queue, and whether it was ever sent."""
+    """The identity of one unsynced event in a browser: its sequence number and id.
+
+    ``isTried`` is true if the browser has already tried to upload the event.
+    """
 
     seq: _Sequence
     id: UUID
@@ -253,9 +256,9 @@ class Gateway:
             await stream(scope, receive, send)
 
     def _build_app(self, parent: Any) -> FastAPI:
-        """Build the routes.
+        """Build the FastAPI app that serves the ``/offline`` routes.
 
-        They use the parent application's exception handlers and dependency overrides.
+        It uses the exception handlers and dependency overrides of the ``parent`` app.
         """
         handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _render_rejection}
         app = FastAPI(openapi_url=None, exception_handlers=handlers)
@@ -335,9 +338,10 @@ class Gateway:
     async def _allowed(
         self, caller: Any, body: SentEvents, named: ResolvedName, client_id: ClientId
     ) -> tuple[tuple[QueuedEvent, ...], EventRejection | None]:
-        """Validate a browser's events, and return those that precede the first rejected one.
+        """Validate the events that a browser uploaded, stopping at the first invalid one.
 
-        An event that is already in the log is never rejected.
+        Return the valid events, and the rejection or None. An event that an earlier upload already
+        stored counts as valid.
         """
         entries: list[QueuedEvent] = []
         for sent in body.events:
@@ -466,10 +470,12 @@ async def _append_applicable(
     client_id: ClientId,
     send: Callable[..., Awaitable[AppendResult]],
 ) -> AppendResult | EventRejection:
-    """Append a browser's uploaded events to the log, stopping before any that cannot be applied.
+    """Append a browser's uploaded events to the log, stopping at the first one that fails.
 
-    An event cannot be applied if its ``@event`` method raises an exception. Storing such an event
-    would make the aggregate unreadable. If the very first event fails, return its rejection.
+    Each event is first tried on a copy of the aggregate. An event whose ``@event`` method raises is
+    not stored, because the aggregate could then no longer be loaded.
+
+    Return the result of the write, or an ``EventRejection`` if the first event fails.
     """
     for _ in range(_CONFLICTS_MAX):
         async with store.lock(kind, id) as state:

@@ -131,10 +131,11 @@ STREAM_S: Final = 600.0
 
 
 class ClientPosition(NamedTuple):
-    """The range of an aggregate's versions that a browser has already received.
+    """The point in an aggregate's history from which a browser resumes its event stream.
 
-    Its string form is the last version, that version's timestamp and the first version, for example
-    ``17-1766260800000-1``. The last two numbers are optional.
+    In the string form ``17-1766260800000-1``, 17 is the newest version that the browser has. The
+    optional numbers after it are that version's Unix time in milliseconds, and the oldest version
+    that the browser has.
     """
 
     after: int
@@ -222,9 +223,9 @@ class _StreamState:
         self._keys = {name: key for name, key, _ in wanted if key is not None}
 
     async def encode_changes(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
-        """Yield the server-sent events that deliver the log's new changes to the browser.
+        """Convert new changes in the log to server-sent events for this browser.
 
-        ``entries`` is None if some changes were missed. The events are then read from the log.
+        Pass None as ``entries`` if changes may have been missed, to read them from the log.
         """
         if entries is None:
             for name in self._keys:
@@ -266,7 +267,12 @@ class _StreamState:
             pass  # trimmed during the read, which the feed will report
 
     async def _has(self, key: AggregateKey, position: ClientPosition) -> bool:
-        """Return whether the last event that a browser received is still in the log, or was trimmed."""
+        """Return whether a browser can resume its event stream from ``position``.
+
+        Return True if the log still has the last event that the browser received, or has removed it
+        as old history. Return False if the history was replaced, for example by a restore from a
+        backup.
+        """
         at = position.at or None
         same = ReadFilters(position.after, position.after, min_server_ms=at, max_server_ms=at)
         try:

@@ -103,11 +103,17 @@ def check_values(request: Request) -> None:
                     f"An event's value must be bytes, not {type(value).__name__}."
                 )
         if numbers >= 2**64:
-            raise LocalProtocolError(f"A number in the write to {part.key} exceeds 64 bits.")
+            raise LocalProtocolError(
+                f"A number in the write to {part.key} exceeds 64 bits. Versions, sequence "
+                "numbers, timestamps and event types must be below 2**64."
+            )
 
 
 def from_the_start(read: Read) -> Read:
-    """Return the read request with ``from_version`` 0 replaced by 1, the first version."""
+    """Return a read request that starts at a valid aggregate version.
+
+    Versions start at 1, so a ``from_version`` of 0 is changed to 1.
+    """
     if read.filters.from_version > 0:
         return read
     return read._replace(filters=read.filters._replace(from_version=1))
@@ -123,9 +129,9 @@ RESUMES_MAX: Final = 3
 async def aggregates_of(
     wanted: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
 ) -> AsyncIterator[tuple[AggregateKey, int]]:
-    """Yield the key and latest version of each aggregate in the log, one shard at a time.
+    """Yield the key and current version of each aggregate in the log, except deleted ones.
 
-    The listing can have several rows for an aggregate. The first row is the newest.
+    ``fetch`` is called to get each page of the server's listing.
     """
     seen: set[AggregateKey] = set()
     while True:
@@ -345,10 +351,10 @@ class Log(ABC):
 
 
 def for_decisions(log: Log) -> Log:
-    """Return a client for command handlers, which reads only from the cluster's leader.
+    """Return a client for the same log that always reads the latest committed state.
 
-    Other servers may lag behind, and business rules must see the latest state. The client shares
-    the connections of ``log``, and leaves it to the caller to retry when a server is busy. An
+    Command handlers need this to check business rules. The client reads only from the cluster's
+    leader, shares the connections of ``log``, and does not retry when a server is busy. An
     in-process log is returned unchanged.
     """
     narrow = getattr(log, "for_decisions", None)

@@ -42,9 +42,9 @@ if TYPE_CHECKING:
 
 
 class Sharing(Enum):
-    """The kind of a request, which determines which other requests may share its connection.
+    """A category of requests that can share a connection: reads, writes, or exclusive use.
 
-    Responses arrive in request order, so a slow request delays all those behind it.
+    Responses arrive in request order, so a slow request delays later ones on its connection.
     """
 
     READ = "read"
@@ -225,18 +225,18 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Closing ---
 
     def notice_end(self) -> None:
-        """Mark the connection as closed if its socket has failed but asyncio has not reported that yet.
+        """Check whether the socket is closing, and if so, fail its pending requests.
 
-        See rule P11 in docs/rules.
+        This detects a lost connection before asyncio calls ``connection_lost``.
         """
         if self._transport is not None and self._transport.is_closing():
             self._break("reset", "the connection was lost")
 
     def abandon(self, exchange: PendingRequest, reason: str) -> None:
-        """Stop using this connection because a caller no longer waits for its response.
+        """Close this connection gracefully after a request was cancelled or timed out.
 
-        The connection accepts no more requests, and closes as soon as no other caller is waiting on
-        it (rule P10). Nothing happens if the response has already arrived.
+        The connection accepts no new requests, and closes when no other request needs it. Nothing
+        happens if the response to ``exchange`` has already arrived.
         """
         if exchange in self._queue:
             self._retire(reason)
@@ -271,10 +271,7 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Transport callbacks ---
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Store the transport.
-
-        The code that opens the connection also calls this, because asyncio may call it late.
-        """
+        """Store the asyncio transport of the new connection. It is safe to call this twice."""
         self._transport = cast("asyncio.Transport", transport)
 
     def get_buffer(self, _sizehint: int) -> memoryview:
@@ -351,7 +348,7 @@ class PoolConnection(asyncio.BufferedProtocol):
             self.abort(reason)
 
     def _break(self, reason: str, detail: str, *, malformed: bool = False) -> None:
-        """Close the connection. Pending requests have an unknown outcome."""
+        """Abort the connection, and complete each pending request with ``ResponseLost``."""
         if self.state is PoolConnectionState.CLOSED:
             return
         self._leave_open(PoolConnectionState.CLOSED, reason)
@@ -410,9 +407,7 @@ class Dialler:
     async def connect(self) -> PoolConnection:
         """Open a connection with the newest protocol version that both sides support.
 
-        A server disconnects on an unknown version. Each version is therefore tried with the
-        ``Identify`` handshake, so that no real request is lost (rule P27). The result is not
-        cached, because the server may be upgraded.
+        Versions are tried from newest to oldest, each with a handshake on a new connection.
 
         Raises:
             IdentityRejectedError: The server rejected the credentials.

@@ -100,7 +100,7 @@ class EmbeddedLog(Log):
 
     def _raise_if_closed(self) -> None:
         if self._is_closed:
-            raise PoolClosedError("The log is closed.")
+            raise PoolClosedError("The log is closed. Open it again with landed.connect().")
 
 
 def _expire_request(

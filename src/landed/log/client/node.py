@@ -64,7 +64,7 @@ class BreakerState(Enum):
 
 
 class Waiter(Protocol):
-    """The attributes of a queued request that ``assign`` needs to choose a connection for it."""
+    """A request that is waiting for a connection, as seen by the pool's scheduler."""
 
     kind: Sharing
     size: int
@@ -72,7 +72,7 @@ class Waiter(Protocol):
 
 
 class AssignableConnection(Protocol):
-    """The attributes of a connection that ``assign`` needs to decide if it can take a request."""
+    """A connection's state and current load, as seen by the pool's scheduler."""
 
     is_open: bool
     """Whether the connection accepts requests."""
@@ -179,9 +179,9 @@ def assign(
 
 
 class _Candidate(Generic[C]):
-    """A connection that could take another request, with a count of its requests and bytes.
+    """A connection and its expected load, used while distributing queued requests.
 
-    The counts include requests that the current ``assign`` call has planned but not yet sent.
+    The load includes requests that were assigned to the connection but are not sent yet.
     """
 
     __slots__ = ("bytes", "connection", "count", "kind")
@@ -208,7 +208,10 @@ class _Candidate(Generic[C]):
 
 
 class _Dials:
-    """A count of how many queued requests the connections being opened will be able to take."""
+    """The spare request capacity of the connections that are still being opened.
+
+    The pool uses this to decide whether a queued request needs another new connection.
+    """
 
     __slots__ = ("_depth", "_free", "_left", "begun", "covered", "room")
 
@@ -251,9 +254,9 @@ def _dials_left(connections: int, dialling: int, breaker: BreakerState, terms: P
 def _own_kind(
     kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
 ) -> _Candidate[C] | None:
-    """Return the busiest connection that carries this kind of request and has room for another.
+    """Return the busiest connection that has spare capacity and carries requests of ``kind``.
 
-    Filling one connection first lets more requests share a socket write.
+    Return None if there is none. Preferring busy connections sends more requests per system call.
     """
     best = None
     for candidate in candidates:
@@ -596,10 +599,7 @@ class Node:
         dial.add_done_callback(self._dial_over)
 
     async def _dial(self) -> None:
-        """Open one connection.
-
-        It counts toward the connection limit from the start of the attempt.
-        """
+        """Open one connection to the server, and add it to the pool or report the failure."""
         try:
             async with asyncio.timeout(self._options.connect_timeout_s):
                 connection = await self._dialler.connect()
@@ -654,7 +654,7 @@ class Node:
     # --- Connections ---
 
     def _settled(self, connection: PoolConnection) -> None:
-        """Schedule the sending of queued requests, because a connection has room for them.
+        """Handle a connection that has gained spare capacity, by scheduling queued requests.
 
         If the connection is idle, start its idle timer, or close it if the pool is closing.
         """

@@ -125,7 +125,9 @@ class PoolOptions:
             )
         addresses = tuple(str(parse_address(text)) for text in self.addresses)
         if not addresses:
-            raise ConfigurationError("addresses is empty. Specify at least one node.")
+            raise ConfigurationError(
+                "addresses is empty. Specify at least one log server as host:port."
+            )
         if len(set(addresses)) < len(addresses):
             raise ConfigurationError(f"addresses contains a duplicate: {', '.join(addresses)}")
         object.__setattr__(self, "addresses", addresses)

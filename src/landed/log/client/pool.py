@@ -75,11 +75,10 @@ VISITS_MAX: Final = 2
 
 
 class AddressBook:
-    """The addresses of a cluster's servers, and which server is presumed to be the leader.
+    """The known server addresses of a cluster, and the address of its presumed leader.
 
-    Requests update the presumed leader as they succeed, fail or are redirected. A success or
-    failure is ignored if another request has changed the presumed leader in the meantime (rule
-    P20).
+    The leader is the server that accepts writes. The client updates its guess whenever a write
+    succeeds, fails or is redirected.
     """
 
     def __init__(self, configured: Sequence[Address]) -> None:
@@ -101,9 +100,10 @@ class AddressBook:
         self.leader = to
 
     def confirmed(self, address: Address, *, guess: Address) -> None:
-        """Record that a server accepted a write and is therefore the leader.
+        """Record the server at ``address`` as the leader, because it accepted a write.
 
-        ``guess`` is the server that was presumed to be the leader when the call started.
+        ``guess`` is the presumed leader at the time that write began. If another request has since
+        changed the presumed leader, nothing is recorded.
         """
         if self.leader == guess:
             self.leader = address
@@ -155,7 +155,7 @@ class LeaderSearch:
         return address
 
     def redirected(self, to: Address) -> None:
-        """Try ``to`` next, because the last server named it as the leader."""
+        """Follow a redirect to the cluster's leader: make the address ``to`` the next one to try."""
         self._named = to
         self._book.redirected(to)
 
@@ -191,10 +191,7 @@ class PoolCall:
         """Nodes that did not accept the write, with their errors."""
 
     def annotate(self, error: E) -> E:
-        """Add the number of attempts and the server's address to the error, and return it.
-
-        See rule P7 in docs/rules.
-        """
+        """Record the number of attempts and the last server tried on an error, and return it."""
         error.attempts = self.attempts
         error.served_by = self.served_by
         return error
@@ -245,7 +242,8 @@ class Cluster:
             return PoolCall(policy, ends_at=math.inf, guess=self.book.leader)
         if not timeout_s > 0:
             raise PoolExhaustedError(
-                f"The call timed out before it was sent, because timeout_s is {timeout_s}."
+                f"The call timed out before it was sent, because timeout_s is {timeout_s}. "
+                "Pass a positive number of seconds."
             )
         return PoolCall(policy, ends_at=self.now() + timeout_s, guess=self.book.leader)
 
@@ -318,7 +316,10 @@ class Cluster:
         return node
 
     def _forget_dropped(self) -> None:
-        """Remove unused servers whose address is no longer known, so that redirects cannot leak memory."""
+        """Discard the ``Node`` objects of idle servers that are no longer in the address book.
+
+        Otherwise, every redirect to a new address would use more memory.
+        """
         known = self.book.known
         for address, node in list(self._nodes.items()):
             if address not in known and node.is_quiet:
@@ -500,10 +501,9 @@ def _redirected(
 async def _retry_while_busy(
     cluster: Cluster, address: Address, ended: RequestEnd, request: Mutation, call: PoolCall
 ) -> MutationResponse | LandedError:
-    """Resend a request with backoff while the server is busy. Return its response or error.
+    """Resend a request to the same server, with backoff, while that server reports it is busy.
 
-    ``ended`` is the result of the first attempt. Other servers are not tried, because they would
-    only redirect to this one (rule P21).
+    ``ended`` is the result of the first attempt. Return the final response or error.
     """
     wait_s = BUSY_FIRST_S
     retries = call.policy.busy_retries
@@ -652,9 +652,9 @@ async def _send_read(
 ) -> RequestEnd:
     """Send a read request to one server and return the result.
 
-    Third-party servers may disconnect on requests that only Landed's server supports, such as
-    reading the change feed. Such a request is retried once, unless the server is known to support
-    it. After a second disconnect, the result is a ``NotUnderstood`` response.
+    A third-party server may disconnect when it gets a request that only Landed supports. Such a
+    request is retried once, and a second disconnect is returned as ``NotUnderstood``. There is no
+    retry if the server is known to support Landed's extensions.
     """
     ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
     if operation_of(request) not in EXTENSIONS:

@@ -225,10 +225,10 @@ class Watch:
         self._last_success_at = self._now()
 
     async def _history_continues(self) -> bool:
-        """Return whether the last batch of events that was yielded is still in the log.
+        """Return whether the log still has the event batch that this watcher yielded last.
 
-        This is checked when the change feed reports that the aggregate was deleted. If the batch is
-        still there, the deletion is older than the batch and can be ignored.
+        The watcher checks this when it is notified that the aggregate was deleted. If the batch
+        still exists, the aggregate was recreated since then, and the notification can be ignored.
         """
         if self._last is None:
             return False
@@ -239,13 +239,13 @@ class Watch:
             return False
 
     async def _missed(self) -> AsyncIterator[Batch]:
-        """Yield the batches that follow the last yielded one by reading the log directly.
+        """Read and yield the event batches that this watcher has not yielded yet.
 
-        The last yielded batch is read again to verify that it is unchanged.
+        The most recently yielded batch is also read, to detect a history that was replaced.
 
         Raises:
-            TrimmedError: Unread versions were trimmed.
-            AggregateMissingError: The aggregate was deleted or never had that version.
+            TrimmedError: Events were removed from the log before the watcher read them.
+            AggregateMissingError: The aggregate was deleted, or its history was replaced.
         """
         last_version = self._after
         is_there, is_another = not last_version, False
@@ -267,7 +267,8 @@ class Watch:
             return
         if is_another:
             raise AggregateMissingError(
-                f"The history of aggregate {self._key} was replaced while it was being watched."
+                f"The history of aggregate {self._key} was replaced while it was being watched. "
+                "Discard the state built from its events, and watch it again from the start."
             )
         if not is_there:
             raise _AbsentError(

@@ -47,9 +47,9 @@ class CannotFold(NamedTuple):
 
 @dataclass(slots=True)
 class CatchUpReader(Generic[S]):
-    """A helper that reads an aggregate's new events for one command, within the command's deadline.
+    """A reader that fetches an aggregate's new events within one command's deadline.
 
-    Treat it as immutable. It is not a frozen dataclass, because those are slower.
+    Do not modify its attributes.
     """
 
     log: Log
@@ -123,9 +123,10 @@ async def catch_up(
 async def _fold_to_end(
     reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
 ) -> View[S] | CannotFold | None:
-    """Read and apply all remaining events of an aggregate.
+    """Read an aggregate's new events, apply them to ``view``, and return the updated view.
 
-    Return None if the projection evicted the aggregate in the meantime.
+    Return ``CannotFold`` if the state cannot be rebuilt, or None if the aggregate was evicted from
+    the state cache during the read.
     """
     while True:
         base = view.version
@@ -172,11 +173,10 @@ async def _fold_to_end(
 
 
 async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
-    """Save an aggregate's state in the projection (the state cache) after a page of events.
+    """Save an aggregate's updated state in the state cache.
 
-    Return False if the cache has evicted the aggregate, which the caller must then reload. Cache
-    failures are ignored once the current request's own event has been found, because its result is
-    then known.
+    Return False if the aggregate was evicted from the cache and must be reloaded. If the current
+    request is already known to be committed, cache failures are ignored.
     """
     step = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
@@ -274,9 +274,10 @@ It covers clock drift between leaders, and servers that treat the bound as exclu
 
 @dataclass(frozen=True, slots=True)
 class OwnEvent:
-    """A search result that shows that the current request has already written its event.
+    """The result of finding the current request's event in the log: the request was committed.
 
-    It holds the aggregate version that the write created, and the hash of the command.
+    ``version`` is the aggregate's version after that write. ``fingerprint`` is a hash of the
+    command that wrote the event.
     """
 
     version: int
@@ -285,21 +286,19 @@ class OwnEvent:
 
 @dataclass(frozen=True, slots=True)
 class ForeignEvent:
-    """A search result that shows that another request used the same client sequence number.
+    """The result of finding another request's event under this write's sequence number.
 
-    The log accepts each number only once per client and aggregate, so the current request's write
-    with that number was not committed.
+    The log accepts each sequence number only once per client and aggregate, so this write was not
+    committed.
     """
 
 
 @dataclass(frozen=True, slots=True)
 class Unwritten:
-    """A search result that shows that no readable event has the given client sequence number.
+    """The result of finding no event under a write's sequence number.
 
-    The log uses these numbers to detect duplicate writes. This result does not prove that the
-    number is unused, because its event may be trimmed or not visible yet.
-
-    See rule S22 in docs/rules.
+    The number may still have been used: the event may have been removed as old history, or may not
+    be readable yet.
     """
 
 
@@ -383,10 +382,10 @@ async def find_request(
 async def _first(
     read_page: ReadPage, read: Read, match_batch: Callable[[Batch], T | None]
 ) -> T | None:
-    """Return the first match in the pages of a read, or None if no visible batch matches.
+    """Call ``match_batch`` on each event batch of a read, and return its first non-None result.
 
-    After a trim, the read restarts from the first remaining version. It restarts only once, so that
-    continuous trimming cannot make it loop forever.
+    Return None if nothing matches. If old events were removed from the log, the search restarts
+    once, from the oldest remaining version.
     """
     has_restarted = False
     while True:

@@ -20,7 +20,7 @@ NO_LOCKS: Final[HeldLocks] = ()
 
 
 class AggregateLocks:
-    """First-in, first-out locks, one for each aggregate that is in use."""
+    """Per-aggregate locks for one process. Waiters acquire a lock in order of arrival."""
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, deque[asyncio.Future[None]] | None] = {}
@@ -30,7 +30,10 @@ class AggregateLocks:
         """
 
     def try_acquire(self, keys: Sequence[AggregateKey]) -> bool:
-        """Acquire all the locks if they are all free, and return whether they were acquired."""
+        """Lock the aggregates in ``keys`` without waiting, and return True on success.
+
+        If any aggregate is already locked, lock none and return False.
+        """
         waiting = self._waiting
         for key in keys:
             if key.packed in waiting:
@@ -64,7 +67,10 @@ class AggregateLocks:
         return held
 
     def release(self, held_locks: HeldLocks) -> None:
-        """Release the locks and wake the next waiter of each."""
+        """Unlock the given aggregates.
+
+        Each lock passes to the task that has waited longest for it.
+        """
         for key in held_locks:
             queue = self._waiting[key.packed]
             while queue:

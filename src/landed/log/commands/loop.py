@@ -146,9 +146,10 @@ class SafeLoop(Generic[S]):
         """Read the current state of an aggregate.
 
         Args:
-            key: The aggregate.
-            at_least: If the projection has reached this version, the log is not read. The returned
-                version can be lower if the log has no newer events.
+            key: The aggregate's key.
+            at_least: The lowest acceptable version. A cached state at this version or later is
+                returned without reading the log. If the log has not reached this version, its
+                latest state is returned.
 
         Returns:
             The state and its version (0 if it was never written), or the reason for the failure.

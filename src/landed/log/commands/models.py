@@ -28,10 +28,9 @@ R = TypeVar("R")
 
 
 class NewEvent(NamedTuple):
-    """An event that a command's ``decide`` function returns to have it written to the log.
+    """An event that a command wants to write, as returned by its ``decide`` function.
 
-    It has no event id or sequence number. ``SafeLoop`` assigns both, because they are used to
-    detect retries, and wrong values can cause duplicate writes.
+    ``SafeLoop`` adds the event id and sequence number when it writes the event.
     """
 
     type_major: int
@@ -47,9 +46,9 @@ class NewEvent(NamedTuple):
 
 
 class Accept(NamedTuple):
-    """A command's decision to write events.
+    """The result of a command whose business rules passed: the events to write.
 
-    It has one tuple of events for each target aggregate, in order.
+    ``events[i]`` holds the new events for the command's aggregate ``targets[i]``.
     """
 
     events: tuple[tuple[NewEvent, ...], ...]
@@ -57,7 +56,10 @@ class Accept(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Reject:
-    """A command's decision to write nothing. It is not stored, so a retry is evaluated again."""
+    """The result of a command that a business rule rejected.
+
+    Nothing is stored, so a retry checks the rules again.
+    """
 
     code: str
     """A stable, machine-readable code, such as ``insufficient_funds``."""
@@ -103,7 +105,10 @@ class Command(Generic[S, R]):
                 "The command has no aggregates. A command needs at least one target aggregate."
             )
         if not self.event_id.int:
-            raise ValueError("The event_id of a command must not be the nil UUID.")
+            raise ValueError(
+                "The event_id of a command must not be the nil UUID. "
+                "Derive it from the idempotency key with ServiceIdentity.event_id_of()."
+            )
 
     @classmethod
     def on(
@@ -155,10 +160,10 @@ class Applied(StrEnum):
 
 
 class ResponseSource(StrEnum):
-    """Whether a command's result is new, replayed from an earlier run, or rebuilt from state.
+    """The origin of a command's result: this call, a stored result, or the current state.
 
-    If the aggregates of one command have different sources, ``REBUILT`` takes precedence over
-    ``ORIGINAL``, and ``ORIGINAL`` over ``FRESH``.
+    A command on several aggregates reports ``REBUILT`` if any aggregate's result was rebuilt, and
+    otherwise ``ORIGINAL`` if any was replayed.
     """
 
     FRESH = "fresh"
@@ -171,7 +176,7 @@ class ResponseSource(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Done(Generic[R]):
-    """The command was committed exactly once. Its events are durable and readable."""
+    """The outcome of a successful command. Its events were committed exactly once."""
 
     results: tuple[R, ...]
     """The value that ``respond`` returned for each target, in order."""
@@ -238,9 +243,9 @@ class KeyReused:
 
 @dataclass(frozen=True, slots=True)
 class Conflicted:
-    """The command was not applied, because every attempt conflicted with a concurrent write.
+    """The outcome of a command that was not applied, because of repeated version conflicts.
 
-    Retry with the same idempotency key.
+    Other writers changed the aggregate during every attempt. Retry with the same idempotency key.
     """
 
     attempts: int = 1
@@ -276,9 +281,10 @@ class Unresolved:
 
 @dataclass(frozen=True, slots=True)
 class Unavailable:
-    """The log or the projection is unreachable. The command was not applied. Retry later.
+    """The outcome of a command that was not applied because of a temporary failure. Retry later.
 
-    Also returned if the deadline passed while waiting for other commands in this process.
+    Either the log or the state cache was unreachable, or the command timed out while waiting for
+    other commands on the same aggregate.
     """
 
     detail: str = ""
@@ -348,7 +354,7 @@ FINGERPRINT_VERSION: Final = 1
 
 
 class _ReadableDigest(bytes):
-    """A digest whose ``repr`` shows the hashed text, for error messages."""
+    """Hash bytes whose ``repr`` shows the string that was hashed, to make errors readable."""
 
     text: str
 
@@ -396,12 +402,11 @@ again.
 
 @dataclass(frozen=True, slots=True)
 class ServiceIdentity:
-    """The client id of a service, shared by all replicas and stable across restarts.
+    """The client id under which a service writes to the log.
 
-    Generate the id once and put it in your configuration. An id that changes on restart causes
-    duplicate writes.
-
-    See rule S4 in docs/rules.
+    All instances of the service must use the same id, so generate it once and put it in your
+    configuration. The log detects duplicate writes per client id, and cannot detect them if the id
+    changes on restart.
     """
 
     client_id: ClientId

@@ -103,10 +103,7 @@ class KnownLog:
 
 
 class Execution(Generic[S, R]):
-    """The state of one ``SafeLoop.execute`` call.
-
-    A successful call never sets most attributes, so their defaults are class attributes.
-    """
+    """The mutable state of one command while ``SafeLoop.execute`` runs it."""
 
     attempts: int = 1
     is_final_check: bool = False
@@ -178,7 +175,7 @@ class Execution(Generic[S, R]):
 
     @property
     def projection(self) -> Projection[S]:
-        """The projection that stores the aggregates' states and recent results."""
+        """The cache of aggregate states and recent command results."""
         return self.reader.projection
 
     @property
@@ -210,7 +207,7 @@ class Execution(Generic[S, R]):
 
 
 def read_failed(call: Execution[S, R], error: LandedError) -> StepResult:
-    """Store a failed read's error message and retry delay on ``call``.
+    """Record a failed read in the command's execution state, and classify the failure.
 
     Return ``READ_FAILED`` if the read can be retried, or ``BROKEN`` if the failure is permanent.
     """
@@ -225,10 +222,10 @@ def read_failed(call: Execution[S, R], error: LandedError) -> StepResult:
 
 
 def write_failed(call: Execution[S, R], error: LandedError) -> StepResult:
-    """Store the details of a failed write on ``call``, and return the kind of failure.
+    """Record a failed write in the command's execution state, and classify the failure.
 
     For example, return ``CONFLICT`` for a version conflict, or ``UNKNOWN`` if the write may have
-    been committed. The result selects the command's next step.
+    been committed.
     """
     result = after_write(error)
     call.detail = str(error)
@@ -313,9 +310,9 @@ async def enter(call: Execution[S, R]) -> StepResult:
 
 
 async def catch_up_all(call: Execution[S, R]) -> StepResult:
-    """Read the new events of each of the command's aggregates.
+    """Bring the state of each of the command's aggregates up to date with the log.
 
-    Before and after reading, check whether the command has already been committed.
+    Stop early if the command turns out to be a retry of one that is already committed.
     """
     reader, targets = call.reader, call.command.targets
     call.broken = None
@@ -364,10 +361,10 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
 
 
 async def evaluate(call: Execution[S, R]) -> StepResult:
-    """Check whether an earlier write of this command, whose outcome is unknown, has committed.
+    """Find out what happened to this command's earlier writes that got no definite response.
 
-    Return ``OWN_EVENT`` if one has committed, ``LIVE`` if one still can, or ``DEAD`` if none can.
-    Other results cover the remaining cases, such as a command with no earlier writes.
+    The main results are ``OWN_EVENT`` (a write was committed), ``LIVE`` (a write may still be
+    committed) and ``DEAD`` (none of the writes can be committed any more).
     """
     if call.rejected:
         call.rejected = tuple([one for one in call.rejected if can_commit(one, call.views)])
@@ -435,7 +432,7 @@ def _decide(call: Execution[S, R]) -> StepResult:
 
 
 async def send(call: Execution[S, R]) -> StepResult:
-    """Send the write once, without retrying."""
+    """Send the command's events to the log once, and return whether or how the write failed."""
     assert call.write is not None
     timeout_s = call.reader.timeout_s()
     if timeout_s <= 0:
@@ -515,9 +512,9 @@ async def verify(call: Execution[S, R]) -> StepResult:
 
 
 async def resolve(call: Execution[S, R]) -> StepResult:
-    """Find or rebuild the result of a request that is known to be committed.
+    """Get the result of an already committed request, so that it can be returned to a retry.
 
-    Each aggregate without a result is read again, because its loaded state may predate the commit.
+    If the result is not cached, the aggregate's events are read to find or rebuild it.
     """
     call.is_committed = True
     reader = call.reader
@@ -564,10 +561,11 @@ STEPS: Final[dict[Step, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]]
 
 
 def _recognize(call: Execution[S, R]) -> StepResult:
-    """Check whether the cached results show that this request was already committed.
+    """Check the cached command results to see whether this request is a retry.
 
-    Return ``HIT`` if all of its aggregates have a result, ``PARTIAL_HIT`` if some do, and
-    ``NO_HIT`` if none do. Return ``OTHER_FINGERPRINT`` if its key was used for a different command.
+    Returns:
+        ``HIT`` if every aggregate has a result for this idempotency key, ``PARTIAL_HIT`` if only
+        some do, or ``NO_HIT``. ``OTHER_FINGERPRINT`` if a different command used the key.
     """
     call.recorded_results = [view.own_result for view in call.views]
     if call.recorded_results.count(None) == len(call.recorded_results):
@@ -650,11 +648,11 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
 async def _find_owners(
     call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]
 ) -> StepResult:
-    """Find out if a write committed, by reading the events that have its sequence numbers.
+    """Find out whether a write attempt was committed, by looking for its events in the log.
 
-    One event of this request proves that the whole write committed (``OWN_EVENT``). One event of
-    another request proves that it did not (``OTHER_REQUEST``). If there is no such event, return
-    ``UNWRITTEN``.
+    The events are looked up by the sequence numbers that the attempt used. Return ``OWN_EVENT`` if
+    this request wrote one of them, ``OTHER_REQUEST`` if another request used the number, or
+    ``UNWRITTEN`` if no event has it.
     """
     is_sibling = False
     try:
@@ -711,10 +709,10 @@ async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
-    """Remember the highest used sequence number that the log reported when it rejected a write.
+    """Cache the highest used sequence number, as reported in a duplicate-write rejection.
 
-    Later commands number their events above it. The current command keeps its number, because it
-    may already have been committed under that number.
+    Later commands use higher numbers. The current command keeps its number, because the duplicate
+    may be its own earlier write.
     """
     taken = call.taken
     if taken is None or taken.highest_seq is None:
@@ -740,10 +738,10 @@ def _check_shape(decision: Accept, targets: int) -> None:
 
 
 def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: AggregateKey) -> None:
-    """Raise ``ValueError`` if the command's hash differs from the hash computed from its events.
+    """Raise ``ValueError`` unless the command's hash can be recomputed from its events.
 
-    This hash, the fingerprint, distinguishes a retry from a reused idempotency key. If the two
-    differed, replicas that read the events from the log would reject a retry as a reused key.
+    Other instances of the service recompute this hash (the fingerprint) from the log to recognize a
+    retry. With a mismatch, they would reject the retry as a different command.
     """
     domain, expected = call.reader.domain, call.command.fingerprint
     derived = fingerprint_in(events, call.event_id, key, domain)

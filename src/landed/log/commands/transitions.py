@@ -214,10 +214,10 @@ def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) ->
 
 
 class Attempt(NamedTuple):
-    """The numbers that were sent with one attempt to write a command's events.
+    """The expected aggregate versions and the sequence numbers sent in one write attempt.
 
-    For each aggregate, it holds the version that the write expected, and the client sequence
-    number, which the log uses to detect duplicate writes.
+    Each tuple has one entry per aggregate. The log uses sequence numbers to detect duplicate
+    writes.
     """
 
     client_seqs: tuple[int, ...]
@@ -279,10 +279,7 @@ def next_seq(view: View[Any]) -> int:
 
 
 def next_versions(attempt: Attempt) -> tuple[int, ...]:
-    """Return the version that each aggregate will have if this write attempt commits.
-
-    If the log reports a different version, the aggregate was deleted and recreated (rule S19).
-    """
+    """Return the version that each aggregate will have if this write attempt commits."""
     return tuple([guard + 1 for guard in attempt.guards])
 
 
@@ -294,8 +291,9 @@ def is_behind(view: View[Any], version: int) -> bool:
 def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
     """Return whether a version conflict could mean that the aggregate was deleted.
 
-    This is the case if a read found no aggregate, but the conflict reports a version other than 0.
-    A concurrent first write has the same symptoms, so the caller must check.
+    This is suspected if an aggregate was not found when read, but the log reports a nonzero version
+    on write. The caller must confirm it, because another writer may just have created the
+    aggregate.
     """
     return error.actual != 0 and any(view.version == 0 for view in views)
 

@@ -32,13 +32,15 @@ class DeviceQueues:
         return [_entry(path, one) for path, one in self._blocked()]
 
     def decide(self, id: str, do: str, why: str) -> None:
-        """Apply an operator's decision about a queued event that the log rejected.
+        """Retry or abandon a queued event that the log rejected, as chosen by an operator.
 
-        If ``do`` is ``"resume"``, the device sends the event again on its next sync. Otherwise the
-        event is abandoned, with ``why`` as the reason.
+        Args:
+            id: The incident's id, as returned by ``entries``.
+            do: ``"resume"`` to send the event again on the next sync. Any other value abandons it.
+            why: The reason to record if the event is abandoned.
 
         Raises:
-            ActionRejectedError: The event is no longer blocked.
+            ActionRejectedError: No rejected event has this id, for example because it was resolved.
         """
         for path, one in self._blocked():
             if _id(path, one) == id:

@@ -82,9 +82,9 @@ class _Body(msgspec.Struct):
 
 
 class _Cursor(msgspec.Struct):
-    """A record of how far the log's events have been passed on to ``@landed.on`` handlers.
+    """The position in the log up to which events were queued for ``@landed.on`` handlers.
 
-    It is stored in the application's database, and all processes share it.
+    It is stored in the application's database and shared by all processes.
     """
 
     log: tuple[UUID, int] | None = None
@@ -253,7 +253,7 @@ class AggregateHandlers:
         receipts.save(db, SOURCE, _encode(cursor))
 
     async def start(self) -> None:
-        """Open the log at startup, so that a log without a change feed causes an error immediately."""
+        """Connect to the log at startup, to fail early if it cannot deliver events to handlers."""
         await self._log.run_on_log(lambda log: log.info())
 
     async def is_behind(self) -> bool:
@@ -265,9 +265,9 @@ class AggregateHandlers:
         return bool(cursor.backfills) or cursor.after < info.position
 
     async def _open_cursor(self, log: Log) -> None:
-        """Store the feed position from which handlers receive events, if none is stored yet.
+        """Store the log position at which ``@landed.on`` handlers start, unless one is stored.
 
-        This runs before the process can write an event, so none of its events are skipped.
+        Call this before the process writes any event, so that the handlers do not skip it.
         """
         runtime = self._runtime
         if runtime.borrowed is not None:
@@ -363,9 +363,10 @@ class _FeedFollower:
         return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
 
     async def _find_fork(self, cursor: _Cursor) -> int:
-        """Return the position in the change feed to resume from after a restore from a backup.
+        """Return the log position at which handlers resume after a restore from a backup.
 
-        This is the position of the last change in the restored log that was already processed.
+        The restored log is read from its start, up to the first change that was not yet passed to
+        the handlers.
         """
         after = 0
         while True:

@@ -75,7 +75,7 @@ class AggregateFunction(OnceFunction):
 
     @property
     def required_type(self) -> Any:
-        """The type that the function's stored response is converted to.
+        """The type to decode the stored response into when a retry is replayed.
 
         This is the function's return annotation, or None if the function returns an aggregate.
         """
@@ -121,7 +121,10 @@ class AggregateFunction(OnceFunction):
         is_retrying: bool = False,  # noqa: ARG002
         before_run: Callable[[], None] | None = None,
     ) -> Result:
-        """Run the function idempotently, calling ``before_run`` before each attempt."""
+        """Run the function and return its result, or the stored result if the request is a retry.
+
+        The function runs again after a version conflict. ``before_run`` is called before every run.
+        """
         return await self.log.run(
             lambda store: self.execute(store, request, arguments, render, render_error, before_run)
         )

@@ -78,9 +78,9 @@ def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
 
 
 def has_event_conditions(filters: ReadFilters) -> bool:
-    """Return whether the read filters single events by type, time or sequence number.
+    """Return whether any filter applies to individual events rather than to whole writes.
 
-    The other filters keep or drop all the events of a write together.
+    These are the filters on event type, event time and sequence number.
     """
     return bool(filters.include_types) or any(bound is not None for bound in filters[9:])
 
@@ -141,10 +141,10 @@ ANY: Final = None
 
 
 class Part(NamedTuple):
-    """The events that a write appends to one aggregate, and the conditions for appending them.
+    """The portion of a write that concerns one aggregate: its new events and preconditions.
 
-    A part with an expected version, no events and both flags false only checks the version. It
-    appends nothing, but the whole write is rejected if the aggregate has a different version.
+    To check an aggregate's version without appending to it, set ``expected_version``, leave
+    ``events`` empty, and set ``allow_create`` and ``enforce_sequence`` to False.
     """
 
     key: AggregateKey
@@ -160,7 +160,7 @@ class Part(NamedTuple):
 
     @property
     def only_expects(self) -> bool:
-        """Whether this part only checks the aggregate's version and appends no events."""
+        """Whether the write only checks this aggregate's version, without appending events."""
         is_guard = self.expected_version is not None
         return is_guard and not (self.events or self.allow_create or self.enforce_sequence)
 
@@ -227,10 +227,7 @@ class PlainWrite(Struct, frozen=True, gc=False):
 
 
 class Trim(NamedTuple):
-    """Request to make an aggregate's versions below ``keep_from`` unreadable.
-
-    See rule T1 in docs/rules.
-    """
+    """A request to remove an aggregate's old events, keeping version ``keep_from`` and later."""
 
     key: AggregateKey
     keep_from: U64

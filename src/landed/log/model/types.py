@@ -21,10 +21,10 @@ Iv = Annotated[bytes, Meta(min_length=12, max_length=12)]
 
 
 class Event(NamedTuple):
-    """An immutable event in the log. Fields are in protocol order.
+    """An immutable event in the log.
 
-    The writer sets every field except ``event_seq``, which the log overwrites. This is a named
-    tuple because a page can hold 100,000 events. See rule W11 in docs/rules.
+    The writer sets every field except ``event_seq``, the event's position in its aggregate, which
+    the log assigns.
     """
 
     client_seq: U64
@@ -123,10 +123,7 @@ class Lifecycle(IntEnum):
 
 
 class Head(Struct, frozen=True, gc=False):
-    """An immutable summary of an aggregate: its current version and whether it exists.
-
-    One is created per write. A struct is fast to build and is skipped by the garbage collector.
-    """
+    """An immutable summary of an aggregate, including its version and whether it exists."""
 
     lifecycle: Lifecycle
     generation: int
@@ -308,7 +305,8 @@ class TooLarge(NamedTuple):
 class SequenceJump(NamedTuple):
     """Rejection of a write whose sequence number is far above the client's previous one.
 
-    A client's numbers must increase, so accepting it would make all numbers in between unusable.
+    Sequence numbers must increase, so one mistakenly large number would cause the client's later
+    writes to be rejected as duplicates.
     """
 
     key: AggregateKey | None
@@ -408,9 +406,10 @@ Rejection = (
 
 @_distinct_type
 class Unknown(NamedTuple):
-    """Response to a failed commit. The change may or may not have been stored.
+    """Response that reports a storage failure.
 
-    For a read, it means that the store could not be read.
+    After a write, trim or delete, the change may or may not have been stored. After a read, no data
+    is returned.
     """
 
     detail: str

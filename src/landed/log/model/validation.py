@@ -37,10 +37,10 @@ from landed.log.model.types import (
 
 
 class KnownState(Protocol):
-    """The lookups that validation needs: aggregate versions and each client's sequence numbers.
+    """An interface for looking up the log's current state while validating a request.
 
-    The results include changes that were accepted but are not yet committed. See rule W9 in
-    docs/rules.
+    It provides each aggregate's version, and the highest sequence number that each client has used.
+    Changes that are accepted but not yet committed are included.
     """
 
     def head(self, key: AggregateKey) -> Head:
@@ -213,10 +213,10 @@ def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChan
 def _with_others(
     rejection: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
 ) -> Rejection:
-    """Add the version conflicts of the request's other aggregates to a conflict rejection.
+    """Extend a version conflict to list every conflicting aggregate in the request.
 
-    The client can then reload all of them before it retries. Other rejections are returned
-    unchanged. See rule M10 in docs/rules.
+    The client can then reload those aggregates together before it retries. Any other kind of
+    rejection is returned unchanged.
     """
     if not isinstance(rejection, VersionConflict) or len(parts) == 1:
         return rejection
@@ -304,10 +304,10 @@ def shard_of(key: AggregateKey, limits: Limits) -> int:
 
 
 def check_routing(request: Write | Delete, limits: Limits) -> Misrouted | None:
-    """Return a rejection if the request cannot be routed to one shard.
+    """Check that all aggregates in a request are distinct and stored on the same shard.
 
-    A duplicate key is also rejected. A server detects that while decoding, but in-process callers
-    rely on this check. See rules M2, G6 and M9 in docs/rules.
+    Return a ``Misrouted`` rejection if they are not, or if the request has no aggregates or too
+    many. Otherwise return None.
     """
     parts = request.parts
     if len(parts) == 1:
@@ -337,10 +337,10 @@ _GUARD_TYPE: Final = UUID("6c616e64-6564-4000-8000-000000000065")
 
 
 def build_epoch_guard(org: UUID, log_id: UUID, restore_epoch: int) -> Part:
-    """Return an extra ``Part`` that makes a write fail if the log was replaced or restored.
+    """Return a precondition that makes a write fail if the log was replaced or restored.
 
-    ``restore_epoch`` is the log's count of restores from a backup, as the client last saw it. The
-    part has no events and must come last in the write.
+    Add it as the last item of the write's ``parts``. Pass the ``log_id`` and ``restore_epoch`` (the
+    number of restores from a backup) that the client last saw.
     """
     key = AggregateKey(org, _GUARD_TYPE, _guard_id(log_id, restore_epoch))
     return Part(key, (), 0, False, False)

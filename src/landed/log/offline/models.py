@@ -47,9 +47,10 @@ class EventIdReusedError(QueueError):
 
 
 class SequenceOrderError(QueueError):
-    """An event was sent out of order, so the log did not accept its sequence number.
+    """An event was not written, because its sequence number is too low.
 
-    Another event from the same client already has this number or a higher one.
+    Another event from the same client already has this number or a higher one. Send events in
+    increasing order of sequence number, from one writer at a time.
     """
 
     outcome = Outcome.REJECTED
@@ -146,7 +147,7 @@ class QueuedEvent(NamedTuple):
 
 
 class Run(NamedTuple):
-    """Consecutive queued events of one aggregate, which are sent to the log as one request."""
+    """A run of consecutive queued events for one aggregate, sent to the log in one request."""
 
     aggregate: int
     """The aggregate's row id in the queue file."""
@@ -157,7 +158,7 @@ class Run(NamedTuple):
 
     @property
     def first(self) -> int:
-        """The sequence number of the first event. The log uses it to detect duplicate writes."""
+        """The sequence number that the queue assigned to the first event in this request."""
         return self.entries[0].client_seq
 
     @property
@@ -212,9 +213,9 @@ class Status(NamedTuple):
 
 
 class Recovered(NamedTuple):
-    """The repairs made to a queue whose file was restored from a backup or copied.
+    """A report of the repairs made to an offline queue, for display to the user.
 
-    Show them to the user.
+    A queue needs repair when its file was copied or restored from a backup.
     """
 
     synced: tuple[int, ...]

@@ -36,7 +36,10 @@ class AsyncQueue:
         rng: Random | None = None,
         on_event: EventCallback = ignore_event,
     ) -> None:
-        """Wrap an open store. Use ``open`` to create a queue from a path."""
+        """Initialize the queue with an open ``QueueStore``.
+
+        Most callers use ``AsyncQueue.open``.
+        """
         self._store = store
         self._policy = policy or SendingPolicy()
         self._rng = rng or Random()  # noqa: S311  # jitter is not security-sensitive
@@ -75,7 +78,7 @@ class AsyncQueue:
     def client_id(self) -> ClientId:
         """The id under which this device writes to the log.
 
-        It is replaced if the queue file turns out to be a copy or a restored backup.
+        The queue gets a new id if it detects that its file was copied or restored from a backup.
         """
         return self._store.client_id
 
@@ -179,7 +182,7 @@ class AsyncQueue:
             self.stop_thread()
 
     def stop_thread(self) -> None:
-        """Stop the worker thread without closing the queue file, which another queue object owns."""
+        """Stop the thread that accesses the queue file, but leave the file open."""
         self._thread.shutdown(wait=False)
 
     async def __aenter__(self) -> Self:
@@ -222,7 +225,10 @@ class DeviceQueue:
         policy: SendingPolicy | None = None,
         on_event: EventCallback = ignore_event,
     ) -> None:
-        """Wrap an open store. Use ``open`` to create a queue from a path."""
+        """Initialize the queue with an open ``QueueStore``.
+
+        Most callers use ``DeviceQueue.open``.
+        """
         self._store = store
         self._policy = policy
         self._on_event = on_event
@@ -246,7 +252,7 @@ class DeviceQueue:
     def client_id(self) -> ClientId:
         """The id under which this device writes to the log.
 
-        It is replaced if the queue file turns out to be a copy or a restored backup.
+        The queue gets a new id if it detects that its file was copied or restored from a backup.
         """
         return self._store.client_id
 

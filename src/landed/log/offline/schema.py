@@ -142,11 +142,11 @@ def open_to_read(path: Path) -> sqlite3.Connection:
 
 
 def prepare(connection: sqlite3.Connection, name: str, client_id: UUID | None) -> None:
-    """Create a new queue file's tables and client id in one transaction, or validate an existing file.
+    """Initialize an empty queue file, or check that an existing one is valid.
 
     Raises:
         IncompatibleStorageError: The file is not a queue, or has an unsupported format.
-        StorageDamagedError: The client id or the counter is missing.
+        StorageDamagedError: The file lacks its client id or its sequence number counter.
     """
     connection.execute("BEGIN IMMEDIATE")
     try:
@@ -196,7 +196,8 @@ def check_format(connection: sqlite3.Connection, name: str) -> None:
         raise IncompatibleStorageError(f"{name} is not a Landed queue. Check the path.")
     if found != FORMAT:
         raise IncompatibleStorageError(
-            f"{name} has format {found}, but this release supports format {FORMAT}. Upgrade Landed."
+            f"{name} has format {found}, but this release supports format {FORMAT}. "
+            "Upgrade Landed to a release that can read this queue file."
         )
 
 
@@ -304,10 +305,7 @@ class QueueFile(OwnedByProcess):
                 self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """Close the lock files that this process inherited in a fork.
-
-        The parent keeps its locks.
-        """
+        """Close a forked child's copies of the lock files, without releasing the parent's locks."""
         if self._files is not None:
             self._files.leave()
 

@@ -95,9 +95,9 @@ def choose_action(error: LandedError) -> SendAction:
 
 
 class Regressed(NamedTuple):
-    """A sync result that shows that the queue file is a copy or a restored backup.
+    """A sync failure caused by a queue file that was copied or restored from a backup.
 
-    The log has events under this device's client id that this queue has no record of sending.
+    The log has events from this device that the queue has no record of sending.
     """
 
     highest_seq: int
@@ -201,7 +201,7 @@ async def _owners(log: Log, read: Read) -> dict[int, EventId | None]:
 
 
 class Committed(NamedTuple):
-    """Confirmation that the log has stored a request's events, up to the one numbered ``upto``."""
+    """Confirmation that the log has stored the sent events up to sequence number ``upto``."""
 
     upto: int
     version: int | None
@@ -225,10 +225,10 @@ async def append_run(
     timeout_s: float,
     expected_version: int | None = ANY,
 ) -> Committed | RunRejected | Regressed | NotVisible:
-    """Append consecutive queued events to the log, or determine which of them are already there.
+    """Append consecutive queued events to the log, without duplicating any that it already has.
 
-    If the log rejects the request, it is halved repeatedly, until the valid events at its start are
-    committed or the invalid event is found.
+    If the log rejects the write, it is retried with the first half of the events. This repeats
+    until a write succeeds or a single event is rejected.
 
     Raises:
         SendingFaultError: The log's response contradicts the protocol, which indicates a bug.
@@ -288,8 +288,9 @@ async def _resolve_taken(
             return Committed(upto, None)
         case Contradiction():
             raise SendingFaultError(
-                f"The log's response is inconsistent. It reported client sequence {run.first} as "
-                f"taken, but its highest sequence is {highest}. Nothing was marked as synced."
+                f"The log's response is inconsistent. It rejected sequence number {run.first} as "
+                f"already used, but reported that the highest used number is {highest}. "
+                "Nothing was marked as synced."
             ) from error
         case verdict:
             return verdict
@@ -448,10 +449,10 @@ class Sender:
         return ConfirmedRun(run, upto)
 
     def _isolate_failing_event(self, run: Run, error: LandedError) -> str:
-        """Find the event that makes the server close the connection, for example due to its size.
+        """Track repeated disconnects to find an event that causes them, such as an oversized one.
 
-        After two disconnects, events are sent one at a time. Return a description of the event once
-        it is identified, and otherwise an empty string.
+        If the same write causes two disconnects in a row, its events are then sent one at a time.
+        Return a description of the offending event, or an empty string if none is identified yet.
         """
         is_hung_up = isinstance(error, OutcomeUnknownError) and error.reason in _HUNG_UP
         sent = (run.aggregate, run.first) if is_hung_up else None

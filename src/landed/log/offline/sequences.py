@@ -48,7 +48,8 @@ class Sequence:
             )
         if isinstance(number, bool) or not isinstance(number, int) or number < 1:
             raise ConfigurationError(
-                f"A sequence must be an integer of 1 or greater, not {number!r} (from {origin})."
+                f"A sequence number must be an integer of 1 or greater, not {number!r} "
+                f"(from {origin})."
             )
         self.number: int = number
         self.origin = origin
@@ -286,7 +287,10 @@ async def assert_restart_stable(
         )
         missing = expected.keys() - found.keys()
         assert not missing, f"After a crash at step {steps}, events are missing: {missing}"
-    raise AssertionError(f"The worker did not finish within {_STEPS_MAX} steps.")
+    raise AssertionError(
+        f"The worker did not finish within {_STEPS_MAX} steps. "
+        "It must return once it has sent all of its events."
+    )
 
 
 async def _run_and_audit(
@@ -294,10 +298,10 @@ async def _run_and_audit(
     identify: Callable[[Event], object],
     steps: int | None,
 ) -> dict[object, list[int]] | None:
-    """Run a worker, crash it after ``steps`` steps, and restart it. ``None`` means no crash.
+    """Run a worker with a simulated crash, restart it, and report what it wrote to the log.
 
-    Return the sequence numbers that the log has for each event, or None if the worker finished
-    before the crash.
+    ``steps`` selects the crash point, and ``None`` runs the worker without a crash. Return each
+    event's sequence numbers in the log, or None if the worker finished before the crash point.
     """
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=SystemClock()))
     async with log:
