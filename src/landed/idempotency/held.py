@@ -144,10 +144,9 @@ class HeldTransaction:
                 self._changes_at_commit += self._total_changes() - changes
 
     def mark_start(self) -> None:
-        """Create a savepoint at the start of the call, if the transaction belongs to outside code.
+        """Create a savepoint at the start of an idempotent call that runs in an outer transaction.
 
-        A test fixture is an example. ``undo`` then rolls back only to the savepoint, and preserves
-        the fixture's earlier writes.
+        A test fixture may own such a transaction. ``undo`` then keeps the fixture's earlier writes.
         """
         if self.is_external and not self._has_start:
             with self.internal() as conn:
@@ -207,9 +206,9 @@ class HeldTransaction:
         return tables > 0 and ids > (1 if self.is_external else 0)
 
     def undo(self) -> None:
-        """Roll back the call's writes, even those for which it called ``session.commit()``.
+        """Roll back an idempotent call's writes, even those followed by ``session.commit()``.
 
-        Unlike after ``abort``, later commits of the session are still delayed.
+        Landed keeps delaying the session's commits afterwards. Use ``abort`` to stop that too.
         """
         session, conn = self._session, self.conn
         self._listeners.clear()

@@ -169,10 +169,10 @@ class KeyStore:
         return session_factory(self.sessions, kind)(join_transaction_mode="create_savepoint")
 
     def is_interchangeable(self, session: Session, own: Session) -> bool:
-        """Return whether the application's ``session`` is configured like Landed's session.
+        """Return whether ``session`` has the same configuration as ``own``, which Landed opened.
 
-        ``own`` is Landed's session. Both must use the same engine. If Landed was given a
-        sessionmaker, both must also have the same class and settings.
+        Both must use the same engine. If Landed was given a sessionmaker, both must also have the
+        same class and settings.
         """
         if session.bind is not own.bind:
             return False

@@ -134,8 +134,7 @@ def is_free(conn: Connection, name: bytes) -> bool:
 def current_role(conn: Connection, *, only_restricted: bool = False) -> str | None:
     """Return the PostgreSQL role chosen with ``SET ROLE``, or ``None``.
 
-    If ``only_restricted`` is true, a role that can access the idempotency key table also gives
-    ``None``.
+    With ``only_restricted``, return the role only if it cannot access the idempotency key table.
     """
     if conn.dialect.name != "postgresql":
         return None

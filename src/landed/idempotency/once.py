@@ -97,7 +97,7 @@ class OnceFunction:
 
     @property
     def required_type(self) -> Any:
-        """The type that the function must return."""
+        """The return type that the function decorated with ``@landed.once`` must have."""
         return self.returns
 
     @property
@@ -197,7 +197,7 @@ class OnceFunction:
         return is_final(status) and not callable(self.key)
 
     def with_function(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Self:
-        """Return a copy that wraps ``function``, with ``args`` as its first arguments."""
+        """Return a copy of this idempotent function that calls ``function(*args, ...)`` instead."""
         bound, partial = copy.copy(self), functools.partial(function, *args)
         vars(bound).update(function=functools.wraps(self.function)(partial), name=self.stable_name)
         return bound
@@ -620,9 +620,10 @@ def rejection_response(error: Exception) -> StoredResponse | None:
 
 
 def _is_task_context(value: object) -> bool:
-    """Return whether an argument is a task's or tool's per-attempt context object.
+    """Return whether ``value`` is a task or context object of Celery, Django Tasks or MCP.
 
-    Such arguments are ignored when a retry is compared with the first call.
+    These objects differ on every attempt, so they are ignored when a retry's arguments are compared
+    with those of the first call.
     """
     return any(
         kind.__name__ in ("Task", "TaskContext", "Context")

@@ -331,9 +331,9 @@ def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
 
 
 def _salvage(message: Message, unreadable: DeliveredEvent) -> DeliveredEvent:
-    """Return an event with the attributes that can still be read from an invalid message.
+    """Return an event with the attributes that can still be read from an invalid broker message.
 
-    They are needed to find the message's ordering key, so that related messages stay in order.
+    The attributes determine the event's ordering key, so that related messages stay in order.
     """
     with suppress(Invalid, IndexError):
         return _with_headers(_read_cloudevents(message)[0], unreadable.headers)

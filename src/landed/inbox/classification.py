@@ -47,7 +47,7 @@ SchemaCheck = Callable[[Json], object]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EventType:
-    """An event type that a source accepts."""
+    """An event type that a webhook source or broker inbox accepts, with its payload validator."""
 
     name: str
     validate: Callable[[DeliveredEvent], None] | None = None
@@ -173,9 +173,10 @@ def is_ignored(type: str, patterns: frozenset[str]) -> bool:
 
 
 def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
-    """Return whether an event is older than ``floor_us``, and so too old to check for duplicates.
+    """Return whether an event occurred before ``floor_us``, in microseconds since 1970.
 
-    See rule H40 in docs/rules.
+    Such an event is too old to be checked for duplicates. Returns ``False`` if the event has no
+    time or ``floor_us`` is ``None``. See rule H40 in docs/rules.
     """
     return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
 

@@ -167,14 +167,20 @@ class Provider:
         )
 
     def with_test_secret(self) -> dict[str, str]:
-        """Return environment variables with a random secret, for tests and development."""
+        """Return environment variables that give this provider a random secret and a local URL.
+
+        Use them in tests and development.
+        """
         variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"
         return {f"{variable}_SECRET": self._test_secret(), f"{variable}_URL": url}
 
     @property
     def authentication(self) -> Authentication:
-        """The signature scheme with its keys. Reads the environment unless ``load`` was called."""
+        """The provider's webhook signature scheme and signing keys.
+
+        The keys are read from environment variables on first access, unless ``load`` was called.
+        """
         if self._authentication is None:
             self.load(os.environ)
         assert self._authentication is not None, "load sets it or raises"
@@ -314,14 +320,14 @@ class Provider:
         raise NotImplementedError
 
     def _signed(self, body: bytes) -> bytes:
-        """Return the bytes that the signature covers."""
+        """Return the part of a webhook body that the provider signs, by default the whole body."""
         return body
 
     def _test_secret(self) -> str:
         return secrets.token_hex(32)
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
-        """Split the body of a webhook request that may batch several events into one item each."""
+        """Return the bytes of each event in a webhook body, which may contain several."""
         return (body,) if self.id_headers else members(body)
 
     def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
@@ -342,7 +348,7 @@ class Provider:
         ]
 
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
-        """Return an event's id and type."""
+        """Return a webhook event's id and type, read from the headers or else from the body."""
         if not self.id_headers:
             return self._event(data, document)
         found = [name for name in self.id_headers if name in headers] or self.id_headers

@@ -185,9 +185,9 @@ class StoredReceipt(NamedTuple):
 
 
 class DuplicateReceipt(NamedTuple):
-    """A duplicate of a stored event, with the same payload.
+    """The result of receiving an event that is already stored with the same id and payload.
 
-    No row was written. See rule H10 in docs/rules.
+    The event is not stored again. See rule H10 in docs/rules.
     """
 
     receipt_id: UUID
@@ -381,9 +381,10 @@ def stored_headers(column: str | None) -> dict[str, str]:
 
 
 class Position(NamedTuple):
-    """An event's sequence number among those with the same ordering key, such as a customer id.
+    """An event's sequence number within its ordering key, such as a customer id.
 
-    Those events are handled in this order. All handlers of an event share its position.
+    Events with the same key are handled in sequence number order. All handlers of an event use the
+    same number.
     """
 
     domain: str
@@ -776,5 +777,5 @@ def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times:
 
 
 def forget_old(db: AppConnection) -> None:
-    """Delete the rejection counts that are older than 90 days."""
+    """Delete the hourly counts of rejected webhook requests that are older than 90 days."""
     db.conn.execute(delete(rejections).where(rejections.c.hour < db.now - KEPT_US))

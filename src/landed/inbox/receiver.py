@@ -135,11 +135,14 @@ class RejectionCounter:
 
     @property
     def is_empty(self) -> bool:
-        """Whether there are no buffered counts."""
+        """Whether no counts of rejected webhooks are waiting to be written to the database."""
         return not self._counts
 
     def write(self) -> None:
-        """Write the buffered counts to the database. If that fails, they stay in the buffer."""
+        """Write the counts of rejected webhooks to the database.
+
+        On failure, keep them in memory.
+        """
         with self._lock:
             counts, self._counts = self._counts, {}
         if not counts:
@@ -269,7 +272,7 @@ class ReceiptGroups:
         await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     async def close(self) -> None:
-        """Commit the waiting deliveries and stop the thread."""
+        """Wait until the queued webhooks are committed, then stop the database writer thread."""
         if self._committing is not None:
             await self._committing
         self._thread.shutdown(wait=False)
@@ -532,7 +535,7 @@ FLUSH_REJECTIONS_S: Final = 1.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReceiverLimits:
-    """The request limits of a receiver. Sizes are in bytes and times in seconds."""
+    """Limits on incoming webhook requests. Sizes are in bytes and times in seconds."""
 
     headers: int = HEADERS_MAX
     header_bytes: int = 32 * 1024
@@ -728,11 +731,17 @@ class Receiver:
         return rejected
 
     async def flush_rejections(self) -> None:
-        """Write the rejection counts now. Otherwise they are written about once per second."""
+        """Write the counts of rejected webhooks to the database now.
+
+        Otherwise they are written about once per second.
+        """
         await self._groups.on_thread(self._rejections.write)
 
     async def close(self) -> None:
-        """Finish the deliveries in progress, write the rejection counts and stop the threads."""
+        """Shut down the webhook receiver and its threads.
+
+        Queued webhooks and the counts of rejected webhooks are written to the database first.
+        """
         self._is_closed = True
         if self._maintenance is not None:
             self._maintenance.cancel()
@@ -774,7 +783,7 @@ class Receiver:
         self._start_maintenance()
 
     async def _maintain(self) -> None:
-        """Send heartbeats and write rejection counts until the receiver is closed."""
+        """Periodically record that the webhook receiver is up, and store its rejection counts."""
         heartbeat_ms: float | None = None
         while True:
             now_ms = float(self._app_context.clock.monotonic_ms())

@@ -15,12 +15,15 @@ class _Sources(dict[str, SourceConfig]):
 
 
 def sources_of(registry: Registry) -> dict[str, SourceConfig]:
-    """Return the registered sources, by name."""
+    """Return the settings of the application's webhook sources and broker inboxes, by name."""
     return registry.section(_Sources)
 
 
 def add_source(registry: Registry, source_config: SourceConfig) -> None:
-    """Register a source."""
+    """Register a webhook source or broker inbox.
+
+    Raise ``ConfigurationError`` if its name is taken.
+    """
     sources = sources_of(registry)
     if source_config.namespace in sources:
         raise ConfigurationError(

@@ -101,7 +101,10 @@ def compare(conn: Connection, declared: Collection[str]) -> Renamed:
 
 
 def remember(conn: Connection, declared: Collection[str]) -> None:
-    """Record in the database that these handlers, jobs and effects are in use."""
+    """Store the names of the application's handlers, jobs and effects (outgoing calls).
+
+    A later deployment compares its own names with these to detect renamed functions.
+    """
     for name in sorted(declared):
         migrations.write(conn, _PREFIX + name, _IN_USE)
 

@@ -248,7 +248,7 @@ class RetentionPolicy:
     """Identities of effects, by recipient."""
 
     def declaration(self) -> bytes:
-        """Return the policy as canonical JSON, to be stored in the audit report of an erasure."""
+        """Return the retention policy as canonical JSON, for the audit report of an erasure."""
         return canonical_json(
             {
                 "payload_us": self.payload_us,
@@ -404,7 +404,10 @@ def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) ->
 
 
 def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
-    """Store a report of the erased rows and the policy that applied. See rule H41 in docs/rules."""
+    """Store an audit report of an erasure: the retention policy, row counts and a hash of the ids.
+
+    See rule H41 in docs/rules.
+    """
     db.conn.execute(
         insert(erasure_reports).values(
             report_id=db.new_id(),
@@ -498,7 +501,10 @@ def _due(
     level: int,
     limit: int,
 ) -> list[UUID]:
-    """Return completed rows that are old enough and have no open incident, oldest first."""
+    """Return the ids of the completed rows in ``table`` that are due for erasure.
+
+    A row is due if it matches ``condition`` and one of ``ages``, and has no open incident.
+    """
     settled = select(id).where(
         table.c.settled_at.is_not(None),
         table.c.erased_level == literal_column(str(level)),  # a literal, to match the index
@@ -582,9 +588,9 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
 
 
 def spans_of(source_config: SourceConfig) -> SourceDelays:
-    """Return the longest delays, in seconds, with which a source's event can arrive again.
+    """Return how long after its first delivery a source's event can arrive again, in seconds.
 
-    There is one delay each for the sender's retries, for transit, and for manual replays.
+    The result has three maximum delays: the sender's retries, time in transit, and manual replays.
     """
     return SourceDelays(
         retry_s=source_config.retry_s,
@@ -614,7 +620,11 @@ def memory_of(contract: Contract) -> RecipientDelays:
 
 
 def policy_of(registry: Registry) -> RetentionPolicy:
-    """Return the ages at which data is erased: the configured limits, or else the computed periods."""
+    """Return the application's retention policy: the ages at which stored data is erased.
+
+    Ages that the application does not configure get a default. For event and call records, the
+    default depends on how long duplicates can still arrive.
+    """
     installation, limits = registry.installation, registry.limits
     periods = periods_of(registry, installation)
     return RetentionPolicy(
@@ -677,7 +687,7 @@ def unsafe(
 
 
 def days(seconds: float | None) -> str:
-    """Format a duration in days."""
+    """Format seconds as days, such as ``1.50 days``, or ``None`` as ``an unknown time``."""
     if seconds is None:
         return "an unknown time"
     return f"{seconds / DAY_S:.2f} days"

@@ -70,7 +70,7 @@ class RunPlan:
     """Require an approver other than the requester."""
 
     def declaration(self) -> bytes:
-        """Return the plan as canonical JSON."""
+        """Return the plan for a replay of past events as canonical JSON."""
         bounds = self.ceilings
         return canonical_json(
             {
@@ -87,12 +87,15 @@ class RunPlan:
         )
 
     def digest(self) -> bytes:
-        """Return the plan's SHA-256 digest."""
+        """Return the SHA-256 hash of the replay plan.
+
+        An operator approves the plan by this hash.
+        """
         return fingerprint_raw(self.declaration()).digest
 
 
 def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
-    """Store a replay as a draft and return its id. It does not run until it is approved."""
+    """Store a replay of past events as a draft, and return its id. It runs only after approval."""
     if plan.kind not in (BACKFILL, REPROCESS, RERUN):
         raise ActionRejectedError(
             f"A replay's kind must be {BACKFILL}, {REPROCESS} or {RERUN}, not {plan.kind!r}."
@@ -201,12 +204,15 @@ def pause_all(db: AppConnection, *, because: str) -> int:
 
 
 def complete(db: AppConnection, replay_id: UUID) -> None:
-    """Mark a running replay as completed."""
+    """Mark a running replay of past events as completed."""
     _change(db, replay_id, frm=("running",), to="completed", verb="be completed")
 
 
 def abort(db: AppConnection, replay_id: UUID, *, because: str) -> None:
-    """Abort a replay permanently. Items that it has processed are not rolled back."""
+    """Stop a replay of past events permanently.
+
+    Events that it has processed are not rolled back.
+    """
     _change(
         db,
         replay_id,
@@ -230,7 +236,7 @@ def load(conn: Connection, replay_id: UUID) -> RowMapping:
 
 
 def selection_of(run: RowMapping) -> Mapping[str, Json]:
-    """Return the criteria, stored in a replay's plan, that select the events to process."""
+    """Return the criteria that select the past events to replay. ``run`` is the replay's row."""
     selection: Mapping[str, Json] = json.loads(run["plan"])["selection"]
     return selection
 

@@ -52,13 +52,13 @@ class StandardScheme:
 
 
 class PublicKey(Protocol):
-    """An asymmetric signature algorithm."""
+    """The interface of a public-key algorithm with which a provider signs its webhooks."""
 
     def sign(self, secret: bytes, message: bytes) -> bytes:
-        """Return the signature of a message, for tests."""
+        """Sign ``message`` with the private key ``secret``, and return the signature. For tests."""
 
     def verify(self, public: bytes, signature: bytes, message: bytes) -> bool:
-        """Return whether a signature is valid."""
+        """Return whether ``signature`` is valid for ``message`` under the public key ``public``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -285,7 +285,7 @@ def _matching(
     values: Sequence[bytes | None],
     algorithm: str = "sha256",
 ) -> SigningKey | None:
-    """Return the key whose HMAC of ``signed`` is among the signatures in ``values``, if any."""
+    """Return the signing key whose HMAC of ``signed`` equals one of ``values``, or ``None``."""
     given = [value for value in values if value is not None]
     for key, secret in secrets if given else ():
         right = hmac.digest(secret, signed, algorithm)

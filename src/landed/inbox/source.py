@@ -293,7 +293,10 @@ class Source:
         *,
         query: str | bytes = "",
     ) -> WebhookResponse:
-        """Verify and store a delivery in synchronous code. See ``receive``."""
+        """Verify a webhook, store its events, and return the response for its sender.
+
+        This is the synchronous version of ``receive``, and takes the same arguments.
+        """
         if db is not None and not isinstance(db, Session):
             raise TypeError(
                 "receive_sync() takes a Session. With an AsyncSession, await receive()."
@@ -328,7 +331,7 @@ class Source:
 
     @property
     def types(self) -> list[str]:
-        """The handled event types, in order of registration."""
+        """The event types for which this source has a handler, in order of registration."""
         return list(dict.fromkeys(handler.type for handler in self._handlers))
 
     def _subscriptions(self) -> list[Subscription]:
@@ -343,7 +346,7 @@ class Source:
         ]
 
     def declare(self, registry: Registry) -> None:
-        """Add the source and its handlers to the registry."""
+        """Add this webhook source and its handlers to the application's registry."""
         provider, types = self.provider, self.types
         source_config = SourceConfig(
             namespace=self.name,
@@ -439,7 +442,10 @@ async def _skip() -> None:
 
 
 def check_strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
-    """Return an option's distinct values. Raise ``ConfigurationError`` unless all are non-empty strings."""
+    """Return the strings given for a configuration option, without duplicates.
+
+    Raises ``ConfigurationError`` if a value is empty or not a string.
+    """
     values: tuple[object, ...] = (given,) if isinstance(given, str) else tuple(given)
     if not all(isinstance(value, str) and value for value in values):
         raise ConfigurationError(f"{source}: {option} must be non-empty strings, not {given!r}.")
@@ -554,7 +560,7 @@ class Intake:
         self._lock = Lock()
 
     def add(self, source: Source) -> None:
-        """Register a source."""
+        """Register a webhook source. Raise ``ConfigurationError`` if another one has its name."""
         self.runtime.check_not_started(source.name)
         if self.sources.setdefault(source.name, source) is not source:
             raise ConfigurationError(

@@ -526,7 +526,10 @@ def check_arguments(kind: type[Aggregate], name: str, data: bytes) -> None:
 
 
 def attributes_of(state: Aggregate) -> dict[str, Any]:
-    """Return the id, the version and the instance's public and private attributes, without copying."""
+    """Return a dict of an aggregate's attributes, including its id, version and private ones.
+
+    The values are not copied.
+    """
     attributes = vars(state).copy()
     del attributes["_pending_events"], attributes["_applying"]
     return attributes
@@ -583,7 +586,7 @@ def decode_event(stored: bytes) -> tuple[str, dict[str, Any]]:
 
 
 def get_pending_events(state: Aggregate) -> list[bytes]:
-    """Return the encoded events that were recorded since the state was loaded."""
+    """Return the encoded events that an aggregate has recorded since it was loaded from the log."""
     return state._pending_events or []
 
 

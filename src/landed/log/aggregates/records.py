@@ -98,7 +98,7 @@ class Names:
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "purged responses"))
 
     def kinds(self) -> AggregateKey:
-        """Return the key of the record that lists the aggregate class names."""
+        """Return the log key under which the application's aggregate class names are stored."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "kinds"))
 
     def snapshots(self, place: AggregateKey) -> AggregateKey:
@@ -136,7 +136,7 @@ def erased_record_part(record: AggregateKey, stored: KeyRecord) -> Part:
 
 
 def is_key(event: Event) -> bool:
-    """Return True if the event contains an idempotency record."""
+    """Return whether a log event holds the record of an idempotency key, not application data."""
     return event.type_major == _KEY_TYPE
 
 
@@ -296,7 +296,7 @@ _ERASE_TIMEOUT_S: Final = 10.0
 
 
 class StoredAggregate(NamedTuple):
-    """Everything that the log stores about one aggregate."""
+    """The log data to delete when erasing an aggregate: events, snapshots and responses."""
 
     name: str
     """The class name and the id, for example ``Card/7``."""
