@@ -57,7 +57,7 @@ class Preview(NamedTuple):
     failures: tuple[str, ...]
 
     def to_json(self) -> dict[str, Any]:
-        """Return the counts, ``effects`` and ``failures`` as one JSON object."""
+        """Return a dry run's event counts, outgoing calls and handler failures as a JSON object."""
         return {**self.counts, "effects": self.effects, "failures": self.failures}
 
 

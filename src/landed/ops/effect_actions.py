@@ -72,7 +72,10 @@ def release(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Retry an effect whose automatic retries have stopped, and reset its retry count."""
+    """Retry an effect (outgoing API call) that is no longer retried automatically.
+
+    The effect's retry count is reset.
+    """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Trigger.REQUEUE, situation_of(effect.history, target.contract))
@@ -104,7 +107,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Enqueue a new copy of an effect that the provider rejected, with a new idempotency key."""
+    """Enqueue a rejected effect (outgoing API call) again, as a copy with a new idempotency key."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         cause = Cause(kind="operator", id=str(action.action_id))
@@ -185,7 +188,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 
 
 def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Schedule an immediate check with the provider of whether an effect was executed."""
+    """Schedule an immediate lookup that asks an external API whether it executed a call."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         can_look_up = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (

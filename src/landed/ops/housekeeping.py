@@ -33,7 +33,10 @@ _ALERT_RED_S: Final = 600.0
 
 
 class Housekeeper(ConditionalLoop):
-    """The worker loop for periodic maintenance."""
+    """A worker loop that runs periodic database maintenance.
+
+    It cancels expired outgoing calls, opens incidents and erases data past its retention period.
+    """
 
     name = "housekeeping"
 
@@ -67,7 +70,7 @@ class Housekeeper(ConditionalLoop):
         return exists().where(completion.is_expired(parts.at)) | is_replaying
 
     async def run_once(self) -> int:
-        """Run the maintenance that is due, and return the number of changed rows."""
+        """Run the database maintenance tasks that are due, and return how many rows changed."""
         changed = await self._expire() + await self._pause_runs()
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
@@ -86,7 +89,7 @@ class Housekeeper(ConditionalLoop):
     # --- Deadlines
 
     async def _expire(self) -> int:
-        """Cancel the unsent effects whose deadline has passed."""
+        """Cancel the effects (outgoing API calls) that were not sent before their deadline."""
         worker_context = self._worker_context
         ids = await worker_context.database.query(lambda db: completion.expired(db, limit=BATCH))
         expired = 0

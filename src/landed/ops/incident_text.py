@@ -407,7 +407,7 @@ QUARANTINE_TEXT: Final[Mapping[str, str]] = {
 
 
 def moment(us: int | None) -> str | None:
-    """Format microseconds since 1970 as ISO 8601."""
+    """Format a Unix timestamp in microseconds as an ISO 8601 string in UTC. None stays None."""
     return None if us is None else datetime.fromtimestamp(us / 1_000_000, UTC).isoformat()
 
 
@@ -541,7 +541,7 @@ class Subjects:
                 return self._queue(kind, incident)
 
     def about(self, effect: EffectView) -> str:
-        """Return an effect's display name, such as ``order/77``."""
+        """Return the name shown to operators for an effect (outgoing call), such as ``order/77``."""
         return releases.format_key(self._abouts, effect.effect_type, effect.effect_key)
 
     def _effect(self, kind: str, incident: IncidentRow, effect: EffectView) -> SubjectInfo:

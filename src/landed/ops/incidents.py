@@ -85,10 +85,14 @@ class ExternalIncidents(Protocol):
     """The interface to incidents that are stored elsewhere, such as in a device's offline queue."""
 
     def entries(self) -> Sequence[DerivedIncident]:
-        """Return the open incidents."""
+        """Return the unresolved incidents that are stored outside the application's database."""
 
     def decide(self, id: str, action: str, reason: str) -> None:
-        """Apply a resolution. Raise ``ActionRejectedError`` if the incident is no longer open."""
+        """Resolve the incident ``id`` with the operator's chosen ``action``.
+
+        Raises:
+            ActionRejectedError: The incident is no longer open.
+        """
 
 
 def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
@@ -316,7 +320,7 @@ class Position(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Position | None:
-        """Parse the ``next`` value of a page. Return ``None`` if it is invalid."""
+        """Parse a pagination cursor of the incident list. Return ``None`` if it is invalid."""
         since, _, id = text.partition("-")
         return cls(int(since), id) if since.isdecimal() and id else None
 
@@ -334,13 +338,13 @@ class Decision(NamedTuple):
 
     @classmethod
     def read(cls, row: RowMapping) -> Decision:
-        """Build a decision from its audit record."""
+        """Build an operator's decision on an incident from a row of the audit log."""
         before = json.loads(row["before"])
         action = row["action"].removeprefix(VERB)
         return cls(row["at"], row["actor"], action, row["reason"], before["subject"], before["of"])
 
     def to_json(self) -> Json:
-        """Return the decision as JSON."""
+        """Return an operator's decision on an incident as JSON: who chose what, when and why."""
         document = {"at": moment(self.at), "by": self.by, "subject": self.about}
         reason = (
             "" if self.reason == PAST_TENSE[self.action] else self.reason
@@ -389,7 +393,10 @@ def metrics(db: AppConnection, total: int) -> str:
 
 
 class IncidentList:
-    """A view of the open incidents in one transaction, including any external ones."""
+    """A reader that lists and searches unresolved incidents within one database transaction.
+
+    It also lists the incidents from ``external``, a source outside the database.
+    """
 
     def __init__(self, db: AppConnection, external: ExternalIncidents | None = None) -> None:
         self.db = db
@@ -614,7 +621,10 @@ class IncidentList:
         return self.db.conn.execute(query).all()
 
     def _format_groups(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
-        """Return each group of incident rows that share a cause as JSON, by incident id."""
+        """Return a mapping from incident id to JSON for a page of incidents.
+
+        Each item of ``groups`` is one incident, summarizing the database rows with the same cause.
+        """
         if not groups:
             return {}
         oldest = {(row.cause, row.since) for row in groups}

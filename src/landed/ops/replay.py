@@ -135,11 +135,11 @@ class DeliveryFile:
 
     @property
     def total(self) -> int:
-        """The number of deliveries."""
+        """The number of saved webhook requests in the import file."""
         return len(self._positions)
 
     def read(self, start: int, count: int) -> Sequence[StoredDelivery]:
-        """Return up to ``count`` deliveries from position ``start``."""
+        """Return up to ``count`` saved webhook requests from the file, starting at index ``start``."""
         with self._path.open("rb") as lines:
             items: list[StoredDelivery] = []
             for position in self._positions[start : start + count]:
@@ -170,7 +170,7 @@ class ReceiptList:
 
     @property
     def total(self) -> int:
-        """The number of events."""
+        """The number of quarantined (held for review) events that the replay will process."""
         return len(self._ids)
 
     def read(self, start: int, count: int) -> Sequence[UUID]:
@@ -224,7 +224,7 @@ class HandledEvents:
 
     @property
     def total(self) -> int:
-        """The number of events."""
+        """The number of stored events that the replay will pass to their handlers again."""
         return len(self._ids)
 
     def read(self, start: int, count: int) -> Sequence[UUID]:
@@ -530,10 +530,10 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """Process a replay's items one per transaction, and pause the replay at its limit.
+    """Process a batch of replayed events one at a time, until the replay reaches a limit.
 
-    A replay's plan sets maximum counts. If a batch would exceed one, the batch is rolled back and
-    this function processes the items that still fit. See rule H31 in docs/rules.
+    This is the fallback when the whole batch would exceed a maximum count in the replay's plan.
+    Each item gets its own transaction. The replay is paused at the first item that does not fit.
     """
     for number, take in enumerate(items):
         try:

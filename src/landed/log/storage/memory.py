@@ -63,7 +63,10 @@ class _Entry(NamedTuple):
 
 
 class MemoryStore:
-    """A ``LogStore`` backed by dictionaries. Like a file, it can be reopened by a new writer."""
+    """Event log storage that keeps its data in Python dictionaries.
+
+    The data survives ``close``, so the same instance can be opened again.
+    """
 
     def __init__(self, limits: Limits, *, log_id: UUID) -> None:
         self._lock = threading.Lock()
@@ -245,7 +248,7 @@ class MemoryStore:
         return dropped
 
     def close(self) -> None:
-        """Do nothing. The data remains available to the next writer."""
+        """Do nothing. The in-memory log keeps its data and can be opened again."""
 
 
 def _may_select(filters: ReadFilters, batch: Batch) -> bool:

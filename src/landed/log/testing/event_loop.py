@@ -170,7 +170,7 @@ class Threads:
         self._waiting: deque[_Call] = deque()
 
     def submit(self, function: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:
-        """Submit a call. Return a future that completes some time after the call has run."""
+        """Schedule ``function(*args)`` on a simulated thread, and return a future for its result."""
         future: asyncio.Future[Any] = self._loop.create_future()
         if args:
             function = functools.partial(function, *args)
@@ -304,7 +304,10 @@ class SimLoop(base_events.BaseEventLoop):
         return self._clocks.setdefault(host or this_host(), HostClock(self.time))
 
     def calm(self) -> None:
-        """Stop injecting faults and resume paused hosts. Delays that have started still apply."""
+        """Stop injecting faults into the simulation, and resume all paused simulated machines.
+
+        Delays that have already started are not shortened.
+        """
         self.faults = self.network.faults = CALM
         for host in list(self._paused):
             self.resume(host)

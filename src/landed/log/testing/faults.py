@@ -180,13 +180,13 @@ class DuplicatedWrites:
             await log.write(write)
 
     async def settle(self) -> None:
-        """Stop creating duplicates, and wait until the pending ones are delivered."""
+        """Stop duplicating writes, and wait until the duplicates already scheduled are delivered."""
         self._is_calm = True
         if self._copies:
             await asyncio.wait(self._copies)
 
     async def end(self) -> None:
-        """Cancel the pending duplicates, as a crash of the host would."""
+        """Cancel the duplicate writes that have not been delivered yet, to simulate a crash."""
         for task in list(self._copies):
             task.cancel()
         if self._copies:

@@ -53,7 +53,7 @@ class SimSocket:
         return self._there
 
     def setsockopt(self, *_option: object) -> None:
-        """Ignore the option."""
+        """Do nothing, because a simulated socket has no options."""
 
     def getsockopt(self, *_option: object) -> int:
         """Return 0 for every option."""
@@ -169,12 +169,12 @@ class SimTransport(asyncio.Transport):
         self._take_soon()
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        """Replace the protocol."""
+        """Set the asyncio protocol that receives this transport's data."""
         self._protocol = protocol
         self._is_buffered = isinstance(protocol, asyncio.BufferedProtocol)
 
     def get_protocol(self) -> asyncio.BaseProtocol:
-        """Return the current protocol."""
+        """Return the asyncio protocol that receives this transport's data."""
         assert self._protocol is not None
         return self._protocol
 
@@ -487,7 +487,7 @@ class SimServer(asyncio.AbstractServer):
         return () if self._is_closed else (SimSocket(self._address, None),)
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
-        """Return the event loop."""
+        """Return the event loop that this simulated server runs on."""
         return self._network.loop
 
     def is_serving(self) -> bool:

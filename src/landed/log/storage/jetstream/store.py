@@ -324,7 +324,7 @@ class JetStreamStore:
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's UUID and its restore epoch, which counts restores from a backup."""
+        """The log's UUID, and the number of times that the log was restored from a backup."""
         assert self._identity is not None, "call open() first"
         return self._identity
 
@@ -528,9 +528,9 @@ class JetStreamStore:
         return self.position, self._last_ms
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Return True without doing anything.
+        """Return True without writing the pending changes to the local SQLite file.
 
-        The local file cannot be written in advance, because a commit must reach the stream first.
+        Other stores write changes before the commit. This one must send them to JetStream first.
         """
         return True
 
@@ -648,13 +648,16 @@ class JetStreamStore:
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Load aggregate versions and client sequence numbers from the local file."""
+        """Read the state needed to validate writes from this node's SQLite file.
+
+        Return the aggregates' versions and the highest sequence number that each client has used.
+        """
         return self.file.load(keys, pairs)
 
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """Return one page of an aggregate from the local file."""
+        """Return one page of an aggregate's events from this node's SQLite file."""
         return self.file.read(read, head, budget)
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:

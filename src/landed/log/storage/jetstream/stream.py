@@ -84,7 +84,7 @@ class Servers(OwnedByProcess):
 
     @property
     def payload_max(self) -> int:
-        """Maximum message size in bytes."""
+        """The size in bytes of the largest message that the NATS server accepts."""
         return int(self._client.max_payload)
 
     def request(
@@ -95,7 +95,7 @@ class Servers(OwnedByProcess):
         within_s: float,
         headers: dict[str, str] | None = None,
     ) -> Reply | None:
-        """Send a request and return the reply, or None on a timeout or error."""
+        """Send a NATS request and return the reply, or None on a timeout or error."""
         try:
             response = self._do(
                 self._client.request(subject, data, timeout=within_s, headers=headers), within_s
@@ -145,7 +145,7 @@ class Servers(OwnedByProcess):
             self._do(self._client.subscribe(subject, cb=on_request), CONNECT_S)
 
     def close(self) -> None:
-        """Close the connection and stop its thread. Idempotent."""
+        """Close the NATS connection and stop its background thread. Safe to call twice."""
         if self._loop.is_closed():
             return
         with suppress(Exception):  # errors while closing are not actionable
@@ -232,7 +232,7 @@ _NOT_FOUND: Final = 10059
 
 
 class StreamState(NamedTuple):
-    """A JetStream stream's message range, message count and configuration."""
+    """A JetStream stream's first and last sequence numbers, message count and configuration."""
 
     first: int
     """Sequence of the oldest retained message."""
@@ -374,7 +374,10 @@ class Stream:
         return max(found, default=None)
 
     def purge(self, below: int) -> bool:
-        """Delete the messages with a sequence number under ``below``. Return True on success."""
+        """Delete the stream's messages whose sequence number is less than ``below``.
+
+        Return True on success.
+        """
         if below <= 1:
             return True
         found = self._api("STREAM.PURGE", {"seq": below})

@@ -113,9 +113,9 @@ class ValidatedGroup(NamedTuple):
 
 
 def collect_pairs(changes: Iterable[Mutation]) -> Pairs:
-    """Return each (aggregate key, client id) pair that occurs in the given writes, once.
+    """Return the distinct (aggregate key, client id) pairs of the writes in ``changes``.
 
-    These identify the stored client sequence numbers to load for duplicate detection.
+    The caller loads the highest stored sequence number of each pair to detect duplicate writes.
     """
     pairs = {
         (part.key, change.client_id): None
@@ -440,18 +440,18 @@ class Committer:
         return int(position)
 
     def interrupt(self) -> None:
-        """Interrupt the waiting thread by shutting down the socket. Thread-safe."""
+        """Shut down the PostgreSQL socket to unblock the thread that is committing. Thread-safe."""
         if self._exchange is not None:
             self._exchange.interrupt()
 
     def close(self) -> None:
-        """Close the connection. Idempotent."""
+        """Close the PostgreSQL connection used for commits. Safe to call twice."""
         connection, self._connection, self._exchange = self._connection, None, None
         if connection is not None:
             connection.close()
 
     def connect(self) -> psycopg.Connection[Any]:
-        """Return the connection, opening it if needed.
+        """Return the PostgreSQL connection used for commits, opening it if needed.
 
         Raises:
             ConfigurationError, StorageError: See ``Sessions.open_writer``.
@@ -661,7 +661,10 @@ class Committer:
 
 
 def _ms(seconds: float) -> bytes:
-    """Format a timeout setting. The minimum is 1 ms, because 0 disables the timeout."""
+    """Convert seconds to a PostgreSQL timeout value, such as ``b"500ms"``.
+
+    The minimum is 1 ms, because PostgreSQL treats 0 as no timeout.
+    """
     return b"%dms" % max(seconds * 1000, 1)
 
 

@@ -181,7 +181,7 @@ class SourceTables:
             after = (_int(rows[-1][0]), rows[-1][1].bytes)
 
     def close(self) -> None:
-        """Close the connection, which releases its locks. Idempotent."""
+        """Close the connection to the log's database, releasing its locks. Safe to call twice."""
         self._connection.close()
 
     def _query(self, statement: Statement, *values: bytes) -> list[tuple[Any, ...]]:
@@ -310,7 +310,7 @@ class TablesTarget(SourceTables):
         return 0 if row is None or row[0] is None else int(row[0])
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
-        """Store the copied log records in one transaction."""
+        """Insert log entries from the source log into the target database, in one transaction."""
         rows = []
         for entry in entries:
             low, high = entry.min_seq - HALF, entry.max_seq - HALF
@@ -342,7 +342,7 @@ class TablesTarget(SourceTables):
         self._call("writing to", forget)
 
     def add_heads(self, heads: list[CopiedHead]) -> None:
-        """Store the current version and status of these aggregates in one transaction."""
+        """Insert copied aggregates' versions and statuses into the target database, atomically."""
         numbers = {one.key: one.number for one in heads}
         self._add(_ADD_HEADS, encode_heads({one.key: one.head for one in heads}, numbers))
 
@@ -357,7 +357,7 @@ class TablesTarget(SourceTables):
         )
 
     def remove_unreadable(self) -> None:
-        """Delete the copied event batches that have since been trimmed or deleted."""
+        """Delete events from the target database that the source log has since trimmed or deleted."""
         self._call("writing to", lambda: self._connection.execute(_DEAD))
 
     def publish(self) -> LogIdentity:

@@ -99,7 +99,7 @@ class PostgresEngine:
     def __init__(
         self, sessions: Sessions, *, limits: Limits, clock: Clock, on_event: EventCallback
     ) -> None:
-        """Create the engine. Call ``await open()`` before using it."""
+        """Create a PostgreSQL log engine without connecting. Call ``await open()`` before use."""
         self._sessions = sessions
         self._limits = limits
         self._clock = clock
@@ -159,7 +159,7 @@ class PostgresEngine:
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's UUID and its restore epoch, which counts restores from a backup."""
+        """The log's UUID, and the number of times that the log was restored from a backup."""
         assert self._committer.identity is not None, "call open() first"
         return self._committer.identity
 
@@ -174,7 +174,7 @@ class PostgresEngine:
         return False
 
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
-        """Submit a request and call ``done`` once with the response. See ``Engine.submit``."""
+        """Submit a read or write request to the log, and call ``done`` once with the response."""
         if self._closed is not None:
             done(Busy())
         elif isinstance(request, (Write, Trim, Delete)):
@@ -417,10 +417,10 @@ class PostgresEngine:
             self._loop.call_soon(self._begin)
 
     def _on_slow(self) -> None:
-        """Reject queued requests that repeat a write in the current, slow transaction.
+        """Reject queued retries of the writes that the current transaction is still committing.
 
-        A timer calls this once the transaction has run for 50 ms. The requests get the response
-        ``SequenceInFlight`` instead of waiting. See rules I9 and I20 in docs/rules.
+        A timer calls this once the transaction has run for 50 ms. Instead of waiting, each retry
+        gets the response ``SequenceInFlight``.
         """
         self._is_slow = True
         self._slow_timer = self._loop.call_later(self._limits.commit_wait_s, self._on_stuck)
@@ -482,7 +482,10 @@ class PostgresEngine:
             drained.set_result(None)
 
     def _abandon(self) -> None:
-        """Stop waiting for the server by closing the sockets. This does not cancel a commit."""
+        """Stop waiting for PostgreSQL by shutting down the sockets used for commits and reads.
+
+        A COMMIT that the server has already received may still complete.
+        """
         self._on_event("engine.left", {"changes": len(self._running)})
         self._on_stuck()
         self._committer.interrupt()

@@ -123,7 +123,10 @@ _BIGINT_MAX: Final = 2**63 - 1
 
 
 def page_call(read: Read, budget: int) -> BoundStatement:
-    """Build the SQL query for one page of an aggregate's events, of about ``budget`` bytes."""
+    """Build the SQL query that reads one page of an aggregate's events.
+
+    ``budget`` is the approximate maximum size of the page, in bytes.
+    """
     filters = read.filters
     high = filters.from_version + VERSIONS_MAX - 1
     if filters.to_version is not None:
@@ -313,10 +316,10 @@ class Readers:
         on_finished: Callable[[], None],
         on_position: Callable[[int], None],
     ) -> None:
-        """Create the pool without connecting.
+        """Create the pool of read connections, without connecting yet.
 
-        ``on_finished`` is called after each batch of reads. ``on_position`` is called after a read
-        of the log-wide list of changes, with the last log position that was read.
+        ``on_finished`` is called after each batch of reads. ``on_position`` is called with the last
+        log position read, whenever a request has read the changes to all aggregates.
         """
         self._sessions = sessions
         self._limits = limits
@@ -366,13 +369,13 @@ class Readers:
             self._expire(waiter_id)
 
     def interrupt(self) -> None:
-        """Interrupt all running reads, in case the server is unresponsive."""
+        """Abort the running read queries by shutting down their PostgreSQL sockets."""
         self._is_ending = True
         for exchange in list(self._busy):
             exchange.interrupt()
 
     def shut_down(self) -> None:
-        """Stop the threads and close the connections."""
+        """Stop the reader threads and close their PostgreSQL connections."""
         self._executor.shutdown(wait=True)
         self._close_idle()
 

@@ -135,11 +135,11 @@ class StatementPipeline:
         return rows
 
     def close(self) -> None:
-        """Close the connection. Idempotent."""
+        """Close the pipeline's PostgreSQL connection. Safe to call twice."""
         self._connection.close()
 
     def interrupt(self) -> None:
-        """Interrupt the waiting thread by shutting down the socket. Thread-safe.
+        """Shut down the PostgreSQL socket to unblock a thread that awaits results. Thread-safe.
 
         No cancel request is sent, so the server completes a COMMIT that it has received.
         """
@@ -384,7 +384,7 @@ class Sessions:
     def __init__(
         self, dsn: Dsn, *, limits: Limits, on_event: EventCallback, accept_data_loss: bool = False
     ) -> None:
-        """Create the factory without connecting."""
+        """Create a factory for PostgreSQL connections. No connection is opened yet."""
         self.dsn = dsn
         self._limits = limits
         self._on_event = on_event

@@ -89,7 +89,7 @@ class SourceFile:
 
     @property
     def name(self) -> str:
-        """The file's path."""
+        """The path of the SQLite log file."""
         return str(self._path)
 
     @property
@@ -212,22 +212,22 @@ class FileSource(SourceFile):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's UUID and its restore epoch, which counts restores from a backup."""
+        """The log's UUID, and the number of times that the log was restored from a backup."""
         return _identity_of(self._settings)
 
     @property
     def frozen(self) -> ShardingSettings:
-        """The number of shards and the routing rule, both fixed when the log was created."""
+        """The log's unchangeable settings: its shard count and how aggregates map to shards."""
         return ShardingSettings(int(self._settings["num_shards"]), self._settings["routing_rule"])
 
     def count(self) -> int:
-        """Return the approximate number of records, for progress reporting."""
+        """Return the approximate number of records to copy from the log, for progress reporting."""
         tables = ("aggregates", "sequences")
         rows = sum(next(self._rows(f"SELECT count(*) FROM {table}"))[0] for table in tables)
         return int(rows) + newest_position(self._connection)
 
     def close(self) -> None:
-        """Close the file and release the lock. Idempotent."""
+        """Close the source log file and release its lock. Safe to call twice."""
         self._connection.close()
         self._lock.release()
 
@@ -259,7 +259,10 @@ class FileTarget(SourceFile):
         super().__init__(real, None)
 
     def begin(self, identity: LogIdentity, frozen: ShardingSettings) -> int:
-        """Create or reopen the temporary file, and return the last position already copied."""
+        """Start or resume copying a log into a temporary SQLite file.
+
+        Return the last log position that was already copied, or 0 for a new copy.
+        """
         self._frozen = frozen
         limits = Limits(num_shards=frozen.num_shards, routing_rule=frozen.routing_rule)
         if not check_header(self._draft):
@@ -280,7 +283,7 @@ class FileTarget(SourceFile):
         return 0
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
-        """Store the copied log records in one transaction."""
+        """Insert log entries from the source log into the target file, in one transaction."""
         self._insert(INSERT_PACK, pack(map(_drafted, entries)))
 
     def clear_heads(self) -> None:
@@ -317,7 +320,7 @@ class FileTarget(SourceFile):
         )
 
     def remove_unreadable(self) -> None:
-        """Delete the copied event batches that have since been trimmed or deleted."""
+        """Delete events from the target file that the source log has since trimmed or deleted."""
         with Transaction(self._connection):
             batches = (entry for entry, _ in self._entries(0) if entry.kind == FeedKind.WRITTEN)
             drop(self._connection, [one.position for one in batches if not self._is_readable(one)])
@@ -356,7 +359,7 @@ class FileTarget(SourceFile):
         return self._identity
 
     def close(self) -> None:
-        """Close the file and release the lock. Idempotent."""
+        """Close the file that the log is copied into, and release its lock. Safe to call twice."""
         if self._opened is not None:
             with suppress(sqlite3.Error):
                 self._opened.close()

@@ -96,7 +96,7 @@ class FileLock(OwnedByProcess):
             os.close(descriptor)
 
     def leave_to_parent(self) -> None:
-        """Close the descriptor in a forked child, without unlocking the parent's lock."""
+        """Close a forked child's copy of the lock file descriptor. The parent keeps the lock."""
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
             os.close(descriptor)

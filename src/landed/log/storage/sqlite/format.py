@@ -393,7 +393,10 @@ def _row(
 
 
 def _pack_checksum(first: int, meta: bytes) -> bytes:
-    """Return a row's checksum. It covers the position, so that a moved row is detected."""
+    """Return the checksum of a table row that holds several log entries.
+
+    The checksum covers the encoded metadata ``meta`` and the row's log position ``first``.
+    """
     return crc32(meta, crc32(first.to_bytes(8))).to_bytes(_CHECK_BYTES)
 
 
@@ -427,7 +430,7 @@ class DecodedPack:
             ) from None
 
     def entries(self) -> Iterator[PackedEntry]:
-        """Return an iterator over the entries, in position order."""
+        """Return an iterator over the log entries stored in this table row, oldest first."""
         return map(self._entry, self._rows)
 
     def after(self, position: int) -> Iterator[tuple[PackedEntry, object]]:
@@ -457,7 +460,7 @@ class DecodedPack:
         return None
 
     def without(self, positions: set[int]) -> Pack | None:
-        """Encode this row again without the log entries at ``positions``.
+        """Return a copy of this table row, encoded without the log entries at ``positions``.
 
         Return None if no entries remain.
         """

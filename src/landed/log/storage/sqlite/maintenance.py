@@ -85,7 +85,7 @@ class VerifyReport:
 
     @property
     def is_sound(self) -> bool:
-        """Whether no problems were found."""
+        """Whether the integrity check of the log file found no problems."""
         return not self.findings
 
 

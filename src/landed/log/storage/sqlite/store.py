@@ -91,9 +91,9 @@ class SqliteStore(OwnedByProcess):
 
     @property
     def identity(self) -> LogIdentity:
-        """The log's UUID and its restore epoch, which counts restores from a backup.
+        """The log's UUID, and the number of times that the log was restored from a backup.
 
-        It is available after ``open``.
+        Available only after ``open``.
         """
         assert self._identity is not None, "call open() first"
         return self._identity
@@ -196,7 +196,10 @@ class SqliteStore(OwnedByProcess):
         return reclaim(self._writer, self._appender)
 
     def close(self) -> None:
-        """Save pending state, close the connections and release the lock. Idempotent."""
+        """Save cached aggregate versions, then close and unlock the log file.
+
+        Safe to call twice.
+        """
         while self._idle:
             self._idle.pop().close()
         writer, self._writer = self._writer, None

@@ -192,7 +192,7 @@ class Appender:
     """
 
     def __init__(self, connection: sqlite3.Connection, dirty: DirtyHeads, *, position: int) -> None:
-        """Create an appender that continues after ``position``."""
+        """Create the writer of a SQLite log file whose last entry is at log ``position``."""
         self._connection = connection
         self._dirty = dirty
         self._position = position
@@ -296,16 +296,16 @@ class Appender:
 
     @property
     def written_back_until(self) -> int:
-        """The log position up to which the aggregate versions in the file are up to date.
+        """The log position up to which aggregate versions have been saved to the SQLite file.
 
-        Crash recovery replays only later entries, so it no longer needs those up to this position.
+        After a crash, versions are recomputed from the log entries after this position.
         """
         return self._dirty.until
 
     def _keep(
         self, group: Sequence[Staged], draft: GroupRows, heads_due: DirtyHeadBatch | None
     ) -> None:
-        """Update the in-memory state after a successful commit."""
+        """Update the cached aggregate versions and last log position after a successful commit."""
         if heads_due is not None:
             self._dirty.mark_clean(heads_due)
         self._position = group[-1].position
@@ -440,7 +440,7 @@ class Appender:
         )
 
     def _write(self, draft: GroupRows) -> None:
-        """Insert the rows in key order, which touches the fewest pages."""
+        """Insert the table rows of one commit into the SQLite file, in the current transaction."""
         write = self._connection.executemany
         write(INSERT_PACK, draft.packs)
         if draft.created:
@@ -657,7 +657,7 @@ def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry
 
 
 def _vacuum(connection: sqlite3.Connection) -> None:
-    """Truncate a limited number of free pages from the file."""
+    """Shrink the SQLite file by releasing some of its unused pages to the file system."""
     (free,) = connection.execute("PRAGMA freelist_count").fetchone()
     (pages,) = connection.execute("PRAGMA page_count").fetchone()
     surplus = free - pages // FREE_SHARE
