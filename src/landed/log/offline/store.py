@@ -103,7 +103,7 @@ class QueueTransaction:
         return self._sql
 
     def end(self) -> None:
-        """Invalidate this object, so that any further use raises ``QueueError``."""
+        """Mark this queue transaction as ended, so that any further use raises ``QueueError``."""
         self._sql = None
 
 
@@ -217,7 +217,7 @@ class QueueStore(QueueFile):
 
     @classmethod
     def over(cls, connection: sqlite3.Connection, *, clock: Clock, **options: Any) -> QueueStore:
-        """Create a store on an existing connection, rolling back any transaction left open."""
+        """Create a queue store on an open SQLite connection, rolling back any open transaction."""
         if connection.in_transaction:
             connection.execute("ROLLBACK")
         return cls(configured(connection), clock=clock, **options)
@@ -287,7 +287,10 @@ class QueueStore(QueueFile):
     def _known(
         self, sql: sqlite3.Connection, key: AggregateKey, entry: QueuedEvent
     ) -> Saved | None:
-        """Return the event that was already saved under this id, or None."""
+        """Return the sequence number and id of the saved event with ``entry``'s id, or None.
+
+        Raises ``EventIdReusedError`` if the saved event has different content.
+        """
         known = sql.execute(
             "SELECT e.client_seq, a.key, e.type_major, e.type_minor, e.value FROM events e "
             "JOIN aggregates a ON a.id = e.aggregate WHERE e.event_id = ?",
@@ -502,10 +505,10 @@ class QueueStore(QueueFile):
             return apply_repair(sql, repair, block=self._block)
 
     def renew_identity(self) -> None:
-        """Generate a new client id if a copy of this queue file was found to use the same id.
+        """Give the queue a new client id if a copy of its file was found to use the same id.
 
-        Does nothing while events are still queued. The copy may send the same events, and the log
-        detects duplicates only within one client id.
+        Does nothing while events are still queued. The copy may send those events too, and the log
+        recognizes them as duplicates only if the client id is the same.
         """
         own = ClientId(uuid4())
         with self._transaction() as sql:

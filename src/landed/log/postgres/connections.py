@@ -73,7 +73,7 @@ def transaction(connection: psycopg.Connection[Any]) -> Iterator[None]:
 
 
 class TransactionPhase(Enum):
-    """The phase of the transaction in which an error occurred."""
+    """How far a database transaction had progressed when an error occurred."""
 
     CONNECTING = "connecting"
     WORKING = "working"

@@ -71,7 +71,7 @@ class RecordedResult(NamedTuple, Generic[S]):
 
 
 class View(NamedTuple, Generic[S]):
-    """An aggregate's state, version and stored command result, as loaded from a projection."""
+    """An aggregate's cached state and version, with the saved result of a command being retried."""
 
     key: AggregateKey
     state: S
@@ -88,7 +88,7 @@ class View(NamedTuple, Generic[S]):
 
     @property
     def own_result(self) -> RecordedResult[S] | None:
-        """The stored result of the command, or None if there is none or another service wrote it."""
+        """The command's saved result if this service executed the command, otherwise None."""
         recorded = self.recorded
         return None if recorded is None or recorded.other_writer is not None else recorded
 
@@ -242,9 +242,9 @@ class Folded(NamedTuple, Generic[S]):
 
 
 class VersionGap(NamedTuple):
-    """A page of events that does not start at the expected version.
+    """A report that events read from the log did not have the next expected aggregate version.
 
-    This indicates that the log's history differs from the one that was applied so far.
+    The log's history then differs from the events that the cached state was built from.
     """
 
     expected: int

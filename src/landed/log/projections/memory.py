@@ -112,7 +112,7 @@ class MemoryProjection(Generic[S]):
         return True
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Store the new states and command results after a write. See ``Projection.record``."""
+        """Cache the aggregate states and command results that a write to the log produced."""
         now_ms = self._clock.monotonic_ms()
         for step in steps:
             aggregate = self._aggregates.get(step.key.packed)

@@ -62,7 +62,7 @@ class FeedSource(Protocol):
     """The subset of ``Log`` that a ``TableProjection`` uses."""
 
     async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
-        """Return one page of the log's change feed, starting after a position."""
+        """Return one page of the changes to all aggregates after log position ``read.after``."""
 
     async def info(self, *, timeout_s: float | None = None) -> LogIdentity:
         """Return the log's unique id, and a counter that increases with each restore from a backup."""
@@ -130,11 +130,15 @@ class TableProjection:
                 connection.execute(select(self._cursors.c.name).limit(1))
 
     async def run(self) -> None:
-        """Apply changes until cancelled, retrying after failures of the log or the database.
+        """Apply the log's changes to your tables continuously, until cancelled.
+
+        Failures of the log or the database are retried.
 
         Raises:
-            IncompatibleStorageError: The tables were built from another log, or the log was restored.
-            Exception: Any exception that ``apply`` raises. Its page is rolled back.
+            IncompatibleStorageError: The tables were built from another log, or the log was
+                restored from a backup.
+            Exception: Any exception from your ``apply`` function. The current transaction is
+                rolled back.
         """
         while True:
             try:

@@ -165,7 +165,7 @@ OURS: Final = VERSIONS[VERSION]
 
 
 class NeedData(Enum):
-    """Sentinel returned when no complete frame is buffered."""
+    """A sentinel that means that more bytes must be received before a message can be decoded."""
 
     NEED_DATA = "need data"
 
@@ -274,7 +274,7 @@ class ServerConnection:
             self._buffer.receive(data)
 
     def discard(self) -> None:
-        """Discard the buffered bytes."""
+        """Discard the bytes that were received from the client but not decoded yet."""
         self._buffer.clear()
 
     def plain_writes(self, count_max: int, size_max: int) -> list[ReceivedPlain]:

@@ -108,7 +108,7 @@ class Cursor:
         return bytes(self.byte_list())
 
     def byte_list(self) -> list[int]:
-        """Read a list of bytes, encoded as an array of integers or as bin."""
+        """Read a list of byte values, encoded as a MessagePack integer array or as binary data."""
         byte = self._peek()
         if byte in _BIN:
             return list(self._sized(_BIN[byte]))

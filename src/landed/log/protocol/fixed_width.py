@@ -41,7 +41,10 @@ class Body:
         return data
 
     def count(self) -> int:
-        """Read a length prefix, which must not exceed the remaining bytes."""
+        """Read and return the 8-byte length that precedes a variable-length field.
+
+        Raises ``MalformedBodyError`` if the length exceeds the bytes left in the message.
+        """
         count = int.from_bytes(self.take(8), "little")
         if count > len(self._data) - self._at:
             raise MalformedBodyError(
@@ -124,7 +127,7 @@ def maybe(form: Form) -> Form:
 
 
 def list_of(form: Form) -> Form:
-    """Return the codec of a length-prefixed list."""
+    """Return the decoder and encoder for a list, which is stored as its length and its elements."""
 
     def write(out: bytearray, values: Any) -> None:
         out += len(values).to_bytes(8, "little")
@@ -145,7 +148,10 @@ def struct(*forms: Form, make: Callable[[Any], Any] = tuple) -> Form:
 
 
 def map_of(key: Form, value: Form) -> Form:
-    """Return the codec of a map. It cannot encode, because no response contains a map."""
+    """Return the decoder for a map field in a request.
+
+    The accompanying encoder raises ``NotImplementedError``, because no response contains a map.
+    """
 
     def read(body: Body) -> dict[Any, Any]:
         if (count := body.count()) > AGGREGATES_MAX:

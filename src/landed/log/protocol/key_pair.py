@@ -69,7 +69,10 @@ class KeyPair:
         return client_id_of(self.public)
 
     def proof(self, now_ms: int) -> Identify:
-        """Return an authentication request with the timestamp ``now_ms`` signed by the private key."""
+        """Return an authentication request that proves that the client has the private key.
+
+        The request contains a signature of ``now_ms``, the current Unix time in milliseconds.
+        """
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
         from cryptography.hazmat.primitives.asymmetric import padding  # noqa: PLC0415
 

@@ -61,9 +61,9 @@ class Identify(NamedTuple):
     """Hash of the client's cached compression dictionary. Landed's client has none."""
 
     def __repr__(self) -> str:
-        """List the fields that are set, without their secret values.
+        """Return the names of the fields that are set.
 
-        See rule A6 in docs/rules.
+        Values are omitted because some are secret.
         """
         given = ", ".join(name for name, value in self._asdict().items() if value is not None)
         return f"Identify({given})"
@@ -363,11 +363,7 @@ class FrameBuffer:
         return len(self._data) - self._start
 
     def receive(self, data: bytes | bytearray | memoryview) -> None:
-        """Append a copy of the bytes.
-
-        Consumed bytes are dropped first. Otherwise, a sender that always stays one frame ahead
-        would make the buffer grow without limit.
-        """
+        """Append a copy of received bytes to the buffer, and free the bytes already consumed."""
         if self._start:
             self._compact()
         self._data += data

@@ -89,7 +89,7 @@ def write_request(raw: Any) -> Decoded:
 
 @lru_cache(_WRITERS_MAX)
 def client_id_from_bytes(data: bytes) -> ClientId:
-    """Return the client ID for 16 bytes, with caching."""
+    """Convert the 16 bytes of a UUID to a ``ClientId``. Results are cached."""
     return ClientId(UUID(bytes=data))
 
 
@@ -172,10 +172,9 @@ def _batch(raw: Any) -> Batch:
 
 
 def appended(_correlation: Correlation, version: int | None) -> Appended:
-    """Convert the decoded response to a write to ``Appended``.
+    """Build an ``Appended`` result from the decoded fields of a write response.
 
-    The response to a write to several aggregates does not include their versions. See rule W12 in
-    docs/rules.
+    ``version`` is the aggregate's new version, or None if the write involved several aggregates.
     """
     return Appended(() if version is None else (version,))
 
@@ -248,12 +247,10 @@ def _once(count: int, parts: dict[Any, Any]) -> dict[Any, Any]:
 
 
 def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, ...]:
-    """Return a request's fields in the order in which they are encoded.
-
-    See rule M9 in docs/rules.
+    """Return a request's fields as a tuple, in the order in which the protocol sends them.
 
     Raises:
-        MalformedBodyError: An aggregate key occurs twice.
+        MalformedBodyError: The request names the same aggregate twice.
     """
     match request:
         case Write(client_id, parts, user_id):

@@ -112,7 +112,7 @@ class Caller(NamedTuple):
 
     @property
     def identified(self) -> Identified:
-        """The response to this caller's successful authentication, with its ID and access level."""
+        """The response that confirms this client's authentication, with its ID and access level."""
         level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
         return Identified(self.client_id, level)
 
@@ -163,9 +163,11 @@ class Access:
         return None
 
     def by_key(self, asked: Identify) -> Caller | Failure:
-        """Authenticate a client by API key or key pair, and return the caller or an error response.
+        """Authenticate a client by API key or RSA key pair.
 
-        If both are presented, the API key gives the rights and the key pair gives the client id.
+        Return the client's identity and permissions, or an error response. If the client presents
+        both credentials, the API key determines its permissions and the key pair determines its
+        client id.
         """
         presented = asked.public_key if asked.api_key is None else asked.api_key
         if presented is None:
@@ -256,13 +258,13 @@ _NAMED_MAX: Final = 3
 def record(
     on_event: EventCallback, who: str, request: Any, response: WireResponse | Failure
 ) -> None:
-    """Emit an audit event for a rejection, delete or trim.
+    """Emit an audit event for a request that was rejected or that removed data from the log.
 
     Args:
-        on_event: Receives the event.
-        who: The caller's name, or its address if it is not authenticated.
-        request: The request.
-        response: The response.
+        on_event: The callback that receives the audit event.
+        who: The client's name, or its network address if it is not authenticated.
+        request: The client's request.
+        response: The server's response to the request.
     """
     if isinstance(response, Failure):
         details = {"code": response.code, "why": response.fields.get("detail", "")}

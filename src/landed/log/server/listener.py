@@ -83,12 +83,12 @@ class Server:
 
     @property
     def unsent_bytes(self) -> int:
-        """The total response bytes in write buffers."""
+        """The total size of the responses that are buffered for sending, over all connections."""
         return sum(session.unsent_bytes for session in self._shared.sessions)
 
     @property
     def is_ready(self) -> bool:
-        """Whether the server is listening and the engine is running."""
+        """Whether the server is accepting connections and its storage engine is running."""
         return self._listening is not None and not self._shared.engine.is_stopped
 
     async def listen(self, host: str, port: int) -> None:

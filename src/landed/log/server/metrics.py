@@ -24,7 +24,7 @@ class EventCounts:
         self.counts: Counter[str] = Counter()
 
     def __call__(self, name: str, fields: Mapping[str, object]) -> None:
-        """Count and forward one event."""
+        """Increment the count for this event name, and pass the event to the wrapped callback."""
         self.counts[name] += 1
         self._on_event(name, fields)
 

@@ -208,7 +208,7 @@ class RequestPipeline:
 
     @property
     def is_settled(self) -> bool:
-        """Whether all requests have finished and their responses have been collected for sending."""
+        """Whether the connection has no unfinished requests and no responses left to send."""
         return not self.exchanges and self._held is None
 
     @property
@@ -456,9 +456,9 @@ class RequestPipeline:
         exchange.done(response)
 
     def _cut_feed(self) -> None:
-        """Complete a long-polling feed request with an empty page.
+        """End the client's wait for new log entries, if any, by responding with an empty page.
 
-        No entries are skipped, because the client polls again from the same position.
+        No entries are lost, because the client polls again from the same log position.
         """
         if self.is_alone and self.watcher is None:
             exchange = self.exchanges[-1]

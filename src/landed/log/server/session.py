@@ -249,7 +249,10 @@ class Session(asyncio.BufferedProtocol):
                 self._pause_if_needed()
 
     def eof_received(self) -> bool:
-        """Keep the write side open until all fully received requests have a response."""
+        """Handle the end of the client's input.
+
+        Return True to keep the socket open for responses.
+        """
         self._is_input_over = True
         if self._phase is SessionPhase.OPEN:
             self._phase = SessionPhase.FINISHING
@@ -263,7 +266,7 @@ class Session(asyncio.BufferedProtocol):
         self._shared.choked[self] = None
 
     def resume_writing(self) -> None:
-        """Resume starting requests."""
+        """Resume processing requests, because the client is reading its responses again."""
         self._unchoke()
         self._schedule_flush()
 
@@ -309,7 +312,7 @@ class Session(asyncio.BufferedProtocol):
             self._settle()
 
     def make_room(self) -> None:
-        """Resume reading after the server's memory use has dropped."""
+        """Resume reading from the client's socket, because the server has free memory again."""
         self._is_crowded = False
         self._since = self._shared.now
         self._resume_if_possible()
@@ -376,7 +379,10 @@ class Session(asyncio.BufferedProtocol):
             self._shared.schedule_flush(self)
 
     def _advance(self) -> None:
-        """Start requests, unless the write buffer is full or the caller is throttled."""
+        """Start the client's buffered requests, unless the connection is paused.
+
+        It is paused while the client is not reading responses or has used too much server time.
+        """
         if self._is_choked:
             return
         if self._phase is _OPEN:
@@ -486,9 +492,9 @@ class Session(asyncio.BufferedProtocol):
         self._transport.resume_reading()
 
     def _settle(self) -> None:
-        """Resume reading if the connection is open, or take the next step in closing it.
+        """Resume reading from an open connection, or continue shutting down a closing one.
 
-        A closing connection first waits for its requests to complete.
+        Shutdown continues only after all of the connection's requests have completed.
         """
         if self._phase is SessionPhase.OPEN:
             self._resume_if_possible()

@@ -22,10 +22,9 @@ from landed.log.storage.interface import Engine
 
 @dataclass(slots=True)
 class Counters:
-    """Totals since the server started.
+    """A log server's totals of connections, requests and bytes since it started.
 
-    These are plain integers because several change with every request, and a
-    ``prometheus_client.Counter`` takes a lock for each increment. ``metrics.py`` exports them.
+    These are plain integers because Prometheus counters take a lock for each increment.
     """
 
     connections_opened: int = 0
@@ -79,12 +78,12 @@ class Admission:
 
     @property
     def is_full(self) -> bool:
-        """Whether the limit is exceeded."""
+        """Whether requests are using more memory than the server's limit allows."""
         return self.held > self._bytes_max
 
     @property
     def waiting(self) -> int:
-        """The number of connections paused by the limit."""
+        """The number of connections that are paused because requests are using too much memory."""
         return len(self._waiting)
 
     def arrived(self, size: int) -> None:
@@ -102,7 +101,10 @@ class Admission:
         self._wake()
 
     def dropped(self, size: int) -> None:
-        """Subtract discarded input from the memory in use, and resume paused connections."""
+        """Release the memory counted for ``size`` bytes of discarded client input.
+
+        Connections that were paused for lack of memory resume if enough is now free.
+        """
         self.held -= size
         self._wake()
 
@@ -174,9 +176,10 @@ class _Contention:
         self._changed_at = _NEVER
 
     def has_others(self, share: Share, now: float) -> bool:
-        """Record that a caller or organization is being served, and return whether others are too.
+        """Return whether several clients are competing for the server's processing time.
 
-        The result is True if the server switched between two of them within the last second.
+        ``share`` is the time budget of the client or organization being served now. The result is
+        True if the server has served a different one within the last second.
         """
         if share is not self._last:
             self._changed_at = _NEVER if self._last is None else now
@@ -209,7 +212,7 @@ class Shares:
         return share
 
     def largest(self) -> Share | None:
-        """Return the time budget of the caller or organization that has the most connections."""
+        """Return the processing time budget that the most connections share, if any."""
         return max(self._shares.values(), key=lambda share: len(share.connections), default=None)
 
 
@@ -243,13 +246,13 @@ class Share:
         self.connections: dict[Throttled, None] = {}
 
     def join(self, connection: Throttled) -> None:
-        """Add a connection to those that use this time budget and the organization's budget."""
+        """Register a connection with a client's processing time budget and with its organization's."""
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
     def leave(self, connection: Throttled) -> None:
-        """Remove a connection from those that use this time budget and the organization's budget."""
+        """Remove a connection from a client's processing time budget and from its organization's."""
         self.connections.pop(connection, None)
         if self._above is not None:
             self._above.leave(connection)
@@ -389,14 +392,17 @@ class Watcher:
         return changes
 
     def speak(self) -> None:
-        """Schedule an immediate notification to the client, even if there are no changes."""
+        """Mark the subscription's next notification as ready to send.
+
+        If no changes are queued, the notification is an empty keep-alive.
+        """
         self._timer = None
         if not self._is_due:
             self._is_due = True
             self._on_ready()
 
     def end(self) -> None:
-        """Cancel the pending notification timer."""
+        """Cancel the timer that would send this subscription's next notification."""
         if self._timer is not None:
             self._timer.cancel()
 
@@ -425,7 +431,7 @@ class _Owner:
         self._backlog: deque[tuple[_Entry, dict[Watcher, None]]] = deque()
 
     def enqueue(self, entry: _Entry, watchers: dict[Watcher, None]) -> None:
-        """Queue a change for delivery to the subscriptions that it may match."""
+        """Queue a log change for delivery to ``watchers``, the subscriptions that it may match."""
         self._backlog.append((entry, watchers))
         if len(self._backlog) > BACKLOG_MAX:
             self.finish()
@@ -522,7 +528,7 @@ class Watches:
         return watcher
 
     def end(self, watcher: Watcher) -> None:
-        """Remove a subscription."""
+        """Remove a client's subscription, so that it is no longer notified of changes to the log."""
         watcher.end()
         owner = self._all.pop(watcher)
         self._names -= _names_in(watcher.wanted)

@@ -186,7 +186,7 @@ class RecentEntries:
     """
 
     def __init__(self, position: int, *, response_bytes: int) -> None:
-        """Create an empty buffer that starts after ``position``."""
+        """Create an empty buffer for the log entries that come after log position ``position``."""
         self._bytes_max = min(BYTES_MAX, response_bytes)
         self._groups: deque[tuple[Sequence[Staged], int]] = deque()
         """Each group's changes and their size in bytes."""
@@ -196,7 +196,11 @@ class RecentEntries:
         """Whether the feed has been read. Buffering slows writes, so it starts only then."""
 
     def add(self, group: Group) -> None:
-        """Add the entries of a commit that has just become visible to readers."""
+        """Add a finished commit's log entries to the in-memory buffer of recent entries.
+
+        The buffer is cleared instead if the commit removes events or no client has read the change
+        feed.
+        """
         if group.has_removals or not self._is_followed:
             self._groups.clear()
             self._bytes = 0
@@ -291,7 +295,7 @@ class LogReader:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no reads are queued or running. Long polls that are just waiting do not count."""
+        """Whether no reads of the log are queued or running. Waits for new entries do not count."""
         return not (self._cold or self._queued or self._running)
 
     def submit(self, request: Read | GetDetails | FeedRead, done: ResponseCallback) -> None:

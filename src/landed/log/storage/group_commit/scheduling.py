@@ -135,7 +135,7 @@ class CommitTiming:
         return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
 
     def record(self, ms: float) -> None:
-        """Record the duration of a commit."""
+        """Record that a commit took ``ms`` milliseconds."""
         self.recent_ms = max(ms, self.recent_ms * DECAY)
 
 
@@ -152,7 +152,7 @@ class CommitDelay:
         self._seen = 0
 
     def begin(self) -> None:
-        """Reset the count of writes for the next commit."""
+        """Reset the count of arrived writes, which is used to decide whether to delay a commit."""
         self._seen = 0
 
     def is_arriving(self, count: int) -> bool:
@@ -286,7 +286,7 @@ class Reclaimer:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no cleanup step is running."""
+        """Whether no removal of trimmed or deleted events from storage is in progress."""
         return self._running is None
 
     def expect(self) -> None:
@@ -300,14 +300,20 @@ class Reclaimer:
             self._timer = self._loop.call_later(self._interval_s, self._begin)
 
     async def run(self) -> int:
-        """Run one cleanup step now and return the number of event batches removed."""
+        """Remove some trimmed or deleted events from storage now.
+
+        Return the number of batches removed. A batch holds one write's events for one aggregate.
+        """
         while self._running is not None:
             await asyncio.wait([self._running])
         self._begin()
         return await asyncio.shield(self._slice())
 
     def close(self) -> None:
-        """Stop scheduling steps. A running step completes."""
+        """Stop scheduling the removal of deleted events from storage.
+
+        A running removal completes.
+        """
         self._is_closed = True
         if self._timer is not None:
             self._timer.cancel()
@@ -384,18 +390,18 @@ class WaitingChanges(Generic[_W]):
         return self.count >= self._count_max or self.bytes >= self._bytes_max
 
     def wait(self, arrival: _W) -> None:
-        """Append a change to the queue."""
+        """Append a write, trim or delete request to the queue of requests awaiting validation."""
         self.waiting.append(arrival)
         self._count(arrival.change)
 
     def take(self) -> _W:
-        """Remove and return the first change."""
+        """Remove and return the oldest request in the queue of requests awaiting validation."""
         arrival = self.waiting.popleft()
         self._uncount(arrival.change)
         return arrival
 
     def take_all(self) -> list[_W]:
-        """Remove and return all changes, in order."""
+        """Empty the queue of requests awaiting validation, and return them, oldest first."""
         return [self.take() for _ in range(len(self.waiting))]
 
     def take_affecting(
@@ -431,7 +437,10 @@ class WaitingChanges(Generic[_W]):
         self._count(change)
 
     def take_deferred(self, group: Group) -> list[WaitingChange]:
-        """Return the changes that ``defer`` held back, and stop counting them as waiting."""
+        """Return the requests that were postponed until the commit of ``group`` finished.
+
+        They no longer count toward the queue's size limits.
+        """
         for change, _ in group.deferred:
             self._uncount(change)
         return [WaitingChange(change, done, True) for change, done in group.deferred]

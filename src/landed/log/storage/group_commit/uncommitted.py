@@ -204,7 +204,7 @@ def appended(version: int) -> Appended:
 
 
 def size_of(events: Sequence[Event]) -> int:
-    """Return the approximate size of events in bytes, for queue and group limits."""
+    """Return the approximate total size of the events in bytes, including per-event overhead."""
     if len(events) == 1:
         return len(events[0].value) + EVENT_OVERHEAD
     return sum([len(event.value) for event in events]) + EVENT_OVERHEAD * len(events)
@@ -224,7 +224,7 @@ def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
 
 
 def largest_value(limits: Limits) -> int:
-    """Return the payload size in bytes up to which a one-event write needs no size check."""
+    """Return the payload size, in bytes, up to which one event always fits the server's limits."""
     return limits.max_request_size // 3 - EVENT_OVERHEAD
 
 
@@ -363,7 +363,7 @@ class UncommittedState:
     # --- changes
 
     def begin(self, group: Group) -> None:
-        """Register ``group``, the set of changes for an upcoming commit, as uncommitted."""
+        """Start tracking ``group``, a set of log changes that will be committed together."""
         self._pending.append(group)
 
     def accept_plain(
@@ -496,10 +496,7 @@ class UncommittedState:
         state.highest_seq = highest_seq
 
     def roll_back(self) -> None:
-        """Discard all uncommitted changes.
-
-        See rule C6 in docs/rules.
-        """
+        """Remove all uncommitted changes from the writer's cache after a failed commit."""
         for group in self._pending:
             for staged in group.staged:
                 staged.state.accepted = staged.state.visible
@@ -549,7 +546,7 @@ class UncommittedState:
         self._published = []
 
     def cancel_lookup(self) -> None:
-        """Stop tracking commits, because the database lookup failed."""
+        """Stop recording the commits made during a database lookup, because that lookup failed."""
         self._published = None
 
     def finish_lookup(

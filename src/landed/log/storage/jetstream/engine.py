@@ -111,7 +111,7 @@ def query_nodes(servers: Servers, address: StreamAddress) -> list[dict[str, Any]
 
 
 def status_subject(address: StreamAddress) -> str:
-    """Return the NATS subject for node status requests."""
+    """Return the NATS subject on which the nodes of a log cluster receive status requests."""
     return f"landed.{address.name}.nodes"
 
 
@@ -146,7 +146,7 @@ class SnapshotProcess:
                 self.start()
 
     def start(self) -> None:
-        """Start a snapshot now."""
+        """Start a subprocess that uploads a snapshot of the log's SQLite file to JetStream."""
         self._since_s = boot_time_s()
         command = [sys.executable, "-m", "landed.log.storage.jetstream.snapshot_writer"]
         self._running = subprocess.Popen(  # noqa: S603  # fixed command
@@ -169,7 +169,7 @@ class SnapshotProcess:
         return self._thread is not None and self._thread.is_alive()
 
     def close(self) -> None:
-        """Kill the running snapshot process, if any."""
+        """Kill the subprocess that is uploading a snapshot of the log's SQLite file, if any."""
         if self._running is not None and self._thread is not None:
             self._running.kill()
             self._thread.join()
@@ -197,7 +197,10 @@ class JetStreamEngine:
         clock: Clock,
         on_event: EventCallback,
     ) -> None:
-        """Create an engine that owns ``servers``. Call ``await open()`` before using it."""
+        """Create a JetStream engine. Call ``await open()`` before using it.
+
+        The engine takes ownership of ``servers``, the connection to NATS.
+        """
         self._servers = servers
         self._address = address
         self._limits = limits
@@ -212,12 +215,15 @@ class JetStreamEngine:
         self._is_closed = False
 
     async def open(self) -> None:
-        """Catch up with the stream, then follow it and take over if there is no leader.
+        """Start this node by updating its local SQLite file from the JetStream stream.
+
+        The node then keeps copying new commits in the background, and becomes the cluster's leader
+        if there is none.
 
         Raises:
             ConfigurationError, IncompatibleStorageError: The stream is misconfigured or does not
-            match the file.
-            StorageError: The servers did not respond.
+                match the local file.
+            StorageError: The NATS servers did not respond.
         """
         until = boot_time_s() + START_S
         while True:

@@ -26,7 +26,10 @@ class PublishResult(Enum):
 
 
 class SequenceOwner(Enum):
-    """Which node published the message at the sequence number that this node tried to use."""
+    """The publisher of a message in the JetStream stream: this node, another node or unknown.
+
+    A node checks this after a publish, to find out whether its own message was stored.
+    """
 
     OURS = auto()
     OTHER_NODE = auto()
