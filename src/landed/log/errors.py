@@ -245,7 +245,10 @@ class LeaderNotFoundError(ConnectFailedError):
 
 
 class RequestTooLargeError(NotSentError):
-    """The request is larger than the protocol, this client or the log allows. Split it."""
+    """The request exceeds a size limit of the protocol, the client or the log.
+
+    Split it into smaller requests.
+    """
 
     retry_action = RetryAction.GIVE_UP
 
@@ -288,7 +291,7 @@ class UndecodableEventError(LandedError):
 
 
 class ProtocolError(LandedError):
-    """Abstract base class for protocol violations by either side."""
+    """Base class for errors in which the log's client or server violates the wire protocol."""
 
     def __init__(self, message: str = "") -> None:
         if type(self) is ProtocolError:

@@ -37,7 +37,7 @@ ROUTING_RULES = ("org_id", "aggregate_type_id", "aggregate_id")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """Resource limits for one process. Sizes are in bytes."""
+    """Limits on the resources that an event log uses in one process. Sizes are in bytes."""
 
     # --- wire
     max_request_size: int = 16 * MIB

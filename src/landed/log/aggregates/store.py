@@ -164,7 +164,7 @@ class AggregateStore:
 
     @property
     def log(self) -> Log:
-        """The underlying log."""
+        """The client for the event log in which the aggregates are stored."""
         return self._log
 
     async def get(self, kind: type[A], id: str) -> A:
@@ -230,7 +230,10 @@ class AggregateStore:
         await self._kinds.remember(kind)
 
     async def purge_responses(self, before_ms: int) -> int:
-        """Erase the responses stored before ``before_ms`` (Unix time) and return their number."""
+        """Erase old responses that were stored for idempotent retries, and return the count.
+
+        A response is erased if it was stored before ``before_ms``, a Unix time in milliseconds.
+        """
         return await ResponsePurger(self._names, self._log).erase(before_ms)
 
     async def decide_once(self, request: Request, decide: Decide) -> Outcome:
@@ -449,7 +452,7 @@ class AggregateStore:
         return loaded
 
     async def _read_after(self, aggregate_key: AggregateKey, start: _Loaded) -> list[Batch] | None:
-        """Return the event batches that were written after the cached state ``start``.
+        """Read the event batches that were written since an aggregate was cached as ``start``.
 
         Return None if the cache no longer matches the log, for example after a restore from a
         backup. The caller must then discard the cached state.
@@ -590,10 +593,10 @@ class ApplicationLog:
 
     @asynccontextmanager
     async def host_on_current_loop(self) -> AsyncIterator[None]:
-        """Run the log's I/O on the current event loop until the ``async with`` block ends.
+        """Run the event log's I/O on the current asyncio loop during an ``async with`` block.
 
-        This avoids a switch to a background thread on each call. It has no effect on an in-memory
-        log, which would lose its contents.
+        By default, that I/O runs in a background thread, which costs a thread switch per call. An
+        in-memory log is not moved, because reopening it would lose its events.
         """
         if self._is_hosted or self._resolve_url().startswith("memory"):
             yield
@@ -633,7 +636,10 @@ class ApplicationLog:
         return await self.run(lambda store: work(store.log))
 
     def run_sync(self, work: Work[T]) -> T:
-        """Call the async function ``work`` with the ``AggregateStore``, and wait for its result."""
+        """Run the async function ``work`` from synchronous code, and return its result.
+
+        ``work`` receives the application's ``AggregateStore``.
+        """
         return self._submit(work).result()
 
     async def close(self) -> None:

@@ -79,7 +79,7 @@ class SentEvent(msgspec.Struct):
 
 
 class QueuedNumber(msgspec.Struct):
-    """The identity of one unsynced event in a browser: its sequence number and id.
+    """The sequence number and id of an event that is waiting in a browser's upload queue.
 
     ``isTried`` is true if the browser has already tried to upload the event.
     """

@@ -70,7 +70,7 @@ class Follower(FeedFollower):
         return asyncio.get_running_loop().time() < self._stopping_until
 
     def end(self) -> None:
-        """End all streams. Can be called from any thread."""
+        """End the server-sent event streams of all connected browsers. This is thread-safe."""
         loop = self._loop
 
         def end() -> None:
@@ -84,9 +84,9 @@ class Follower(FeedFollower):
 
     @contextmanager
     def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
-        """Subscribe to future changes to these aggregates, and yield the reader that collects them.
+        """Yield a buffer that collects new changes to the aggregates in ``keys``.
 
-        The subscription ends with the ``with`` block.
+        Changes are collected until the ``with`` block ends.
         """
         if self._task is None:
             self._loop = asyncio.get_running_loop()

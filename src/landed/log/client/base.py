@@ -296,14 +296,18 @@ class Log(ABC):
         return await self.ask(wanted, ListedAggregates, None)
 
     async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
-        """Return an aggregate's version range, whether it is deleted, and who last changed it.
+        """Return an aggregate's metadata, without its events.
 
-        Raises ``AggregateMissingError`` if it was never written.
+        The metadata includes the oldest and newest versions, whether the aggregate is deleted, and
+        who last changed it. Raises ``AggregateMissingError`` if the aggregate was never written.
         """
         return await self.ask(GetDetails(key), Details, timeout_s)
 
     async def trim(self, trim: Trim, *, timeout_s: float | None = None) -> None:
-        """Make an aggregate's versions below ``keep_from`` unreadable. Safe to retry."""
+        """Remove an aggregate's events that are older than version ``trim.keep_from``.
+
+        This call is safe to retry.
+        """
         await self.ask(trim, Trimmed, timeout_s)
 
     async def delete(self, delete: Delete, *, timeout_s: float | None = None) -> None:
@@ -332,11 +336,14 @@ class Log(ABC):
 
     @abstractmethod
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        """Return the log's ID, its restore counter and the position of its newest change."""
+        """Return the log's ID, the position of its newest change, and its restore count.
+
+        The restore count increases each time the log is restored from a backup.
+        """
 
     @abstractmethod
     async def close(self) -> None:
-        """Finish requests in progress and release all resources. Idempotent."""
+        """Close the log client after its pending requests finish. Safe to call twice."""
 
     async def __aenter__(self) -> Self:
         return self

@@ -42,9 +42,10 @@ if TYPE_CHECKING:
 
 
 class Sharing(Enum):
-    """A category of requests that can share a connection: reads, writes, or exclusive use.
+    """The type of a request, which determines the requests it may share a connection with.
 
-    Responses arrive in request order, so a slow request delays later ones on its connection.
+    Responses arrive in request order, so a slow request delays later ones on its connection. Reads
+    and writes therefore prefer separate connections.
     """
 
     READ = "read"
@@ -233,10 +234,10 @@ class PoolConnection(asyncio.BufferedProtocol):
             self._break("reset", "the connection was lost")
 
     def abandon(self, exchange: PendingRequest, reason: str) -> None:
-        """Close this connection gracefully after a request was cancelled or timed out.
+        """Stop using this connection, because the request ``exchange`` was cancelled or expired.
 
-        The connection accepts no new requests, and closes when no other request needs it. Nothing
-        happens if the response to ``exchange`` has already arrived.
+        The connection accepts no new requests, and closes once its other requests have finished.
+        Nothing happens if the response to ``exchange`` has already arrived.
         """
         if exchange in self._queue:
             self._retire(reason)
@@ -309,7 +310,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         self.is_writable = False
 
     def resume_writing(self) -> None:
-        """Accept requests again."""
+        """Let the connection accept requests again, now that its write buffer has drained."""
         self.is_writable = True
         self._on_settled(self)
 

@@ -118,7 +118,10 @@ class Assignment(NamedTuple, Generic[W, C]):
 
 
 def is_stale(connection: AssignableConnection, now: float, idle_s: float) -> bool:
-    """Return whether a connection is idle and past its idle timeout or maximum age."""
+    """Return whether an idle connection has exceeded its idle timeout or its maximum age.
+
+    A connection with pending requests is never stale.
+    """
     return connection.pending == 0 and (
         now >= connection.idle_since + idle_s or now >= connection.ends_at
     )
@@ -343,7 +346,7 @@ _ENDED_THERE: Final = frozenset({"eof", "reset", "unsolicited"})
 
 
 class NodeStats(NamedTuple):
-    """Connection statistics for one node."""
+    """Counts of a pool's connections and requests for one log server."""
 
     idle: int
     busy: int
@@ -481,7 +484,10 @@ class Node:
         return next_due
 
     def begin_close(self) -> None:
-        """Reject queued and new requests, cancel connection attempts and close idle connections."""
+        """Start closing the connections to this server, letting requests already sent finish.
+
+        Queued and new requests fail, connection attempts are cancelled, and idle connections close.
+        """
         self._is_closed = True
         for exchange in self._waiting:
             exchange.end(RequestNotSent(PoolClosedError()))
@@ -504,11 +510,11 @@ class Node:
 
     @property
     def is_quiet(self) -> bool:
-        """Whether the node has no queued requests, connections or connection attempts."""
+        """Whether the pool has no requests, connections or connection attempts for this server."""
         return not (self._waiting or self._dials or self._connections)
 
     def stats(self) -> NodeStats:
-        """Return the current connection statistics."""
+        """Return counts of the pool's connections and requests for this server."""
         busy = sum(1 for connection in self._connections if connection.pending)
         return NodeStats(
             idle=len(self._connections) - busy,

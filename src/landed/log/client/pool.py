@@ -326,12 +326,12 @@ class Cluster:
                 del self._nodes[address]
 
     def now(self) -> float:
-        """Return the event loop's time."""
+        """Return the current time in seconds on the asyncio event loop's monotonic clock."""
         assert self._loop is not None
         return self._loop.time()
 
     def stats(self) -> dict[str, NodeStats]:
-        """Return connection statistics for each node used, by address."""
+        """Return connection and request counts for each server that the pool uses, by address."""
         return {node.name: node.stats() for node in self._nodes.values()}
 
     # --- Shutdown ---
@@ -541,7 +541,7 @@ def _classify_result(ended: RequestEnd, request: Mutation) -> MutationResponse |
 
 
 def _no_leader_error(call: PoolCall) -> NotSentError:
-    """Return the error for a search that found no leader."""
+    """Build the error to raise when none of the servers tried would accept a write."""
     last = call.tried[-1][1]
     error: NotSentError
     if len(call.tried) == 1 and isinstance(last, NotSentError):
@@ -709,7 +709,7 @@ class Pool(Log):
 
     @property
     def options(self) -> PoolOptions:
-        """The pool's options."""
+        """The connection pool's settings, such as server addresses, limits and timeouts."""
         return self._cluster.options
 
     def for_decisions(self) -> Pool:
@@ -770,7 +770,7 @@ class Pool(Log):
         await self._cluster.close(self.options.close_grace_s if grace_s is None else grace_s)
 
     def stats(self) -> dict[str, NodeStats]:
-        """Return connection statistics for each node used, by address."""
+        """Return connection and request counts for each server that the pool uses, by address."""
         return self._cluster.stats()
 
     def __repr__(self) -> str:

@@ -53,15 +53,19 @@ class Reader:
         self.arrived.set()
 
     def miss(self) -> None:
-        """Discard the buffer and wake the iterator, which must then read the log directly.
+        """Tell a ``Log.watch`` iterator that its buffer of changes may be incomplete.
 
-        This is called when changes may have been missed, for example after a reconnect.
+        This happens after a reconnect, for example. The buffer is discarded, and the iterator wakes
+        up and reads the events from the log instead.
         """
         self._entries = None
         self.arrived.set()
 
     def take(self) -> list[FeedEntry] | None:
-        """Return and clear the buffered entries, or ``None`` if some may have been missed."""
+        """Return the log changes buffered for a ``Log.watch`` iterator, and empty the buffer.
+
+        Return ``None`` if the buffer is incomplete, for example because it overflowed.
+        """
         taken, self._entries = self._entries, []
         self.arrived.clear()
         return taken
@@ -225,10 +229,10 @@ class Watch:
         self._last_success_at = self._now()
 
     async def _history_continues(self) -> bool:
-        """Return whether the log still has the event batch that this watcher yielded last.
+        """Return whether the log still has the event batch that ``Log.watch`` yielded last.
 
-        The watcher checks this when it is notified that the aggregate was deleted. If the batch
-        still exists, the aggregate was recreated since then, and the notification can be ignored.
+        This is checked when a deletion of the aggregate is reported. If the batch still exists, the
+        deletion happened before the batch was written, and can be ignored.
         """
         if self._last is None:
             return False

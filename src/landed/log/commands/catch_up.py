@@ -62,7 +62,10 @@ class CatchUpReader(Generic[S]):
     attempt_timeout_s: float
 
     def timeout_s(self) -> float:
-        """Return the timeout for the next request. It is 0 or less after the deadline."""
+        """Return the timeout in seconds for a command's next read from the log.
+
+        The timeout never extends past the command's deadline, and is 0 or less after that deadline.
+        """
         left_s = self.deadline_at - self.now()
         return min(self.attempt_timeout_s, left_s)
 

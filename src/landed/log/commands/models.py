@@ -160,10 +160,11 @@ class Applied(StrEnum):
 
 
 class ResponseSource(StrEnum):
-    """The origin of a command's result: this call, a stored result, or the current state.
+    """An enum that states whether a command's result is new, replayed or recomputed.
 
-    A command on several aggregates reports ``REBUILT`` if any aggregate's result was rebuilt, and
-    otherwise ``ORIGINAL`` if any was replayed.
+    A retry normally gets the stored result (``ORIGINAL``). If that has expired, the result is
+    recomputed from the aggregate's current state (``REBUILT``). For a command on several
+    aggregates, ``REBUILT`` takes precedence over ``ORIGINAL``, and ``ORIGINAL`` over ``FRESH``.
     """
 
     FRESH = "fresh"
@@ -319,7 +320,10 @@ class FaultKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """A permanent failure that requires an operator. Retrying does not help."""
+    """The outcome of a command that failed permanently. Retrying does not help.
+
+    An operator must fix the cause, which is given in ``kind`` and ``detail``.
+    """
 
     kind: FaultKind
     applied: Applied
@@ -432,7 +436,10 @@ class ServiceIdentity:
 
     @property
     def own(self) -> frozenset[ClientId]:
-        """All client ids of this service: the current one, and any previous or upcoming ones."""
+        """All client ids that identify this service's writes in the log.
+
+        These are ``client_id`` and ``other_client_ids``, which is used while changing to a new id.
+        """
         return self.other_client_ids | {self.client_id}
 
     def event_id_of(self, key: str, *, scope: str = "") -> EventId:

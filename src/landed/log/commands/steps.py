@@ -709,10 +709,10 @@ async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
-    """Cache the highest used sequence number, as reported in a duplicate-write rejection.
+    """Cache the highest sequence number that the log reported when it rejected a duplicate.
 
-    Later commands use higher numbers. The current command keeps its number, because the duplicate
-    may be its own earlier write.
+    Later commands on the aggregate then choose higher numbers. The current command keeps its
+    number, because its own earlier attempt may be what the log has stored.
     """
     taken = call.taken
     if taken is None or taken.highest_seq is None:

@@ -253,7 +253,7 @@ class AggregateHandlers:
         receipts.save(db, SOURCE, _encode(cursor))
 
     async def start(self) -> None:
-        """Connect to the log at startup, to fail early if it cannot deliver events to handlers."""
+        """Check at startup that the event log is reachable and can feed ``@landed.on`` handlers."""
         await self._log.run_on_log(lambda log: log.info())
 
     async def is_behind(self) -> bool:
@@ -363,10 +363,10 @@ class _FeedFollower:
         return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
 
     async def _find_fork(self, cursor: _Cursor) -> int:
-        """Return the log position at which handlers resume after a restore from a backup.
+        """Return the log position at which event delivery resumes after a restore from a backup.
 
-        The restored log is read from its start, up to the first change that was not yet passed to
-        the handlers.
+        This is the position just before the first change in the restored log that the
+        ``@landed.on`` handlers have not received.
         """
         after = 0
         while True:

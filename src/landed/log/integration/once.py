@@ -106,7 +106,10 @@ class AggregateFunction(OnceFunction):
         *,
         is_retrying: bool = False,  # noqa: ARG002  # conflicts are always retried
     ) -> Result:
-        """Run the function idempotently from synchronous code and return its result."""
+        """Call the ``@landed.once`` function from synchronous code, and return its result.
+
+        A retry of the same request gets the stored result instead.
+        """
         return self.log.run_sync(
             lambda store: self.execute(store, request, arguments, render, render_error)
         )
@@ -130,7 +133,10 @@ class AggregateFunction(OnceFunction):
         )
 
     async def find_response(self, request: IdempotentRequest) -> StoredResponse | None:
-        """Return the stored response of a request without running the function."""
+        """Return the response stored for a request's idempotency key, or None if there is none.
+
+        The ``@landed.once`` function is not called.
+        """
 
         async def decide_nothing(_aggregates: Mapping[str, Any]) -> Decision:
             return Decision(b"", is_rejection=True, is_final=False)
@@ -140,7 +146,10 @@ class AggregateFunction(OnceFunction):
         return _DECODE(stored) if is_found else None
 
     def value_of(self, response: StoredResponse) -> Any:
-        """Decode a stored response. An aggregate is returned as a read-only instance."""
+        """Convert a stored response back to the return value of the ``@landed.once`` function.
+
+        If the function returns an aggregate, the value is a read-only instance.
+        """
         if isinstance(self.return_type, type) and issubclass(self.return_type, Aggregate):
             return from_dict(self.return_type, super().value_of(response))
         return super().value_of(response)

@@ -15,11 +15,13 @@ from landed.log.model.types import U64, AggregateMissing, Batch, Details, Event,
 
 
 class ReadFilters(NamedTuple):
-    """Filters for a read. All must match, and all bounds are inclusive.
+    """Filters that select which of an aggregate's events a read returns.
 
-    Version, client, user and server time filter whole batches. Type, event time, ``event_seq`` and
-    ``client_seq`` filter individual events. Fields are in protocol order. See rule R5 in
-    docs/rules.
+    An event must match every filter, and all bounds are inclusive. The filters on version, client,
+    user and server time apply to all events of one write together. The others apply to each event
+    separately.
+
+    The order of the fields must match the wire protocol.
     """
 
     from_version: U64 = 1
@@ -114,9 +116,10 @@ def _within(value: int, low: int | None, high: int | None) -> bool:
 
 
 def build_details(key: AggregateKey, head: Head) -> Details | AggregateMissing:
-    """Build the response to ``GetDetails`` from an aggregate's committed version and status.
+    """Build an aggregate's metadata (``Details``) from ``head``, its current version and status.
 
-    See rules N1 and N3 in docs/rules.
+    Return ``AggregateMissing`` if the aggregate was never written. See rules N1 and N3 in
+    docs/rules.
     """
     if head.lifecycle is Lifecycle.NEVER:
         return AggregateMissing(key)

@@ -357,7 +357,10 @@ class TrimBeyondEnd(NamedTuple):
 
 @_distinct_type
 class Misrouted(NamedTuple):
-    """Rejection of a request whose keys span several shards or cannot be routed."""
+    """Rejection of a request that cannot be assigned to a single shard (partition) of the log.
+
+    For example, the request names no aggregates, or its aggregates are on different shards.
+    """
 
     is_nothing: bool
     num_shards: int | None
@@ -366,7 +369,7 @@ class Misrouted(NamedTuple):
 
 @_distinct_type
 class Busy(NamedTuple):
-    """Rejection because the node is overloaded."""
+    """Rejection of a request because the log server is overloaded."""
 
 
 @_distinct_type
@@ -378,7 +381,7 @@ class NotLoaded(NamedTuple):
 
 @_distinct_type
 class NotLeader(NamedTuple):
-    """Rejection because the node is not the leader."""
+    """Rejection of a request that only the cluster's leader may serve, sent to another server."""
 
     leader_address: str | None
 

@@ -15,7 +15,7 @@ from landed.log.model import Event
 
 
 class QueueError(LandedError):
-    """Base class for the errors of a device queue."""
+    """Base class for errors of the local queue that holds a device's events while it is offline."""
 
 
 class QueueFullError(QueueError):
@@ -84,7 +84,7 @@ UNKNOWN_OUTCOME_REASON: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QueueLimits:
-    """Size limits of a device queue."""
+    """Size limits of the local queue that holds a device's events while it is offline."""
 
     disk_bytes_max: int = 256 * MIB
     """Maximum file size. At the limit, saving fails, but syncing still works and frees space."""
@@ -147,7 +147,7 @@ class QueuedEvent(NamedTuple):
 
 
 class Run(NamedTuple):
-    """A run of consecutive queued events for one aggregate, sent to the log in one request."""
+    """Consecutive events of one aggregate in an offline queue, sent to the log in one request."""
 
     aggregate: int
     """The aggregate's row id in the queue file."""
@@ -158,12 +158,12 @@ class Run(NamedTuple):
 
     @property
     def first(self) -> int:
-        """The sequence number that the queue assigned to the first event in this request."""
+        """The sequence number of the first queued event in this upload to the log."""
         return self.entries[0].client_seq
 
     @property
     def last(self) -> int:
-        """The sequence number that the queue assigned to the last event in this request."""
+        """The sequence number of the last queued event in this upload to the log."""
         return self.entries[-1].client_seq
 
 
@@ -178,7 +178,7 @@ class ConfirmedRun(NamedTuple):
 
 
 class Blocked(NamedTuple):
-    """An aggregate whose sync is suspended, because the log permanently rejected its next event."""
+    """An aggregate whose queued events cannot be sent, because the log rejected the oldest one."""
 
     key: AggregateKey
     client_seq: int

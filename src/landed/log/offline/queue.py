@@ -23,9 +23,10 @@ T = TypeVar("T")
 
 
 class AsyncQueue:
-    """A device queue for asyncio. File access runs in a dedicated thread.
+    """A durable local queue that holds events until they can be sent to the log, for asyncio.
 
-    Tasks can save and sync concurrently. Saves are serialized, and so are syncs.
+    The queue is a SQLite file, accessed in a dedicated thread. One task can save events while
+    another sends them. Only one ``save`` and one ``sync`` run at a time.
     """
 
     def __init__(
@@ -139,7 +140,7 @@ class AsyncQueue:
             await self._has_work.wait()
 
     def connected(self) -> None:
-        """Signal that the network is back, so that a sync in backoff retries immediately."""
+        """Tell the offline queue that the network is back, so that it retries sending at once."""
         self._connected.set()
         self._has_work.set()
 
@@ -171,11 +172,11 @@ class AsyncQueue:
         return is_free
 
     async def prune(self) -> int:
-        """Delete synced events from the file and return their number."""
+        """Delete the queued events that the log has already stored, and return the count."""
         return await self._in_thread(self._store.prune)
 
     async def close(self) -> None:
-        """Close the file. Does nothing if it is already closed."""
+        """Close the offline queue's file. Does nothing if the file is already closed."""
         if not self._is_closed and not self._store.is_inherited:
             self._is_closed = True
             await self._in_thread(self._store.close)
@@ -213,9 +214,9 @@ class AsyncQueue:
 
 
 class DeviceQueue:
-    """A durable queue of events on a device, for synchronous code. It is thread-safe.
+    """A durable local queue that holds events until they can be sent to the log.
 
-    ``sync`` runs its own event loop, so use ``AsyncQueue`` in async code.
+    This class is thread-safe and meant for synchronous code. In async code, use ``AsyncQueue``.
     """
 
     def __init__(
@@ -257,7 +258,7 @@ class DeviceQueue:
         return self._store.client_id
 
     def enqueue(self, key: AggregateKey, type_major: int, value: bytes, **options: Any) -> Saved:
-        """Durably save one event, and return its sequence and event id.
+        """Durably add one event to the queue, and return its sequence number and event id.
 
         The options are ``event_id``, ``type_minor``, ``event_ms`` and ``iv``. ``event_id`` defaults
         to a random UUID, and saving the same id again has no effect. ``event_ms`` defaults to the
@@ -343,11 +344,11 @@ class DeviceQueue:
         return self._store.unblock(key)
 
     def prune(self) -> int:
-        """Delete synced events from the file and return their number."""
+        """Delete the queued events that the log has already stored, and return the count."""
         return self._store.prune()
 
     def close(self) -> None:
-        """Close the file. Does nothing if it is already closed."""
+        """Close the offline queue's file. Does nothing if the file is already closed."""
         self._store.close()
 
     def __enter__(self) -> Self:

@@ -290,7 +290,7 @@ class QueueFile(OwnedByProcess):
         self.own()
 
     def close(self) -> None:
-        """Close the file. Does nothing if it is already closed, or in a forked child."""
+        """Close the offline queue's file, unless it is closed already or this is a forked child."""
         if self.is_inherited:
             return
         with self._mutex:
@@ -305,7 +305,7 @@ class QueueFile(OwnedByProcess):
                 self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """Close a forked child's copies of the lock files, without releasing the parent's locks."""
+        """Close the queue's lock files in a forked child process. The parent keeps its locks."""
         if self._files is not None:
             self._files.leave()
 

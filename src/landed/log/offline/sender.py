@@ -54,7 +54,7 @@ _AGGREGATE_FORBIDDEN: Final = 10007
 
 
 class SendAction(StrEnum):
-    """The sender's next action after a failed write."""
+    """The action to take after an attempt to send queued events to the log has failed."""
 
     CHECK = "the sequence is taken: check which events were committed"
     REPEAT = "back off, then resend the same events with the same sequences"
@@ -64,11 +64,9 @@ class SendAction(StrEnum):
 
 
 def choose_action(error: LandedError) -> SendAction:
-    """Return what the sender must do after a write fails with this error.
+    """Return the action to take when sending queued events to the log raises this error.
 
-    A write with an unknown outcome is retried.
-
-    See rule Q11 in docs/rules.
+    A write that may or may not have been stored is retried. See rule Q11 in docs/rules.
     """
     match error:
         case SequenceTakenError():
@@ -209,7 +207,7 @@ class Committed(NamedTuple):
 
 
 class RunRejected(NamedTuple):
-    """The log permanently rejected the first event of a request."""
+    """The result of sending queued events when the log permanently rejects the first of them."""
 
     code: int
     """The protocol error code, or 0 if there is none."""
@@ -312,7 +310,10 @@ class InThread(Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendingPolicy:
-    """Timeouts and backoff for syncing, in seconds. The number of retries is unlimited."""
+    """Timeouts and retry delays, in seconds, for sending an offline queue's events to the log.
+
+    The number of retries is unlimited.
+    """
 
     attempt_timeout_s: float = 30.0
     backoff_first_s: float = 0.5
@@ -392,11 +393,14 @@ class Sender:
         self.recovered = Recovered((), (), ())
 
     async def run(self) -> None:
-        """Send queued events to the log until none remain, except those held up by a rejection.
+        """Send the offline queue's events to the log until no more can be sent.
+
+        If the log permanently rejects an event, that event and the later events of the same
+        aggregate stay in the queue.
 
         Raises:
-            SendingFaultError: The log's response indicates a bug.
-            PoolClosedError: The log was closed.
+            SendingFaultError: The log's response violates the protocol.
+            PoolClosedError: The log client was closed.
         """
         confirmed: ConfirmedRun | None = None
         after = 0
@@ -493,7 +497,11 @@ class Sender:
         self._failures = 0
 
     async def _recover(self, run: Run, found: Regressed) -> None:
-        """Repair an aggregate's queue after the file was restored or copied."""
+        """Repair one aggregate's queued events after the queue file was copied or restored.
+
+        Events that the log already has are marked as sent. Events whose sequence numbers were
+        already used get new numbers.
+        """
         store, key = self._store, run.key
         fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
         self._on_event("offline.regressed", fields)
