@@ -682,7 +682,7 @@ class Landed(Registrations):
 
     @cached_property
     def runtime(self) -> Runtime:
-        """The internal object that holds the registered background work and its connection pool."""
+        """The internal object that holds the handlers, jobs, effects and their connection pool."""
         sessions = self._key_store.sessions
         options: dict[str, Any] = {
             "auto_migrate": self._auto_migrate,

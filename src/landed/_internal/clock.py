@@ -57,7 +57,10 @@ class ServerTime:
         self._last = not_below
 
     def stamp(self) -> WallMs:
-        """Return Unix milliseconds, never less than an earlier result."""
+        """Return the current time in Unix milliseconds.
+
+        The result never decreases between calls.
+        """
         now = int(self._start_wall + (self._clock.monotonic_ms() - self._start_monotonic))
         if now > self._last:
             self._last = WallMs(now)
@@ -84,7 +87,10 @@ class NonDecreasingClock:
         self._anchor_ms = clock.monotonic_ms()
 
     def now_us(self) -> int:
-        """Return Unix microseconds, never less than an earlier result."""
+        """Return the current time in Unix microseconds.
+
+        The result never decreases between calls.
+        """
         with self._lock:
             wall_us = int(self._clock.wall_ms()) * 1000
             passed_ms = self._clock.monotonic_ms() - self._anchor_ms

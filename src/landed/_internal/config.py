@@ -53,9 +53,9 @@ def redacted(address: str) -> str:
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """Mask the credentials in ``message`` wherever it quotes one of ``words``.
+    """Return ``message`` with the credentials masked in any of ``words`` that appear in it.
 
-    Each item of ``words`` is a URL, a connection string, or an option such as ``--log=URL``.
+    ``words`` holds URLs, connection strings, or command-line options such as ``--log=URL``.
     """
     for word in words:
         for address in (word, word.partition("=")[2]):

@@ -83,7 +83,7 @@ class ListenFailedError(LandedError):
 
     @classmethod
     def of(cls, host: str, port: int, error: OSError) -> ListenFailedError:
-        """Build the error from an ``OSError``, without the prefix that asyncio adds."""
+        """Build a ``ListenFailedError`` from the ``OSError`` raised when binding a host and port."""
         reason = (error.strerror or str(error)).rpartition(": ")[2]
         return cls(host, port, reason)
 
@@ -201,7 +201,7 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
 
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
-        """Rebuild the rejection from a stored response body."""
+        """Build a ``Rejected`` exception from the JSON body of a stored error response."""
         document = msgspec.json.decode(body)
         document.pop("title")
         return cls(

@@ -80,7 +80,7 @@ def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[
 
 
 def _named(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:
-    """Convert span attributes to OpenTelemetry types. A one-item sequence becomes a scalar."""
+    """Prefix span attribute names with ``landed.``, and convert the values for OpenTelemetry."""
     named: dict[str, str | int | list[str]] = {}
     for name, value in attributes.items():
         if isinstance(value, Sequence) and not isinstance(value, str):

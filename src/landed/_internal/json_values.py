@@ -16,17 +16,14 @@ def is_model(value: Any) -> bool:
 
 @functools.cache
 def accepts_field_names() -> bool:
-    """Return whether Pydantic can read models by field name, as it can since 2.11.
-
-    Field names work with every kind of alias. Older versions need the aliases.
-    """
+    """Return whether the installed Pydantic supports ``model_validate(by_name=True)`` (2.11+)."""
     from pydantic import BaseModel  # noqa: PLC0415  # optional dependency
 
     return "by_name" in inspect.signature(BaseModel.model_validate).parameters
 
 
 def to_plain(value: Any) -> Any:
-    """Return a model as a JSON value that ``from_plain`` can read. This is msgspec's ``enc_hook``.
+    """Convert a Pydantic model to JSON-compatible data. Used as msgspec's ``enc_hook``.
 
     Raises:
         ConfigurationError: The value is not a Pydantic model.
@@ -40,7 +37,7 @@ def to_plain(value: Any) -> Any:
 
 
 def from_plain(kind: type, value: Any) -> Any:
-    """Return the model for a JSON value. This is msgspec's ``dec_hook``.
+    """Build a Pydantic model of class ``kind`` from JSON data. Used as msgspec's ``dec_hook``.
 
     Raises:
         ConfigurationError: ``kind`` is not a Pydantic model.

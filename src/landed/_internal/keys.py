@@ -110,7 +110,7 @@ class PayloadKeys:
     __hash__ = None  # type: ignore[assignment]  # never used as a key
 
     def has(self, name: str) -> bool:
-        """Return whether this set has the encryption key whose hexadecimal id is ``name``."""
+        """Return whether the encryption key with the hexadecimal id ``name`` is configured."""
         return bytes.fromhex(name) in self._ciphers
 
     def protect(self, payload: StoredPayload) -> bytes:
@@ -332,7 +332,7 @@ class SigningKey:
 
     @property
     def standard_secret(self) -> bytes:
-        """The secret, base64-decoded if it has the ``whsec_`` prefix."""
+        """The signing key's secret, base64-decoded if it has the ``whsec_`` prefix."""
         return _as_issued("secret", self.secret, self.id)
 
     @property
@@ -341,7 +341,7 @@ class SigningKey:
         return _as_issued("public", self.public, self.id)
 
     def is_valid_at(self, now_us: int) -> bool:
-        """Return whether the key is valid at a time in Unix microseconds."""
+        """Return whether this webhook signing key is valid at a time given in Unix microseconds."""
         return (self.not_before_us is None or self.not_before_us <= now_us) and (
             self.not_after_us is None or now_us < self.not_after_us
         )
@@ -351,7 +351,10 @@ class SigningKey:
 
 
 def check_secret(secret: bytes, where: str) -> None:
-    """Raise ``ConfigurationError`` if a secret has under 16 bytes. ``where`` names the setting."""
+    """Raise ``ConfigurationError`` if a signing secret is blank or shorter than 16 bytes.
+
+    ``where`` is the name of the setting, for the error message.
+    """
     if not secret.strip():
         raise ConfigurationError(
             f"{where} is empty, so anyone could forge a signature. Pass the secret issued by "

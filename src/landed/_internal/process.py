@@ -33,17 +33,20 @@ class OwnedByProcess:
     _process: int
 
     def own(self) -> None:
-        """Record the current process as the owner."""
+        """Record that this object's files, sockets and threads belong to the current process."""
         self._process = os.getpid()
         _OWNED.add(self)
 
     @property
     def is_inherited(self) -> bool:
-        """Whether this is a forked child, which must not use or close the resources."""
+        """Whether this object was inherited from a parent process through ``fork``."""
         return self._process != os.getpid()
 
     def raise_if_inherited(self, what: str) -> None:
-        """Raise ``ConfigurationError`` in a forked child. ``what`` names the resource."""
+        """Raise ``ConfigurationError`` if this object was inherited through ``fork``.
+
+        ``what`` describes the object in the error message.
+        """
         if self.is_inherited:
             raise ConfigurationError(
                 f"Cannot use {what} in a forked child, because it belongs to the parent "
@@ -52,7 +55,7 @@ class OwnedByProcess:
             )
 
     def leave_to_parent(self) -> None:
-        """Close inherited descriptors that hold locks. Called in the child after a fork."""
+        """Close a forked child's copies of the file descriptors on which its parent holds locks."""
 
 
 _OWNED: Final[WeakSet[OwnedByProcess]] = WeakSet()
@@ -65,7 +68,7 @@ def _leave_all() -> None:
 
 
 def keep_open(owner: object) -> None:
-    """Leak a reference so that the object is never finalized, even at interpreter exit."""
+    """Prevent ``owner`` from being garbage collected, so that its files are never closed."""
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(owner))
 
 

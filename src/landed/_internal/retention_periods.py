@@ -63,13 +63,16 @@ class InstallationDelays:
 
     @property
     def margin_s(self) -> float:
-        """The safety margin that is added to every retention period."""
+        """The seconds added to every retention period to allow for clock skew and cleanup timing."""
         return self.clock_tolerance_s + self.erase_every_s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetentionLimits:
-    """Configured retention periods, in seconds. ``None`` selects the calculated period."""
+    """How many seconds to retain records of events, records of external calls, and payloads.
+
+    ``None`` means that Landed calculates the period.
+    """
 
     receipts_s: float | None = None
     effects_s: float | None = None
@@ -100,7 +103,10 @@ class RetentionPeriod(NamedTuple):
 
     @property
     def unknown_inputs(self) -> tuple[str, ...]:
-        """The names of the delays that are unknown. Any unknown delay makes retention unlimited."""
+        """The names of the delay settings that have no value.
+
+        If there are any, the retention period cannot be calculated, so records are never removed.
+        """
         return tuple(
             sorted({name for path in self.paths for name, span in path.parts if span is None})
         )

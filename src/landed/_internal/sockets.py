@@ -100,7 +100,10 @@ def bind_unix(path: str) -> socket.socket:
 
 
 def raise_backlog(sockets: Iterable[Listening]) -> None:
-    """Raise the listen backlog to ``WAITING_MAX``. Call this after the server has started."""
+    """Let each listening socket queue up to ``WAITING_MAX`` connections that await ``accept``.
+
+    Call this after the server has started.
+    """
     for listening in sockets:
         if listening.fileno() < 0:
             continue  # simulated socket

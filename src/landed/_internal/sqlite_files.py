@@ -105,7 +105,7 @@ class OpenFiles:
             os.close(self._held.pop())
 
     def is_replaced(self) -> bool:
-        """Return whether another process has created a new write-ahead log at this path."""
+        """Return whether the database's ``-wal`` file was replaced since the database was opened."""
         name = self._path + "-wal"
         return _identity(name) not in {None, self._found[name]}
 
@@ -119,7 +119,7 @@ def _identity(name: str) -> tuple[int, int] | None:
 
 
 def _lock(kind: int, start: int, length: int) -> bytes:
-    """Pack a ``struct flock``: type, whence, start, length and pid."""
+    """Return the ``struct flock`` bytes that ``fcntl`` needs to lock or unlock a byte range."""
     return struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0)
 
 

@@ -30,12 +30,15 @@ class StaticFile(NamedTuple):
 
 
 def shared_files() -> Traversable:
-    """Return the directory of the styles and components shared by all pages."""
+    """Return the directory of the static files that Landed's web pages share, such as CSS."""
     return resources.files("landed") / "dashboard" / "static"
 
 
 def static_file(name: str, *folders: Traversable) -> StaticFile | None:
-    """Read a file from the first folder that has it. Return ``None`` if missing or not servable."""
+    """Read the static file ``name`` from the first of ``folders`` that contains it.
+
+    Return ``None`` if the file is missing, its extension is unsupported, or ``name`` has a slash.
+    """
     kind = _KINDS.get(name.rpartition(".")[2])
     if kind is None or "/" in name or "\\" in name:
         return None

@@ -294,7 +294,7 @@ def migrate(
 
 
 def _log_of(app: Landed) -> str | None:
-    """Return the URL of the application's log, or ``None`` if it uses no aggregates."""
+    """Return the URL of the application's event log, or ``None`` if it has no event log."""
     return None if app._log is None else app._log._resolve_url()
 
 

@@ -193,10 +193,10 @@ class OpenedDatabase(NamedTuple):
 
     @property
     def registry(self) -> Registry:
-        """The application's sources, handlers and effects.
+        """The webhook sources, event handlers and external calls registered on the application.
 
         Raises:
-            ConfigurationError: The database was opened by its URL.
+            ConfigurationError: The command was run without ``--app``.
         """
         if self.app is None:
             raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
@@ -362,7 +362,7 @@ def key_of(text: str) -> AggregateKey:
 
 
 def digest_in(text: str, flag: str) -> bytes:
-    """Parse a hexadecimal digest.
+    """Convert the hexadecimal value of the command-line option ``flag`` to bytes.
 
     Raises:
         ConfigurationError: The value is not hexadecimal.

@@ -138,7 +138,7 @@ _COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "r
 
 
 class RunKind(StrEnum):
-    """What a replay processes: deliveries in a file, quarantined events or handled events."""
+    """The input of a replay: webhooks in a file, quarantined events, or already handled events."""
 
     BACKFILL = "backfill"
     REPROCESS = "reprocess"

@@ -159,7 +159,10 @@ async def _work(app: Landed, options: WorkOptions) -> None:
 
 @asynccontextmanager
 async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
-    """Serve ``/metrics`` and ``/healthz`` within the block, if there is an address."""
+    """Serve a worker's ``/metrics`` and ``/healthz`` endpoints during the ``async with`` block.
+
+    Does nothing if ``address`` is ``None``.
+    """
     if address is None:
         yield
         return

@@ -91,7 +91,7 @@ class Live:
                 await asyncio.sleep(_TICK_S)
 
     def _entries(self, incident_list: IncidentList) -> list[Json]:
-        """Return the open incidents, and those that were closed since the last poll."""
+        """Return the open incidents, plus those closed since the dashboard last refreshed."""
         entries, _ = incident_list.page()
         there = {entry["id"] for entry in entries}
         gone = [self._open.pop(id) for id in list(self._open) if id not in there]

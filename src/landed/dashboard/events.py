@@ -70,7 +70,11 @@ class Events:
         self._runtime = intake.runtime
 
     async def all(self) -> Json:
-        """Return the newest events, the handled types, and an example payload for each type."""
+        """Return the data for the ``landed dev`` page.
+
+        The data has the newest webhook events, the providers, the event types that have handlers,
+        and an example payload per type.
+        """
         sources = self._intake.sources
         return {
             "events": await self.read(),
@@ -308,7 +312,7 @@ def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
 
 
 def _document(source: Source, body: StoredPayload | None) -> Any:
-    """Return a payload for display, or ``None`` if it is not stored."""
+    """Decode a stored webhook body for display. Return ``None`` if there is no body."""
     if body is None:
         return None
     if isinstance(body, UnreadablePayload):

@@ -158,7 +158,7 @@ class AppContext:
         object.__setattr__(self, "_time", NonDecreasingClock(self.clock))
 
     def on(self, conn: Connection) -> AppConnection:
-        """Return ``conn`` paired with this application's name, clock and hashing secret."""
+        """Wrap a SQLAlchemy connection in an ``AppConnection`` for this application."""
         return AppConnection(conn, self)
 
     def now_us(self) -> int:
@@ -169,13 +169,16 @@ class AppContext:
         return self._time.now_us()
 
     def wall_us(self) -> int:
-        """Return the host's unadjusted time in microseconds, to compare with other hosts."""
+        """Return this machine's system clock time, in microseconds since the Unix epoch.
+
+        Unlike ``now_us``, the result can decrease if the system clock is set back.
+        """
         return int(self.clock.wall_ms()) * _MICROS
 
     def not_below(self, stored_us: int) -> int:
-        """Ensure that ``now_us`` never returns a time before ``stored_us``.
+        """Advance the application's clock to ``stored_us`` (Unix microseconds) if it is behind.
 
-        Return how many microseconds the clock was behind.
+        Return how many microseconds the clock was advanced.
         """
         return self._time.not_below(stored_us)
 
@@ -221,7 +224,7 @@ class AppConnection:
         return literal(self.context.now_us(), BigInteger)
 
     def now_us(self) -> int:
-        """Return the value of ``now``, in microseconds since the Unix epoch."""
+        """Query the database for the current time, in microseconds since the Unix epoch."""
         return int(self.conn.execute(select(self.now)).scalar_one())
 
     def new_id(self) -> UUID:
@@ -261,10 +264,10 @@ def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
 def is_among(
     conn: Connection, column: ColumnElement[Any], chosen: Select[Any]
 ) -> ColumnElement[bool]:
-    """Return a condition that a column is in the result of a subquery, which is evaluated once.
+    """Return the SQL condition ``column IN (subquery)``, with the subquery evaluated only once.
 
-    With ``IN``, PostgreSQL may evaluate the subquery and its LIMIT again for each row. It does that
-    when it expects few rows, as for any table without statistics.
+    On PostgreSQL this uses ``= ANY(ARRAY(...))``, because a plain ``IN`` may run the subquery and
+    its LIMIT again for each row.
     """
     if is_postgres(conn.dialect):
         return column == any_(func.array(chosen.scalar_subquery()))
@@ -598,7 +601,10 @@ def as_retry(error: DBAPIError) -> RetryTransactionError | None:
 
 
 def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
-    """Return a capped exponential delay with full jitter, in microseconds."""
+    """Return a random delay before the next retry, in microseconds.
+
+    The delay is between zero and ``base_us * 2**tries``, and never exceeds ``cap_us``.
+    """
     return rng.randint(0, min(cap_us, base_us * 2 ** min(tries, 32)))
 
 

@@ -49,7 +49,10 @@ class WorkerDatabase:
 
     @property
     def write_lock(self) -> AbstractAsyncContextManager[object]:
-        """The lock to hold around a write transaction that does not use ``transact``."""
+        """The asyncio lock that serializes writes to SQLite. On PostgreSQL, it does nothing.
+
+        ``transact`` acquires this lock itself. Hold it around any other write transaction.
+        """
         return nullcontext() if self._lock is None else self._lock
 
     def monotonic_ms(self) -> float:
@@ -88,10 +91,11 @@ class WorkerDatabase:
         )
 
     async def query(self, work: Callable[[AppConnection], T], *, in_place: bool = False) -> T:
-        """Call ``work`` with a connection and return its result. Its statements need not be atomic.
+        """Call ``work`` with a database connection on a thread, and return its result.
 
-        PostgreSQL commits each statement separately. On SQLite, ``work`` must only read. If
-        ``in_place`` is true, ``work`` may be called on an event loop, so it must not block.
+        Use this for statements that need no shared transaction. PostgreSQL commits each statement
+        separately. On SQLite, ``work`` must only read. If ``in_place`` is true, ``work`` may be
+        called on an event loop, so it must not block.
 
         Raises:
             StorageError: The database failed.
@@ -113,7 +117,10 @@ class WorkerDatabase:
         return await asyncio.to_thread(read, self.engine, work)
 
     def transact_blocking(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
-        """Run one transaction on this thread, and commit it. The caller holds ``write_lock``."""
+        """Run ``work`` in a transaction on the calling thread, commit, and return the result.
+
+        The caller must hold ``write_lock``.
+        """
         return transact(self.engine, work, is_durable=is_durable)
 
 

@@ -163,7 +163,7 @@ class BridgedConnection:
         self._has_executed = False
 
     def ping(self) -> None:
-        """Raise the driver's error if the server no longer responds."""
+        """Check that the database connection is alive, and raise the driver's error if not."""
         self.call(self._dialect.do_ping, self._adapted)
 
     def close(self) -> None:
@@ -295,7 +295,7 @@ class CancellableConnection(sqlite3.Connection):
         self._cursors: WeakSet[sqlite3.Cursor] = WeakSet()
 
     def watch_files(self) -> None:
-        """Make commits fail from now on if the database's files are deleted or replaced."""
+        """Start checking at each commit that the SQLite files have not been deleted or replaced."""
         if self._path:
             self.execute("SELECT count(*) FROM sqlite_schema").fetchone()  # opens all of them
             known = _OPEN.get(self._path) or OpenFiles(self._path, is_sole=False)

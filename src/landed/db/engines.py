@@ -75,9 +75,9 @@ def connect_arguments(engine: Engine) -> tuple[list[Any], dict[str, Any]] | None
 
 
 def use_running_loop(engine: Engine | AsyncEngine) -> None:
-    """Remember the running event loop as the one on which the application uses this engine.
+    """Associate the application's engine with the currently running event loop.
 
-    A loop that was remembered earlier is kept if it is still running.
+    Does nothing if the engine is already associated with a loop that is still running.
     """
     source, loop = sync_engine_of(engine), running_loop()
     recorded = _APPLICATION_LOOPS.get(source)
@@ -341,7 +341,7 @@ class _AsyncConnector:
 
 
 def _connect(source: Engine, open_connection: Callable[[], Any]) -> Any:
-    """Open a connection, and report any failure as a database error, even that of a token service."""
+    """Call ``open_connection``, converting non-driver errors to the driver's ``OperationalError``."""
     try:
         return open_connection()
     except source.dialect.loaded_dbapi.Error:
@@ -381,7 +381,7 @@ def _enable_keepalives(driver: Any) -> None:
 
 
 def _end_autocommit(conn: Connection) -> None:
-    """Keep Landed's transactions atomic on an engine with ``isolation_level="AUTOCOMMIT"``."""
+    """Turn off autocommit on a connection, so that Landed's transactions are atomic."""
     connection: Any = conn.connection.dbapi_connection
     if connection.autocommit:
         connection.autocommit = False

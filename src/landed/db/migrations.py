@@ -162,7 +162,7 @@ def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = Tru
 
 
 def read(conn: Connection, name: str) -> str | None:
-    """Return a metadata value, or ``None`` if it is not set."""
+    """Return the value stored under ``name`` in Landed's metadata table, or ``None`` if unset."""
     return conn.execute(select(meta.c.value).where(meta.c.name == name)).scalar()
 
 
@@ -215,7 +215,10 @@ def _drawn(conn: Connection, name: str) -> str:
 
 
 def has_digest_key(db: AppConnection) -> bool:
-    """Return whether this process has the same digest key as the application."""
+    """Return whether this process's hashing secret matches the checksum in the database.
+
+    Also return ``True`` if no checksum is stored yet.
+    """
     return read(db.conn, DIGEST_KEY_CHECK) in (None, _digest_key_check(db))
 
 
@@ -224,7 +227,7 @@ def _digest_key_check(db: AppConnection) -> str:
 
 
 def write(conn: Connection, name: str, value: str) -> None:
-    """Set a metadata value, replacing any previous one."""
+    """Store ``value`` under ``name`` in Landed's metadata table, replacing any previous value."""
     conn.execute(
         insert_into(conn, meta)
         .values(name=name, value=value)
@@ -233,7 +236,7 @@ def write(conn: Connection, name: str, value: str) -> None:
 
 
 def write_if_absent(conn: Connection, name: str, value: str) -> str:
-    """Set a metadata value unless it is already set, and return the stored value."""
+    """Add an entry to Landed's metadata table unless ``name`` exists. Return the stored value."""
     conn.execute(insert_into(conn, meta).values(name=name, value=value).on_conflict_do_nothing())
     stands = read(conn, name)
     assert stands is not None, "the row was inserted or already existed"
@@ -273,7 +276,7 @@ NEWEST: Final = "newest_us"
 
 
 def keep(db: AppConnection) -> None:
-    """Store the current time, so that Landed's clock cannot resume before it after a restart.
+    """Save the current time in the database, so that timestamps do not go back after a restart.
 
     Workers call this every few seconds.
     """
@@ -282,9 +285,9 @@ def keep(db: AppConnection) -> None:
 
 
 def resume(db: AppConnection) -> int:
-    """Keep this process's clock from going below the latest time stored in the database.
+    """Advance this process's clock to the latest time stored in a SQLite database, if behind.
 
-    Return how many microseconds the host's clock is behind.
+    Return how many microseconds the clock was advanced. On PostgreSQL, do nothing and return 0.
     """
     if is_postgres(db.conn.dialect):
         return 0

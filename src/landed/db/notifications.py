@@ -47,7 +47,7 @@ class Notifier:
 
     @property
     def sender(self) -> str:
-        """The id of this process, sent with each notification so that it can ignore its own."""
+        """The id that this process puts in its ``NOTIFY`` messages, to recognize and skip them."""
         return f"{self._name}/{os.getpid()}"
 
     def notify(self) -> None:
@@ -70,7 +70,10 @@ class Notifier:
                 self._thread = thread
 
     def close(self) -> None:
-        """Send the pending notification and stop the thread. A later ``notify`` starts it again."""
+        """Send any pending PostgreSQL ``NOTIFY``, and stop the background thread that sends them.
+
+        Calling ``notify`` afterwards restarts the thread.
+        """
         if self._pid != os.getpid():
             return
         with self._changed:

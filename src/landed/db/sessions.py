@@ -63,7 +63,7 @@ class CommitGuard:
         self._reject()
 
     def _check_open(self) -> None:
-        """Raise if an error ended SQLite's transaction, as later statements would autocommit."""
+        """Raise ``StorageError`` if SQLite rolled back the transaction after an earlier error."""
         conn = self._conn
         begun = conn.get_transaction()
         if conn.dialect.name != "sqlite" or begun is None or conn.invalidated:
@@ -102,9 +102,9 @@ _DEFERRED: Final = "landed.soon"
 
 
 def within(db: Any, work: Callable[[Session], T]) -> Any:
-    """Run ``work`` in a session and return its result.
+    """Call ``work`` with the SQLAlchemy session ``db``, and return its result.
 
-    For an ``AsyncSession``, return an awaitable.
+    If ``db`` is an ``AsyncSession``, return an awaitable of the result.
     """
     if isinstance(db, scoped_session | async_scoped_session):
         db = db()
@@ -137,7 +137,10 @@ class DeferredEnqueue(Awaitable[T]):
         return self._db.run_sync(self.do).__await__()
 
     def do(self, session: Session) -> T:
-        """Run this deferred write now, after any earlier pending ones, and return its result."""
+        """Execute this postponed database write now, and return its result.
+
+        Writes that were postponed earlier in the same session are executed first.
+        """
         # Earlier calls that were not awaited go first: messages with one key must keep their order.
         for earlier in takewhile(lambda other: other is not self, session.info[_DEFERRED]):
             earlier.do_at_commit(session)
@@ -146,19 +149,19 @@ class DeferredEnqueue(Awaitable[T]):
         return self._result
 
     def do_at_commit(self, session: Session) -> None:
-        """Run the deferred write before a commit, unless it has already run.
+        """Execute this postponed database write, unless it has already been executed.
 
-        If its savepoint is rolled back, it runs again later.
+        This is called before the session commits.
         """
         if self._done_within is None:
             self._result = self._work(session)
             self._done_within = _innermost(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
-        """Return whether this deferred write survives the rollback of a transaction or savepoint.
+        """Return whether this postponed database write is still needed after a rollback.
 
-        It survives if it was requested outside ``rolled_back``. If it ran inside, it will run
-        again.
+        The write is needed if it was requested outside the transaction or savepoint
+        ``rolled_back``. If the rollback undid the write, the write is marked to be executed again.
         """
         if _is_within(self._done_within, rolled_back):
             self._done_within = None

@@ -97,7 +97,7 @@ def sql_literals(*words: str) -> list[ColumnElement[str]]:
 
 
 class StatementParts:
-    """A helper for building an SQL statement, which provides its bound parameters for one dialect."""
+    """The bound parameters and SQL helpers used to build a statement for PostgreSQL or SQLite."""
 
     def __init__(
         self,
@@ -176,7 +176,7 @@ class StatementParts:
 
 
 def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, ColumnElement[Any]]:
-    """Return the expressions that read the columns encoded by ``_rows_for_sqlite``."""
+    """Return one SQLite expression per column, to read rows passed as a single JSON parameter."""
     rows = func.json_each(bindparam(_ROWS, type_=TEXT)).table_valued("value")
     # OFFSET makes SQLite extract each row from the document once, instead of once per column.
     apart = literal_column("0", NUMBER)
@@ -263,7 +263,7 @@ def _parameters(dialect: Dialect, values: Values, suffix: str = "") -> dict[str,
 
 
 def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
-    """Encode ids for ``among``. For psycopg, that is PostgreSQL's array syntax."""
+    """Encode a list of UUIDs as one bound parameter, in the form that the database driver needs."""
     if not is_postgres(dialect) or dialect.driver == "asyncpg":  # asyncpg requires a list
         return ids
     return f"{{{_ENCODER.encode(ids).decode()[1:-1]}}}"
@@ -321,7 +321,10 @@ class Each(Prepared):
     """
 
     def run(self, db: AppConnection, rows: Sequence[Values]) -> int:
-        """Execute the statement for all rows, and return the number of rows written."""
+        """Execute this bulk statement with ``rows`` as parameters.
+
+        Return the affected row count.
+        """
         return sum(result.rowcount for result in self._results(db, rows))
 
     def returned(self, db: AppConnection, rows: Sequence[Values]) -> list[Any]:
@@ -345,10 +348,10 @@ class Each(Prepared):
 
 
 class Step(NamedTuple):
-    """A write statement and the rows of parameters to execute it with. See ``run_steps``.
+    """An SQL write statement and its parameters, one set per row, to pass to ``run_steps``.
 
-    A step without rows is skipped. With several rows, the statement must be an ``Each`` (bulk)
-    statement.
+    The statement is skipped if ``rows`` is empty. Only bulk statements (class ``Each``) accept more
+    than one row.
     """
 
     statement: Prepared
@@ -356,7 +359,7 @@ class Step(NamedTuple):
 
 
 def run_steps(db: AppConnection, *steps: Step) -> None:
-    """Execute writes that do not depend on each other. On PostgreSQL, they are one statement."""
+    """Execute several independent SQL writes. On PostgreSQL, combine them into one statement."""
     steps = tuple(step for step in steps if step.rows)
     if len(steps) > 1 and is_postgres(db.conn.dialect):
         _execute_combined(db, steps, is_conditional=False)

@@ -296,7 +296,7 @@ DIGEST_KEY: Final = "digest_key"
 
 @event.listens_for(meta, "after_create")
 def _draw_once(_table: object, conn: Connection, **_: Any) -> None:
-    """Generate the installation id and the digest key when the metadata table is created."""
+    """Insert a random database id and a random hashing secret into the new metadata table."""
     for name in (INSTALLATION, DIGEST_KEY):
         conn.execute(insert(meta).values(name=name, value=secrets.token_hex(32)))
 

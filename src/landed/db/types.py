@@ -43,7 +43,7 @@ class Id(Uuid[UUID]):
     """SQLAlchemy's ``Uuid`` type, with faster decoding for databases that store it as text."""
 
     def result_processor(self, dialect: Dialect, _coltype: object) -> Callable[[Any], Any] | None:
-        """Return the decoder, or ``None`` if the driver returns UUIDs itself."""
+        """Return a function that parses stored UUIDs, or ``None`` if the driver parses them."""
         return None if dialect.supports_native_uuid else _id_of
 
 
@@ -56,7 +56,7 @@ def _id_of(text: str | None) -> UUID | None:
 
 
 def is_storable(text: str) -> bool:
-    """Return whether both databases can store a string: valid Unicode without NUL characters."""
+    """Return whether PostgreSQL and SQLite can store a string: valid Unicode without NULs."""
     return text == storable(text)
 
 
@@ -174,7 +174,7 @@ $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
-    """Make ``metadata.create_all`` first create the PostgreSQL function that triggers call."""
+    """Make ``metadata.create_all`` create the PostgreSQL trigger function that rejects changes."""
     _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 

@@ -170,7 +170,7 @@ def activate(wrapper: Wrapper) -> Iterator[None]:
 
 
 def run_commit_hooks(hooks: list[tuple[object, Callable[[], object], bool]]) -> None:
-    """Call a handler's ``on_commit`` functions. The handler has committed, so errors are only logged."""
+    """Call the Django ``on_commit`` callbacks of a committed transaction, logging any errors."""
     for _savepoints, hook, _robust in hooks:
         try:
             hook()
@@ -195,7 +195,7 @@ def _create_engine(url: URL, **options: Any) -> Engine:
 
 
 def _connect(alias: str) -> Wrapper:
-    """Open a connection whose transactions Landed begins and ends."""
+    """Open a separate Django connection to the database ``alias``, for Landed's own transactions."""
     wrapper = connections.create_connection(alias)
     if is_in_memory(wrapper):
         raise ConfigurationError(

@@ -400,7 +400,7 @@ async def _watch_files(
     tls: SSLContext | None,
     on_event: EventCallback,
 ) -> None:
-    """Reload the callers file and the certificate whenever they change."""
+    """Reload the server's TLS certificate and list of allowed clients when their files change."""
     from landed._internal.errors import ConfigurationError
     from landed._internal.sockets import load_certificate
 
