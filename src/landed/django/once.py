@@ -122,7 +122,7 @@ class DjangoFunction(OnceFunction):
         *,
         is_retrying: bool = False,
     ) -> Result:
-        """Call an async function like ``run``.
+        """Call an async function in ``atomic()``, or return the stored response for a retry.
 
         Django's transactions are synchronous, so the transaction stays open on a separate thread.
         """
@@ -296,9 +296,9 @@ class HeldAtomic:
         yield self.conn
 
     def mark_start(self) -> None:
-        """Do nothing.
+        """Do nothing, because Django needs no savepoint at the start of an idempotent call.
 
-        No starting savepoint is needed, because ``atomic()`` can already roll back.
+        The enclosing ``atomic()`` block can already roll back the call's writes.
         """
 
     def recover(self) -> None:
@@ -312,7 +312,7 @@ class HeldAtomic:
         return False
 
     def has_writes(self) -> bool:
-        """Return whether a commit could change a row or call an ``on_commit`` function."""
+        """Return whether the idempotent call may have changed rows or added commit hooks."""
         has_hooks = len(self._db.run_on_commit) > self._hooks_before
         return self._has_writes or has_hooks
 
@@ -335,7 +335,7 @@ class HeldAtomic:
     release = commit
 
     def abort(self) -> None:
-        """Roll back the call's writes, unless ``commit`` or ``release`` was called."""
+        """Roll back the idempotent function's writes, unless they were already allowed to commit."""
         if self.is_released:
             return
         self._db.needs_rollback = True
@@ -422,7 +422,10 @@ class HeldAtomic:
     # --- The function's statements --------------------------------------------------------------
 
     def __call__(self, execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
-        """Run one of the function's statements. This is a Django execute wrapper."""
+        """Run one SQL statement of the idempotent function, and record whether it wrote anything.
+
+        Django calls this method through ``connection.execute_wrapper()``.
+        """
         self._check_not_lost()
         cursor, text = context["cursor"].cursor, str(sql)
         if command := _SAVEPOINT.match(text):
@@ -436,7 +439,7 @@ class HeldAtomic:
         return result
 
     def record_statement(self, sql: str, rowcount: int) -> None:
-        """Record whether a successful statement may have changed or locked anything."""
+        """Record whether a successful SQL statement may have changed or locked rows."""
         if _ORM_READ.match(sql):
             self._is_dirty |= _ROW_LOCK.search(sql) is not None
             return
@@ -516,7 +519,10 @@ class HeldAtomic:
             cursor.close()
 
     def _status(self) -> int | None:
-        """Return ``_IN_TRANSACTION`` or ``_ABORTED``, or ``None`` if the transaction has ended."""
+        """Return the status of the database transaction, or ``None`` if it has ended.
+
+        The status is ``_IN_TRANSACTION``, or ``_ABORTED`` after a failed statement on PostgreSQL.
+        """
         db = self._db
         if db.connection is not self._driver or db.closed_in_transaction:
             return None
@@ -557,7 +563,7 @@ class _SavepointIds(list[str | None]):
 
 
 def _can_combine(db: Wrapper, cursor: Any, sql: object) -> bool:
-    """Return whether the driver accepts two statements in one call."""
+    """Return whether the database driver accepts two SQL statements in one ``execute()`` call."""
     options = db.settings_dict["OPTIONS"]
     is_custom = options.get("server_side_binding") or options.get("cursor_factory")
     return isinstance(sql, str) and not is_custom and getattr(cursor, "name", None) is None

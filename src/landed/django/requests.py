@@ -74,7 +74,7 @@ def _digest_body(raw: Any, request: Any) -> BodyDigest:
 
 
 def _digest_stream(raw: Any, content_type: str) -> BodyDigest:
-    """Hash the unread body, and replace the request's stream with a copy."""
+    """Read a request's body and return its hash, keeping a copy that the view can still read."""
     limit = settings.DATA_UPLOAD_MAX_MEMORY_SIZE
     copy = SpooledTemporaryFile(_MEMORY_BYTES)  # noqa: SIM115  # middleware may read it after the view
     weakref.finalize(raw, copy.close)

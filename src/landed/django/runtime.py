@@ -180,7 +180,8 @@ class DjangoRuntime(Runtime):
     def within(self, db: Any, work: Callable[[Tx], R]) -> R:
         """Call ``work`` in Django's current transaction, and return its result.
 
-        Outside of ``atomic()``, it gets a transaction of its own, which commits immediately.
+        Outside of ``atomic()``, ``work`` runs in a new transaction that commits when ``work``
+        returns.
         """
         if db is not None:
             raise TypeError(
@@ -275,7 +276,10 @@ class DjangoRuntime(Runtime):
             connections.close_all()  # the thread may end, and Django's pool would lose them
 
     def after_async_call(self) -> None:
-        """Close expired or broken connections on the async ORM's thread."""
+        """Close expired or broken database connections that an async function left open.
+
+        Only the connections of the thread on which Django runs async ORM queries are closed.
+        """
         # The async ORM runs on this shared thread, where a broken connection would stay forever.
         SyncToAsync.single_thread_executor.submit(close_old_connections)
 
@@ -406,7 +410,7 @@ def _has_transaction(wrapper: Wrapper) -> bool:
 
 
 def _is_isolated(wrapper: Wrapper) -> bool:
-    """Return whether other connections cannot see this one's data, as is usual in tests.
+    """Return whether a Django connection's data is invisible to other database connections.
 
     That is the case with in-memory SQLite, and inside a ``TestCase``'s transaction.
     """

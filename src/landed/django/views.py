@@ -582,7 +582,10 @@ class _Exchange:
         return JsonResponse(returned, safe=False)
 
     def _handle(self, error: Exception) -> Any:
-        """Return the response that Django gives a client error, or ``None`` for other exceptions."""
+        """Convert a client error, such as ``Http404``, to the response that Django would send.
+
+        Return ``None`` for any other exception.
+        """
         self._catcher = _Exchange._catcher
         if not isinstance(error, _CLIENT_ERRORS):
             return None
@@ -695,7 +698,7 @@ class _RestExchange(_Exchange):
         return self._to_response(response)
 
     def _send(self, response: Any) -> Any:
-        """Return the response, and stop DRF from running ``finalize_response`` on it again."""
+        """Return a response that Django REST framework will send without finalizing it again."""
         view, finalize = self._view, self._view.finalize_response
         if not hasattr(response, "data"):
             response.data = None

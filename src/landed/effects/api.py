@@ -106,11 +106,14 @@ class Api:
         self.pools = ConnectionPools()
 
     def use_fake(self) -> None:
-        """Switch to development mode, which prints each request and returns 200 without sending it."""
+        """Replace this API's HTTP transport with a fake one, for development.
+
+        The fake prints each request instead of sending it, and returns status 200.
+        """
         self.transport = httpx.MockTransport(_fake_response)
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Check at startup that the credentials are available.
+        """Check at startup that the secrets for this API's request headers are available.
 
         Raises:
             ConfigurationError: A secret is missing. The message names it.

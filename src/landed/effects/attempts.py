@@ -518,10 +518,10 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
 
 
 def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
-    """Reread an effect that changed concurrently, and try once more to update its state.
+    """Retry updating an effect's state after another transaction changed the effect first.
 
-    The only expected change is a late success from an earlier attempt. Return the new state, or
-    ``None`` if nothing was updated.
+    The update is retried only if that change recorded a late success of an earlier attempt. Return
+    the new state, or ``None`` if nothing was updated.
     """
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
@@ -747,10 +747,10 @@ _MOVE: Final = Each(
 
 
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
-    """Return whether an effect's final state is proven, assumed, or set by an operator.
+    """Return how reliable an effect's final state is: proven, assumed, or set by an operator.
 
-    A success is always proven. A failure is only as certain as the evidence that no earlier attempt
-    was executed.
+    A success is always proven. A failure is less certain if Landed only assumed, or an operator
+    declared, that an earlier attempt was not executed.
     """
     if isinstance(outcome, Success) or effect.certainty is None:
         return Certainty.PROVEN

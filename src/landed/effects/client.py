@@ -123,10 +123,11 @@ class Recorder:
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
-        """Return the attempt's concurrency reservation if ``request`` needs it at a different host.
+        """Return the concurrency slot to move to the host that ``request`` is sent to, or ``None``.
 
-        Concurrency is limited per host. Return ``None`` if the request counts against the API's own
-        host, or if a write request may already have been sent.
+        Each attempt to send an effect holds one slot of a per-host concurrency limit. The slot
+        stays where it is if the request counts against the API's own host, or if a write request
+        may already have been sent.
         """
         if any(not isinstance(one.outcome, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
@@ -428,7 +429,7 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
 
 
 def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: Send | None) -> bool:
-    """Return whether the effect function failed because a read request met a provider outage."""
+    """Return whether an effect function failed because the provider was unavailable for a read."""
     if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
         return False
     status = getattr(read.outcome, "code", "")

@@ -94,7 +94,7 @@ def terminal_values(
 
 
 class Moved(Struct, frozen=True, gc=False):
-    """A change of state that has been written to an effect's row."""
+    """An effect's change of state that has been written to the database."""
 
     effect: EffectView
     """The effect before the transition."""
@@ -275,7 +275,7 @@ def open_incident(
 
 
 def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
-    """Cancel an effect instead of retrying it, if that was requested during its last attempt.
+    """Cancel an effect that is due for a retry, if cancellation was requested while it was sent.
 
     Return whether the effect was cancelled.
     """

@@ -44,7 +44,7 @@ class WorkerContext:
         object.__setattr__(self, "database", self.make_database(self.engine, self.app_context))
 
     async def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
-        """Run one transaction on a thread, and commit it."""
+        """Run ``work`` in a database transaction on another thread, and return its result."""
         return await self.database.transact(work, is_durable=is_durable)
 
     def crash_point(self, point: str) -> None:
@@ -94,9 +94,9 @@ class WorkerContext:
         )
 
     def lookup_us(self, effect: EffectView) -> int:
-        """Return the delay before the next status lookup, in microseconds.
+        """Return the microseconds to wait before checking an effect's status again.
 
-        Jitter removes at most half of it, so that successive delays grow.
+        The delay is randomized, and grows with the number of earlier checks with the provider.
         """
         backoff_us = self._backoff_us(effect, effect.lookup_count)
         if backoff_us:  # with backoff=0, a lookup would poll without a pause

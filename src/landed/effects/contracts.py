@@ -50,7 +50,7 @@ class SameKey(StrEnum):
 
 
 class PayloadEquality(StrEnum):
-    """How a provider treats a known idempotency key with a different payload."""
+    """What a provider does when an idempotency key is reused with a different request body."""
 
     NOT_CHECKED = "not_checked"
     IGNORED = "ignores_difference"
@@ -253,11 +253,11 @@ class Contract:
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def declaration(self) -> bytes:
-        """Serialize the contract as canonical JSON, the form in which it is stored and hashed."""
+        """Serialize a provider's declared guarantees as canonical JSON, for storing and hashing."""
         return _declaration(self)
 
     def digest(self) -> bytes:
-        """Return the SHA-256 digest of the contract's JSON, which serves as its id."""
+        """Return the SHA-256 hash that identifies this contract (a provider's declared guarantees)."""
         return hashlib.sha256(self.declaration()).digest()
 
     def describe(self) -> dict[str, str]:

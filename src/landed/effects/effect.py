@@ -392,7 +392,10 @@ class Effect(Task[Result], Generic[P]):
     @overload
     def now_sync(self, /, *args: Any, wait: float, **kwargs: Any) -> Result: ...
     def now_sync(self, /, *args: Any, **kwargs: Any) -> Result:
-        """Call ``now`` from synchronous code. A worker must run in another thread or process."""
+        """Enqueue the effect, and block while waiting for its result. The sync version of ``now``.
+
+        A worker must be running in another thread or process to execute the effect.
+        """
         with suppress(RuntimeError):
             asyncio.get_running_loop()
             raise ConfigurationError(
@@ -598,7 +601,7 @@ class Effect(Task[Result], Generic[P]):
 
     @property
     def has_lookup(self) -> bool:
-        """Whether a ``lookup`` function is registered."""
+        """Whether the effect has an ``@effect.lookup`` function to ask the provider for its status."""
         return self._lookup is not None
 
     def adjust(self, contract: Contract) -> Contract:

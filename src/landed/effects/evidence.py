@@ -185,9 +185,9 @@ def _late(
     trigger: Trigger,
     outcome: LookupOutcome,
 ) -> None:
-    """Handle a status check whose result arrived after the effect had finished.
+    """Handle a provider's status report that arrived after the effect had finished.
 
-    Open an incident if the result contradicts the stored one.
+    Open an incident if the report contradicts the effect's stored result.
     """
     is_same = True
     if isinstance(outcome, Present) and effect.result_digest is not None:
@@ -464,7 +464,7 @@ def _is(value: Json, text: str) -> bool:
 
 
 def _items(value: Json) -> Iterator[Json]:
-    """Yield the items of the outermost lists in a document."""
+    """Yield the items of every list in a JSON value, without descending into those items."""
     if isinstance(value, list):
         yield from value
     elif isinstance(value, dict):

@@ -136,7 +136,11 @@ class Executor(RecipientAgent[AttemptToSend]):
         return queue.ClaimRequest(limit=limit, default_limit=limit, limits=limiter.free_by_type)
 
     def paused_for_s(self) -> float | None:
-        """Return the seconds until the circuit breaker and the rate limit allow a call."""
+        """Return the seconds until the provider may be called again, or ``None`` if it may be now.
+
+        Calls are paused by the provider's rate limit, or by the circuit breaker after repeated
+        failures.
+        """
         return self._rate_limiter.paused_for_s()
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[AttemptToSend]:
@@ -203,7 +207,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         free: Mapping[str, int],
         started_ms: float,
     ) -> list[AttemptToSend]:
-        """Start an attempt for each claimed effect that may be sent."""
+        """Record the start of an attempt for each dequeued effect that is ready to be sent."""
         worker_context = self._worker_context
         claimed = self._read(db, _within_limits(db, claims, limit, dict(free)))
         made = {one.claim.work_id: self._inspect(db, one, started_ms) for one in claimed}
@@ -258,7 +262,11 @@ class Executor(RecipientAgent[AttemptToSend]):
         )
 
     def _postpone(self, db: AppConnection, claim: queue.Claim, seen: EffectView) -> None:
-        """Postpone an effect that the running code does not define, so that another version can run it."""
+        """Requeue an effect that has no ``@landed.effect`` definition in this process.
+
+        During a deploy, a worker with another release of the application may be able to run it.
+        Open an incident if the effect keeps being requeued.
+        """
         effect = view(db.conn, seen.effect_id)
         if effect is None or effect.state in TERMINAL:
             queue.finish(db.conn, [claim])

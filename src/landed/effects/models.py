@@ -10,7 +10,10 @@ from typing import Final, NamedTuple
 
 
 class EffectState(StrEnum):
-    """The state of an effect. The last four states are terminal and never change."""
+    """The state of an effect (a call to an external system).
+
+    ``CONFIRMED``, ``REJECTED``, ``FENCED`` and ``CANCELLED`` are final and never change.
+    """
 
     PENDING = "pending"
     """The effect is enqueued, and no attempt has started."""
@@ -109,7 +112,7 @@ class Finality(StrEnum):
 
 
 class Method(StrEnum):
-    """The method that was used to resolve an unknown outcome."""
+    """How Landed found out whether an effect with an unknown outcome was executed."""
 
     LOOKUP = "lookup"
     RESEND = "resend"
@@ -151,7 +154,10 @@ class Fenced(NamedTuple):
 
 
 class NotExecuted(NamedTuple):
-    """A response that, according to the contract, means "not executed", such as a rate limit."""
+    """The outcome when the provider did not execute a request, which may be retried.
+
+    An example is a 429 (Too Many Requests) response.
+    """
 
     retry_after_s: float | None = None
     code: str = ""
@@ -194,9 +200,9 @@ class Ambiguous(NamedTuple):
 
 
 class Abandoned(NamedTuple):
-    """The outcome of an attempt that recorded no result before its deadline.
+    """The outcome when an attempt to send an effect stored no result by its deadline.
 
-    Only ``AttemptRecovery`` stores this outcome.
+    This happens when a worker crashes, for example. The request may have been executed.
     """
 
 

@@ -72,7 +72,7 @@ class Attempt:
 
     @property
     def is_keyed(self) -> bool:
-        """Whether the write carried an idempotency key that the provider deduplicates by."""
+        """Whether the effect's request had an idempotency key, and the provider ignores duplicates."""
         return self.contract.is_same_key_safe and (bool(self.sends) or self.is_key_read)
 
 

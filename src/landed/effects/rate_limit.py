@@ -49,9 +49,10 @@ class _Host:
 
 
 class RateLimiter:
-    """The rate limit, concurrency limit and circuit breakers for the calls to one recipient.
+    """The rate limit, concurrency limit and circuit breakers for the calls to one provider.
 
-    The limits apply per process. With several workers, declare a share of the provider's own limit.
+    Each worker process counts its own calls. With several workers, divide the provider's limit by
+    the number of workers.
     """
 
     def __init__(
@@ -91,7 +92,10 @@ class RateLimiter:
         return self._is_open(self._own)
 
     def room(self, wanted: int) -> int:
-        """Return how many calls, up to ``wanted``, the limits and circuit breaker allow now."""
+        """Return how many calls to the provider may start now, up to ``wanted``.
+
+        The number depends on the rate limit, the concurrency limit and the circuit breaker.
+        """
         wanted = min(wanted, self._room_at(self._own))
         if self._rate_per_s is None:
             return wanted
@@ -114,7 +118,10 @@ class RateLimiter:
         return self._reserve(self.room(1)) == 1
 
     def available(self, wanted: int) -> int:
-        """Return how many of ``wanted`` calls could be reserved now, without reserving them."""
+        """Return how many first attempts could be sent to the provider now, up to ``wanted``.
+
+        Capacity that waiting retries need is not counted. Nothing is reserved.
+        """
         free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
         return self.room(min(wanted, free))
 
@@ -131,11 +138,11 @@ class RateLimiter:
 
     @property
     def free_by_type(self) -> Mapping[str, int]:
-        """The number of further calls that each ``concurrency`` limit allows, by effect name."""
+        """How many more calls may start for each effect that has a ``concurrency`` limit, by name."""
         return dict(self._free_by_type)
 
     def take_some(self, wanted: int) -> int:
-        """Reserve up to ``wanted`` calls, and return how many were reserved."""
+        """Reserve up to ``wanted`` calls to the provider, and return the number reserved."""
         return self._reserve(self.available(wanted))
 
     def _reserve(self, taken: int) -> int:
@@ -207,10 +214,10 @@ class RateLimiter:
         return host is not None and not self._room_at(host)
 
     async def move(self, slot: Slot, name: str) -> bool:
-        """Count a running attempt against the concurrency limit of the host ``name`` instead.
+        """Move a running attempt's concurrency slot from its current host to the host ``name``.
 
-        Wait briefly if that host is at its limit. Return ``False`` if no capacity becomes free, or
-        if the host's circuit breaker is open.
+        Wait briefly if the new host is at its concurrency limit. Return ``False`` if no slot
+        becomes free, or if calls to that host are paused after repeated failures.
         """
         _remember(self._host_of, slot.effect_id, name)
         until_ms = self._now_ms() + slot.wait_max_s * 1000
@@ -292,7 +299,10 @@ class Slot:
         self._loop = asyncio.get_running_loop()
 
     async def enter(self, host: str) -> bool:
-        """Reserve a call at ``host``. Return ``False`` if it is busy or its circuit breaker is open."""
+        """Reserve capacity for one HTTP request to ``host``, and return whether that succeeded.
+
+        It fails if the host is at its concurrency limit, or is paused after repeated failures.
+        """
         self.is_denied = not await self._limiter.move(self, host)
         return not self.is_denied
 

@@ -297,7 +297,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
     async def _record(
         self, unresolved: UnresolvedEffect, outcome: LookupOutcome, found: evidence.Evidence
     ) -> evidence.CheckResult:
-        """Store the result of a check and update the effect, in one transaction."""
+        """Store what the provider reported about an effect, and update the effect's state."""
         worker_context = self._worker_context
         certainty = Certainty.PROVEN
         if isinstance(outcome, Absent):

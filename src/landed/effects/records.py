@@ -113,7 +113,7 @@ class EffectView(Struct, frozen=True, gc=False):
 
     @property
     def history(self) -> AttemptHistory:
-        """The summary of past attempts that the effect state machine needs."""
+        """A summary of the attempts to send this effect, used to decide its next state."""
         return AttemptHistory(
             state=self.state,
             attempt_no=self.attempt_no,
@@ -231,12 +231,13 @@ class OrderPosition(NamedTuple):
 
 
 def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
-    """Lock a sequence of ordered effects, and return the version that a new effect will have.
+    """Return the version number for a new effect that must be sent in order with other effects.
 
-    The version is not stored until ``record_version`` is called.
+    Other transactions cannot enqueue an effect with the same ``order_by`` value until this one
+    ends. The number is not stored until ``record_version`` is called.
 
     Raises:
-        OrderConflictError: Another effect has this version.
+        OrderConflictError: Another effect has the requested version number.
     """
     statement = insert_into(conn, order_heads).values(
         order_domain=order.domain, order_key=order.key, last_seq=0
@@ -305,7 +306,7 @@ def reconcile_queue(recipient: str) -> str:
 
 
 class EffectRequest(Struct, frozen=True, kw_only=True):
-    """An effect to enqueue. Every attempt uses exactly this payload."""
+    """The data needed to enqueue an effect: its provider, type, key, payload and options."""
 
     recipient: str
     effect_type: str
@@ -559,7 +560,10 @@ def _cause_step(effect_id: UUID, cause: Cause) -> Step:
 
 
 def _group(order: Ordered | None) -> str | None:
-    """Return the id shared by effects that must be sent in order, or ``None`` if this one need not wait."""
+    """Return the queue group id, ``domain/key``, of effects that must be sent strictly in order.
+
+    Return ``None`` if the effect does not have to wait for earlier ones.
+    """
     if order is None or order.policy is not OrderPolicy.STRICT:
         return None
     return f"{order.domain}/{order.key}"
@@ -596,7 +600,7 @@ def load(conn: Connection, digest: bytes) -> Contract | None:
 
 
 def load_all(conn: Connection) -> dict[bytes, Contract]:
-    """Return all stored contracts, by digest."""
+    """Return every stored provider contract (its declared guarantees), keyed by its SHA-256 hash."""
     rows = conn.execute(select(contracts.c.digest, contracts.c.declaration))
     return {row.digest: contract_of(row.declaration) for row in rows}
 

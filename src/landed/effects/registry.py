@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class EffectRegistry:
-    """An application's effects, their providers and their contracts."""
+    """An application's effect definitions, and the declared guarantees of the providers they call."""
 
     recipients: dict[str, Contract] = field(default_factory=dict)
     """The contract of each provider that effects write to."""

@@ -79,7 +79,11 @@ class PendingOutcome:
     outcome: AttemptEnd | BaseException | None = None
 
     def resolve(self, outcome: AttemptEnd | BaseException) -> None:
-        """Report the stored result, or the error that prevented storing it, to the waiting task."""
+        """Wake the task that is waiting for an attempt's outcome to be saved in the database.
+
+        The task receives ``outcome``: the effect's new state, or the exception that prevented
+        saving.
+        """
         self.outcome = outcome
         if self.done.done():
             return
@@ -109,9 +113,9 @@ class AttemptCompleter:
         self._shutdown_s: float | None = None
 
     def begin_shutdown(self) -> None:
-        """Start the shutdown timer.
+        """Record that the worker is shutting down.
 
-        Failed writes of outcomes are retried for only three more seconds.
+        From now on, failures to save an attempt's outcome are retried for only three more seconds.
         """
         if self._shutdown_s is None:
             self._shutdown_s = asyncio.get_running_loop().time()

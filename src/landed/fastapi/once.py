@@ -74,7 +74,7 @@ def may_hold_session(parameter: inspect.Parameter) -> bool:
 
 
 def session_sources(parameters: Iterable[inspect.Parameter]) -> list[inspect.Parameter]:
-    """Return the dependencies that may provide the session, the most likely first."""
+    """Return the ``Depends`` parameters that may provide a database session, likeliest first."""
     own = list(filter(may_hold_session, parameters))
     ordered = [
         *(p for p in own if _yields(p) and p.annotation in (p.empty, Any)),
@@ -86,7 +86,10 @@ def session_sources(parameters: Iterable[inspect.Parameter]) -> list[inspect.Par
 
 
 def sessions_in(values: list[Any]) -> set[Any]:
-    """Return the values that are sessions or, if there are none, the sessions in their attributes."""
+    """Return the database sessions among ``values``.
+
+    If no value is itself a session, search the values' attributes instead.
+    """
     if found := set(map(unwrap_session, values)) - {None}:
         return found
     for _ in range(_DEPTH_MAX):
@@ -197,7 +200,11 @@ class _Lookup:
         exchange.begun.clear()
 
     def protect(self, session: Session) -> None:
-        """Begin a transaction or savepoint, so that writes made during login can be undone."""
+        """Begin a transaction or savepoint, so that FastAPI dependencies' writes can be undone.
+
+        Authentication dependencies run a second time when Landed looks up a stored response, and
+        their writes must not be committed twice.
+        """
         if session.in_transaction() and session not in self._exchange.begun:
             self._savepoint = session.begin_nested()  # a middleware's session, with work of its own
         else:
@@ -598,7 +605,11 @@ class _Renderer:
         return self._exchange.to_stored(response.status_code, bytes(response.body), headers)
 
     async def render_error(self, error: Exception) -> StoredResponse | None:
-        """Render a rejection with the application's exception handler. Returns ``None`` for other errors."""
+        """Convert an ``HTTPException`` or ``Rejected`` error to a response to store for retries.
+
+        The application's exception handler builds the response. Return ``None`` if the error should
+        not be stored, as with a server error.
+        """
         is_rejection = isinstance(error, HTTPException) and is_final(error.status_code)
         if not is_rejection and not isinstance(error, Rejected):
             return None

@@ -80,7 +80,11 @@ def install(
 
 
 class _LazyMount(Mount):
-    """The mount at ``/landed``. It is built at the first request, when everything has been registered."""
+    """The Starlette mount that serves Landed's webhooks and dashboard at ``/landed``.
+
+    Its ASGI application is built on the first request, so it includes webhooks that were registered
+    after ``landed.install(app)``.
+    """
 
     def __init__(self, router: Router, build_asgi: Callable[[], ASGIApp | None]) -> None:
         super().__init__(_PATH, self._serve, name="landed")
@@ -94,7 +98,7 @@ class _LazyMount(Mount):
         return (Match.NONE, {}) if self._asgi is None else (match, child_scope)
 
     def _is_replaced(self) -> bool:
-        """Return whether the application has mounted something at the same path itself."""
+        """Return whether the FastAPI application has its own mount at ``/landed``."""
         return any(type(route) is Mount and route.path == _PATH for route in self._router.routes)
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -156,7 +160,7 @@ def response_class_of_route(route: Any) -> Any:
 
 
 def check_response_class(function: Callable[..., Any], kind: Any) -> None:
-    """Raise ``ConfigurationError`` if a response class streams."""
+    """Raise ``ConfigurationError`` if an idempotent route's response class is a streaming one."""
     if isinstance(kind, type) and issubclass(kind, STREAMS):
         raise stream_error(function, by=f"response_class={kind.__name__}")
 

@@ -204,7 +204,10 @@ def _with_app_context(base: Any, database: FlaskDatabase) -> Any:
 
 
 def _move_to_file(engine: Engine) -> None:
-    """Back an in-memory SQLite database with a temporary file, so that Landed's own pool can reach it."""
+    """Copy an in-memory SQLite database to a temporary file, and point ``engine`` at that file.
+
+    Landed opens its own connections, which could not see an in-memory database.
+    """
     directory = tempfile.mkdtemp(prefix="landed-")
     weakref.finalize(engine, shutil.rmtree, directory, ignore_errors=True)
     path = str(Path(directory, "memory.sqlite"))
@@ -243,9 +246,9 @@ class FlaskRuntime(Runtime):
         self._is_opened_early = False
 
     def check_not_started(self, name: str) -> None:
-        """Raise an error if it is too late to register ``name``, because Landed has started.
+        """Raise an error if the function ``name`` is being registered after Landed has started.
 
-        Running a query in an application factory does not start Landed.
+        Running a query in a Flask application factory does not count as starting Landed.
         """
         if self._is_opened_early and not self.is_prepared:
             self.reopen()

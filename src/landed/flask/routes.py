@@ -99,7 +99,7 @@ class Extension:
         return self.serve(path) if path.strip("/") in intake.sources else None
 
     def serve(self, path: str) -> Any:
-        """Respond to a webhook or a dashboard request."""
+        """Handle an incoming webhook or a request for Landed's dashboard, and return the response."""
         if (intake := self._intake()) is None:
             raise NotFound
         from landed.dashboard.sync import HttpRequest, respond  # noqa: PLC0415  # slow to import

@@ -419,7 +419,10 @@ class _TeardownMiddleware:
                     exchanges[0].close()
 
     def _app_context(self) -> AbstractContextManager[Any]:
-        """Return an application context if none is active. Flask-SQLAlchemy needs one to find its engine."""
+        """Return a new Flask application context, or a no-op context if one is already active.
+
+        Flask-SQLAlchemy needs an application context to find its engine.
+        """
         return nullcontext() if flask.has_app_context() else self._app.app_context()
 
 
