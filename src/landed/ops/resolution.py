@@ -168,7 +168,11 @@ def _action_id(actor: str, key: str) -> UUID:
 
 
 def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
-    """Check that the request names a second approver, or waives one, exactly when ``is_needed``."""
+    """Validate the second approver in an operator's request to resolve an incident.
+
+    If ``is_needed``, the request must either name an approver or set ``no_approver``. Otherwise it
+    must do neither.
+    """
     given = (request.approver is not None) + request.no_approver
     if not is_needed:
         if given:
@@ -191,9 +195,10 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
 def _of_subject(
     conn: Connection, rows: Sequence[RowMapping], subject: str | None
 ) -> Sequence[RowMapping]:
-    """Return the incident rows that concern ``subject``, such as ``order/77``, or its handlers.
+    """Filter an incident's rows to those about one business key, such as ``order/77``.
 
-    Return all rows if ``subject`` is ``None``.
+    An incident has one row per affected event, effect or job. If ``subject`` is ``None``, all rows
+    are returned.
     """
     if subject is None:
         return rows
@@ -204,7 +209,10 @@ def _of_subject(
 
 
 def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
-    """Lock and return an incident's open rows, which serializes concurrent resolutions."""
+    """Lock and return an incident's unresolved rows, one per affected event, effect or job.
+
+    The lock keeps two operators from resolving the incident at the same time.
+    """
     query = (
         select(incidents)
         .where(IS_OPEN, incidents.c.cause == id)
@@ -431,7 +439,7 @@ class IncidentHook:
         self._function = function
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Call the ``on_incident`` function for each open incident about the item in the alert."""
+        """Call the application's ``on_incident`` function with each open incident behind an alert."""
         subject = json.loads(message.data)["subject"].partition("/")[2]
         for entry in await self._runtime.query(lambda db: IncidentList(db).named(subject)):
             if inspect.iscoroutinefunction(self._function):
@@ -446,4 +454,4 @@ class IncidentHook:
         return Delivered({})
 
     async def close(self) -> None:
-        """Do nothing, because the hook holds no resources."""
+        """Do nothing, because the ``on_incident`` alert sink has no connections to close."""

@@ -184,16 +184,19 @@ class Worker:
         self._worker_run = WorkerRun(grace_s=grace_s)
 
     def wake(self) -> None:
-        """Check for new work now. Call this on the worker's event loop."""
+        """Make the worker check for new work now. Call this on the worker's event loop."""
         self._worker_run.wake()
 
     def stop(self) -> None:
-        """Claim no more tasks. ``run`` returns when the running ones have finished or the grace period ends."""
+        """Ask the worker to shut down and take no more tasks from the queue.
+
+        ``run`` returns when the running tasks have finished or the shutdown grace period ends.
+        """
         self._on_event("worker.stopping", {"grace_s": self._worker_run.grace_s})
         self._worker_run.stop()
 
     async def run(self) -> None:
-        """Run tasks until ``stop`` is called."""
+        """Run the application's background work until ``stop`` is called."""
         self._on_event("worker.started", {"queues": [loop.name for loop in self.agents]})
         self._worker_run.poll_s = self.poll_s
         wakeup = Wakeup() if self._runtime is None else self._runtime.wakeup
@@ -228,7 +231,7 @@ class Worker:
         stack.enter_context(listen(engine, on_notification))
 
     async def _close(self) -> None:
-        """Close the resources of the loops, such as a sink's connections."""
+        """Close the resources that the worker's polling loops hold, such as broker connections."""
         for loop in self.agents:
             close = getattr(loop, "close", None)
             if close is not None:
@@ -254,7 +257,10 @@ class Worker:
         return total
 
     def health(self) -> dict[str, object]:
-        """Return the status for a health check: ``is_healthy``, ``is_stopping``, ``queues`` and ``alert_age_s``."""
+        """Return the worker's status as a dict, for a health check.
+
+        The keys are ``is_healthy``, ``is_stopping``, ``queues`` and ``alert_age_s``.
+        """
         housekeeper = next((loop for loop in self.agents if isinstance(loop, Housekeeper)), None)
         return {
             "is_stopping": self._worker_run.is_stopping,

@@ -43,7 +43,10 @@ _LOG = logging.getLogger("landed")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PublishingSettings:
-    """Limits and timing of a publisher. Each duration's name ends with its unit."""
+    """The limits and timing for delivering outbox messages.
+
+    Each duration's name ends with its unit.
+    """
 
     batch: int = 100
     """The most messages that are claimed at once."""
@@ -124,7 +127,7 @@ class Publisher(QueueRunner[_Batch]):
         )
 
     def paused_for_s(self) -> float | None:
-        """Return the remaining seconds of a pause that the destination asked for."""
+        """Return the seconds until sending resumes, after the destination asked Landed to wait."""
         wait_s = (self._paused_until_ms - self.database.monotonic_ms()) / 1000
         return wait_s if wait_s > 0 else None
 
@@ -153,7 +156,7 @@ class Publisher(QueueRunner[_Batch]):
                 task.cancel()
 
     async def close(self) -> None:
-        """Close the sink's connections."""
+        """Close the connections to the outbox's destination."""
         await self._sink.close()
 
     def _read(self, db: AppConnection, claims: Sequence[task_queue.Claim]) -> _Batch:
@@ -206,7 +209,7 @@ class Publisher(QueueRunner[_Batch]):
         )
 
     def _check_dedup_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:
-        """Log a retry that comes too late for the destination to recognize it as a duplicate."""
+        """Log a message that is resent after the destination's deduplication window has passed."""
         window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
             return

@@ -84,7 +84,7 @@ class OutgoingMessage:
 
 
 class Delivered(NamedTuple):
-    """The destination has durably stored the message.
+    """The result of ``Sink.send`` when the destination has durably stored the message.
 
     Attributes:
         proof: JSON that is stored with the message, such as a broker's offset.
@@ -117,13 +117,19 @@ class Unavailable(NamedTuple):
 
 
 class Undeliverable(NamedTuple):
-    """The destination will never accept this message. Landed opens an incident instead of retrying."""
+    """The result of ``Sink.send`` when the destination will never accept this message.
+
+    Landed opens an incident instead of retrying.
+    """
 
     error: str
 
 
 class Gone(NamedTuple):
-    """The destination will never accept any message. Landed pauses the outbox and opens an incident."""
+    """The result of ``Sink.send`` when the destination permanently rejects all messages.
+
+    Landed pauses the outbox and opens an incident.
+    """
 
     error: str
 
@@ -147,10 +153,10 @@ class AsyncSink(Protocol):
     """The async interface through which the publisher sends messages to a destination."""
 
     async def send(self, message: OutgoingMessage, /) -> SendResult:
-        """Send one message and return the result."""
+        """Send one outbox message to its destination, and return a result such as ``Delivered``."""
 
     async def close(self) -> None:
-        """Release the sink's resources."""
+        """Close the connections to the message destination."""
 
 
 # --- Application sinks
@@ -176,7 +182,10 @@ class CustomSink:
         return getattr(self._sink, "dedup_window_s", None)
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Send one message. An invalid return value counts as ``NotDelivered``."""
+        """Send one message with the application's own ``Sink``, and return the result.
+
+        If the sink returns an invalid value, the result is ``NotDelivered``.
+        """
         result = await self._call(self._sink.send, message)
         if not isinstance(result, SendResult):
             return NotDelivered(
@@ -189,7 +198,7 @@ class CustomSink:
         return result
 
     async def close(self) -> None:
-        """Close the wrapped sink and shut down the threads."""
+        """Close the application's own ``Sink``, and shut down the thread pool that calls it."""
         try:
             if (close := getattr(self._sink, "close", None)) is not None:
                 await self._call(close)
@@ -287,7 +296,7 @@ class HttpSink:
         return NotDelivered(f"HTTP {status}", wait)
 
     async def close(self) -> None:
-        """Close the connections. A later ``send`` opens new ones."""
+        """Close the HTTP connections to the webhook endpoint. A later ``send`` opens new ones."""
         await self._pools.aclose()
 
     def _headers(self, message_id: str, body: bytes) -> dict[str, str]:
@@ -347,7 +356,7 @@ class AllSinks:
         self._taken: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Send the message to each sink that has not accepted it yet."""
+        """Send a message to every destination that has not accepted it in an earlier attempt."""
         results = await asyncio.gather(
             *(self._one(message, index, sink) for index, sink in enumerate(self._sinks))
         )
@@ -362,7 +371,7 @@ class AllSinks:
         return Delivered({"sinks": proofs})
 
     async def close(self) -> None:
-        """Close all sinks."""
+        """Close the connections of every destination to which messages are forwarded."""
         for sink in self._sinks:
             await sink.close()
 

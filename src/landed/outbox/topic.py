@@ -196,7 +196,7 @@ class Topic:
         self.sink = HttpSink(url, keys=keys, timeout_s=timeout_s)
 
     def use_fake(self) -> None:
-        """Log the messages instead of sending them, for development mode."""
+        """Make this outbox log its messages instead of sending them, for development mode."""
         self.sink = LogSink()
 
     def declare(self, registry: Registry) -> None:

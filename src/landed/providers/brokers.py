@@ -74,7 +74,10 @@ def _import_adapter(address: Address) -> Any:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Address:
-    """A parsed URL of the form ``scheme://user:password@host,host/name?query``, with the client's options."""
+    """A parsed message broker URL, together with the options for the broker's client.
+
+    The URL has the form ``scheme://user:password@host,host/name?query``.
+    """
 
     label: str
     """The inbox or outbox, for error messages."""
@@ -89,7 +92,11 @@ class Address:
 
     @classmethod
     def parse(cls, label: str, url: str, options: Mapping[str, Any] | None) -> Address:
-        """Split a URL. Raise ``ConfigurationError`` if it names no supported broker, host or destination."""
+        """Parse a Kafka, RabbitMQ or NATS URL into an ``Address``.
+
+        Raises:
+            ConfigurationError: The scheme is not supported, or the host or destination is missing.
+        """
         with suppress(ValueError):
             parts = urlsplit(url)
             account, _, hosts = parts.netloc.rpartition("@")
@@ -118,7 +125,7 @@ class Address:
         )
 
     def error(self, problem: str) -> ConfigurationError:
-        """Return a ``ConfigurationError`` whose message starts with the inbox's or outbox's name."""
+        """Return a ``ConfigurationError`` that names the inbox or outbox that uses this broker URL."""
         return ConfigurationError(f"{self.label}: {problem}")
 
     def check_query(self, *allowed: str) -> None:
@@ -179,7 +186,10 @@ def to_text(value: object) -> str:
 
 
 async def close_quietly(closing: Awaitable[object]) -> None:
-    """Wait briefly for a client to close. Its connection may be dead, so errors are ignored."""
+    """Close a broker client, waiting only briefly.
+
+    Errors are ignored, as the connection may be dead.
+    """
     # In a task of its own, because a client may ignore the cancellation or raise one of its own.
     task = asyncio.ensure_future(closing)
     task.add_done_callback(lambda done: done.cancelled() or done.exception())
@@ -208,7 +218,7 @@ class BrokerSink(ABC, Generic[C]):
 
     @abstractmethod
     async def _disconnect(self, client: C) -> None:
-        """Close a client within a few seconds, without raising."""
+        """Close the broker client within a few seconds, without raising."""
 
     @abstractmethod
     async def _publish(self, client: C, message: OutgoingMessage) -> SendResult:
@@ -220,7 +230,7 @@ class BrokerSink(ABC, Generic[C]):
         return False
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        """Publish a message as a structured CloudEvent."""
+        """Publish an outbox message to the broker, encoded as a CloudEvents JSON document."""
         task, client = asyncio.current_task(), None
         assert task is not None
         try:

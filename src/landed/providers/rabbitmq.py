@@ -88,10 +88,11 @@ class RabbitMqReader:
             await close_quietly(connection.close())
 
     async def _measure_lag(self, channel: Channel, *, consumers: int) -> int | None:
-        """Return the number of messages waiting in the queue.
+        """Return the number of messages waiting in the RabbitMQ queue.
 
-        ``consumers`` is the expected number of consumers. Raise ``ConnectionError`` if there are
-        more, because messages could then be handled out of order.
+        Raises:
+            ConnectionError: The queue has more than ``consumers`` consumers. Messages could then be
+                handled out of order.
         """
         state = await channel.queue_declare(self._queue, passive=True, timeout=REQUEST_S)
         if (state.consumer_count or 0) > consumers:

@@ -160,7 +160,7 @@ class GitHub(Provider):
     )
 
     def document(self, data: bytes) -> Any:
-        """Parse the body, which is JSON or a form with JSON in the field ``payload``."""
+        """Parse a GitHub webhook's body: JSON, or a form with JSON in the field ``payload``."""
         return json.loads(form(data)["payload"] if data.startswith(b"payload=") else data)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
@@ -183,7 +183,11 @@ class Slack(Provider):
     challenge_type = "url_verification"
 
     def document(self, data: bytes) -> Any:
-        """Parse the body into an event, an interaction's ``payload``, or a command's form fields."""
+        """Parse a Slack request's body.
+
+        Return the JSON of an event, the ``payload`` field of an interaction, or the form fields of
+        a slash command.
+        """
         try:
             return json.loads(data)
         except ValueError:
@@ -233,13 +237,16 @@ class Twilio(Provider):
     reply = ("text/xml", b"<Response/>")
 
     def document(self, data: bytes) -> Any:
-        """Parse the body into its form fields, or as JSON for Event Streams."""
+        """Parse a Twilio webhook's body as form fields, or as JSON for Twilio Event Streams."""
         return json.loads(data) if _is_json(data) else form(data)
 
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
-        """Check the signature over the configured URL with the request's query string, as Twilio's SDK does."""
+        """Verify a Twilio webhook's signature, as Twilio's SDK does.
+
+        The signed URL is the configured webhook URL plus the request's query string.
+        """
         scheme = self.authentication
         assert isinstance(scheme, HmacScheme), "created by _scheme"
         url, signed = urlsplit(self.url), self._signed(body)

@@ -50,7 +50,7 @@ class StandardWebhooks(Provider):
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
-        """Verify the signature, using either the ``webhook-`` or the ``svix-`` headers."""
+        """Verify a Standard Webhooks signature, sent in either ``webhook-*`` or ``svix-*`` headers."""
         return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
@@ -209,7 +209,7 @@ class Webhook(Provider):
         self._verify, self._read = verify, read
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Do nothing, because the ``verify`` function manages its own secrets."""
+        """Load no signing secret, because a custom webhook's ``verify`` function manages its own."""
 
     def verify(
         self,
@@ -227,7 +227,7 @@ class Webhook(Provider):
         )
 
     def document(self, data: bytes) -> Any:
-        """Parse the body as JSON. Return the bytes if it is not JSON."""
+        """Parse a webhook's body as JSON. Return the raw bytes if the body is not JSON."""
         try:
             return json.loads(data)
         except (ValueError, RecursionError):

@@ -77,7 +77,7 @@ class StripeApi(Api):
         return url.host.endswith(".stripe.com") or super().serves(url)
 
     def check_function(self, name: str, function: Callable[..., Any]) -> None:
-        """Raise ``ConfigurationError`` if the function uses the Stripe SDK and it is not installed."""
+        """Raise ``ConfigurationError`` if an effect uses the Stripe SDK but the SDK is missing."""
         code = getattr(inspect.unwrap(function), "__code__", None)
         if code is not None and "stripe" in code.co_names and find_spec("stripe") is None:
             raise ConfigurationError(
@@ -86,7 +86,7 @@ class StripeApi(Api):
             )
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
-        """Return a ``stripe.StripeClient`` that sends through ``client`` and does not retry."""
+        """Return a ``stripe.StripeClient`` that uses the httpx client ``client`` and never retries."""
         import stripe  # noqa: PLC0415  # the application's dependency
 
         return stripe.StripeClient(

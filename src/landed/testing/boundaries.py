@@ -275,7 +275,7 @@ class _AppRun:
         return sorted(table.removeprefix("landed_") for table in tables)
 
     def has_changed(self, connection: Any, dialect: str) -> bool:
-        """Return whether a transaction changed a row. A poll that finds no work does not."""
+        """Return whether the connection's current transaction has changed any row."""
         is_sqlite = dialect == "sqlite"
         cursor = connection.cursor()
         cursor.execute(

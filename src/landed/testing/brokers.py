@@ -107,7 +107,11 @@ async def _read(
     problem: str,
     batches_max: int | None = None,
 ) -> list[Message]:
-    """Read until all expected messages, or ``batches_max`` non-empty batches, have arrived."""
+    """Read messages from a broker until all ``expected`` ones have arrived, and return them.
+
+    Reading stops early after ``batches_max`` non-empty batches. After ``timeout`` seconds,
+    ``AssertionError(problem)`` is raised.
+    """
     received: list[Message] = []
     missing, non_empty = {message.cloudevent() for message in expected}, 0
     try:

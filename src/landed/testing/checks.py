@@ -73,7 +73,10 @@ def is_database_port(url: URL, port: int) -> bool:
 
 @contextmanager
 def watch_network(check: Check) -> Iterator[None]:
-    """Call ``check`` before every name lookup, connection and send within the block, on every thread."""
+    """Call ``check`` before each DNS lookup, socket connect and socket send within the block.
+
+    This applies to all threads. Unix sockets are ignored.
+    """
 
     def before(original: Callable[..., Any], peer: Callable[..., Any], *, is_open: bool) -> Any:
         def checked(*args: Any, **kwargs: Any) -> Any:

@@ -168,7 +168,7 @@ def explore(
 
 
 class _Plan(NamedTuple):
-    """The fault rates and delays of one simulation."""
+    """The rates of injected faults and the delays for one simulated run of ``explore``."""
 
     slow_s: float
     resend: float

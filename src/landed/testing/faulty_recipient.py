@@ -150,12 +150,12 @@ class FaultyRecipient:
 
     @property
     def url(self) -> str:
-        """The server's base URL."""
+        """The base URL of the fake HTTP API."""
         return f"http://127.0.0.1:{self.port}"
 
     @property
     def executions(self) -> Counter[str]:
-        """The number of executions for each idempotency key."""
+        """How many times the fake HTTP API has executed a request, by idempotency key."""
         with self._engine.connect() as conn:
             counted = conn.execute(select(_effects.c.key, func.count()).group_by(_effects.c.key))
             return Counter({row[0]: row[1] for row in counted})
@@ -200,11 +200,17 @@ class FaultyRecipient:
             self._faults.extend([_QueuedFault(RecipientFault(fault), n)] * times)
 
     def release(self) -> None:
-        """Let all hanging requests continue. Later requests no longer hang."""
+        """Unblock the requests that the fake HTTP API is holding to simulate a hang.
+
+        Later requests no longer hang.
+        """
         self._released.set()
 
     def forget(self) -> None:
-        """Delete all idempotency keys, as if they had expired. The executions are still counted."""
+        """Make the fake HTTP API forget all idempotency keys, as if they had expired.
+
+        The counts in ``executions`` are kept.
+        """
         self._transact(lambda conn: conn.execute(delete(keys)))
 
     # --- Lifecycle
@@ -386,4 +392,4 @@ class _Server(ThreadingHTTPServer):
     request_queue_size = 128
 
     def handle_error(self, *_args: Any) -> None:
-        """Ignore broken connections, which are expected."""
+        """Suppress the fake server's error output, since simulated faults break connections."""

@@ -52,11 +52,11 @@ class ConditionalLoop(ABC):
 
     @abstractmethod
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
-        """Return a cheap SQL expression that is true whenever ``run_once`` may have work."""
+        """Return a cheap SQL condition that is true whenever this background loop may have work."""
 
     @abstractmethod
     async def run_once(self) -> int:
-        """Do a bounded amount of work, and return the number of items."""
+        """Run one iteration of the background loop, and return the number of items processed."""
 
 
 class QueueRunner(ABC, Generic[T]):
@@ -111,7 +111,10 @@ class QueueRunner(ABC, Generic[T]):
 
     @abstractmethod
     async def work(self, item: T) -> None:
-        """Execute one item that ``load`` returned. If this raises, its tasks are retried later."""
+        """Execute a task, or a batch of tasks, that ``load`` returned.
+
+        If this method raises, the tasks are retried later.
+        """
 
     @abstractmethod
     def claims_of(self, item: T) -> Sequence[Claim]:
@@ -128,14 +131,17 @@ class QueueRunner(ABC, Generic[T]):
         return claims[:1] if self._is_isolated else kept
 
     def set_stopping(self, *, is_stopping: bool) -> None:
-        """Record whether the worker is stopping.
+        """Tell the queue's runner whether the worker is shutting down.
 
-        Tasks that have not started may go back to the queue.
+        During shutdown, the runner may put tasks that have not started back in the queue.
         """
         del is_stopping
 
     def paused_for_s(self) -> float | None:
-        """Return the seconds until a pause or a rate limit ends, or ``None`` if there is none."""
+        """Return the seconds until this queue may run tasks again after a pause or a rate limit.
+
+        Return ``None`` if the queue is not waiting for either.
+        """
         return None
 
     def extra_loops(self) -> Sequence[Loop]:
@@ -158,7 +164,7 @@ class QueueRunner(ABC, Generic[T]):
         return await self._load(await self._isolate(claimed.claims))
 
     async def run_once(self) -> int:
-        """Claim and run one batch, and return the number of tasks."""
+        """Take one batch of due tasks from the queue, run them, and return how many there were."""
         async with self._renewing():
             items = await self.take()
             await self._run_all(items, silent)

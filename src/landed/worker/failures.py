@@ -109,7 +109,7 @@ class FailureLogEntry:
         return self.error if self.cause is None else type(self.cause).__name__
 
     def log(self, logger: logging.Logger, handler: object) -> None:
-        """Log the failure with its traceback."""
+        """Log a handler's failure at error level, with the exception's traceback."""
         # A log handler may be unable to encode characters that no database stores.
         shown = self.cause if is_storable(str(self.cause)) else None
         logger.error("%s failed for %s: %s", handler, self.about, self.error, exc_info=shown)

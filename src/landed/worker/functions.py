@@ -92,7 +92,7 @@ class Codec:
         return value
 
     def dump(self, value: Any, *, omit_defaults: bool = False) -> Encoded:
-        """Return the JSON form of ``value`` without verifying it."""
+        """Convert an argument to its JSON form, without checking that it can be converted back."""
         if self._adapter is None:
             builtins = msgspec.to_builtins(
                 value, str_keys=True, order="deterministic", enc_hook=to_plain
@@ -140,7 +140,7 @@ class Codec:
 
 
 def describe(error: Exception) -> str:
-    """Format a conversion error without the input values that Pydantic quotes."""
+    """Format an error from converting an argument to or from JSON, omitting the argument's value."""
     errors = getattr(error, "errors", None)
     if not callable(errors):
         return str(error)
@@ -325,7 +325,7 @@ _UNSET = "$unset"
 
 @dataclass(frozen=True)
 class FunctionSpec:
-    """A registered function, its parameters and its limits."""
+    """A registered handler, job or effect function, with its parameters and retry settings."""
 
     function: Callable[..., Any]
     name: str
@@ -439,10 +439,11 @@ class Arguments:
         self._always_stored = list(self._in_key)
 
     def parse_template(self, option: str, template: object) -> list[str]:
-        """Return the parameters that a template such as ``"{order}/{part}"`` names.
+        """Return the parameter names in a template such as ``"{order}/{part}"``.
 
         Raises:
-            ConfigurationError: It is not a template over the function's parameters.
+            ConfigurationError: The template is malformed, or names a parameter that the job or
+                effect does not have.
         """
         names = ", ".join(self._types)
         if not isinstance(template, str) or not template or template in self._types:

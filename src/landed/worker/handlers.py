@@ -514,7 +514,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         )
 
     def capacity(self) -> queue.ClaimRequest:
-        """Return how many more tasks may be claimed for each function."""
+        """Return how many more tasks this worker may take from the queue, per handler or job."""
         return self._slots.request(self.held)
 
     def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
@@ -535,7 +535,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         self._slots.set_closed(is_closed=is_stopping)
 
     def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
-        """Return the queue lease of a task."""
+        """Return the lease that reserves a task for this worker, as a sequence of one."""
         return [item.claim]
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[LoadedTask]:
@@ -559,7 +559,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         return loaded
 
     def _is_self_contained(self, row: tasks.OutboxRow) -> bool:
-        """Return whether a task can be prepared from its row alone, without another query."""
+        """Return whether a task can be prepared from its database row, without another query."""
         is_async = isinstance(self._handlers[row.destination].function, AsyncHandler)
         return is_async and row.kind == "job" and row.not_before is None
 

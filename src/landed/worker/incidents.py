@@ -114,9 +114,9 @@ def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
 
 
 def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
-    """Record that an operator has retried these events, effects or jobs.
+    """Mark the incidents of the given events, effects or jobs as being retried by an operator.
 
-    Their incidents close when the work succeeds.
+    The incidents close when the retry succeeds.
     """
     for page in _pages(subject_ids):
         conn.execute(
@@ -138,7 +138,10 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
 
 
 def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
-    """Move the open incidents of a retried task or effect to its replacement, ``to``."""
+    """Reassign the open incidents of a task or effect to the new one that retries it.
+
+    ``subject_id`` is the id of the original, and ``to`` is the id of the new one.
+    """
     conn.execute(
         update(incidents)
         .where(IS_OPEN, incidents.c.subject_id == str(subject_id))

@@ -212,7 +212,7 @@ class Job(Task[JobStatus], Generic[P]):
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
-        """Call the function directly, as in a unit test."""
+        """Run the job's function immediately instead of enqueuing it, as in a unit test."""
         return self.function.function(*args, **kwargs)
 
     @overload
@@ -266,7 +266,7 @@ class Job(Task[JobStatus], Generic[P]):
         return _reschedule(tx, self.name, key, after=after)
 
     def declare(self, registry: Registry) -> None:
-        """Add the job and its schedule to the registry."""
+        """Register the job and its cron schedule, if any, so that workers can run it."""
         run = self._runtime.wrap_handler(self.function, self.run)
         registry.jobs[self.name] = Handler(name=self.name, function=run, mismatch=self.mismatch)
         registry.key_subjects[self.name] = self.about
@@ -406,7 +406,7 @@ def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
 
 
 def _cancel(tx: Tx, job: str, key: str) -> bool:
-    """Cancel a job. Return whether it will never run."""
+    """Cancel a job. Return ``False`` if it does not exist or has already completed."""
     found = tasks.find(tx.conn, destination=f"handler:{job}", message_id=key)
     if found is None or found.state == "done":
         return False

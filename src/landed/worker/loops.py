@@ -28,7 +28,7 @@ Notify = Callable[[], None]
 
 
 def silent() -> None:
-    """Do nothing. This is the ``Notify`` callback for callers that have no worker to wake."""
+    """Do nothing. Use this function as the wake-up callback when there is no worker to wake."""
 
 
 class _Subscriber(NamedTuple):
@@ -51,7 +51,10 @@ class Wakeup:
 
     @contextmanager
     def subscribe(self, wake: Notify, *, serves_all_queues: bool = False) -> Iterator[None]:
-        """Have each ``notify`` within the block call ``wake`` on the running event loop."""
+        """Register ``wake`` to be called on the running event loop whenever new work is announced.
+
+        The registration lasts until the end of the ``with`` block.
+        """
         subscriber = _Subscriber(asyncio.get_running_loop(), wake, serves_all_queues)
         with self._lock:
             self._subscribers = (*self._subscribers, subscriber)
@@ -62,7 +65,10 @@ class Wakeup:
                 self._subscribers = tuple(one for one in self._subscribers if one is not subscriber)
 
     def notify(self) -> None:
-        """Wake the workers. Call this after the commit, because they find nothing before it."""
+        """Wake the workers so that they check for new work.
+
+        Call this after committing the work, because they cannot see it earlier.
+        """
         self.notify_local()
         self.notify_remote()
 
@@ -88,7 +94,7 @@ class Signal:
         self._quiet_from_s = 0.0
 
     def wake(self) -> None:
-        """Wake the waiting coroutines now."""
+        """Immediately wake all coroutines that are waiting for this signal."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -96,12 +102,16 @@ class Signal:
         woken.set()
 
     def wake_later(self) -> None:
-        """Wake the waiting coroutines after a delay of at most ``DEBOUNCE_S`` seconds."""
+        """Wake the coroutines waiting for this signal, after at most ``DEBOUNCE_S`` seconds."""
         if self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(DEBOUNCE_S, self.wake)
 
     def wake_debounced(self) -> None:
-        """Wake the waiting coroutines now, but merge rapid repeated calls into one delayed wake-up."""
+        """Wake the coroutines waiting for this signal, and debounce repeated calls.
+
+        The first call wakes them at once. Calls that follow quickly are merged into one delayed
+        wake-up.
+        """
         now_s = asyncio.get_running_loop().time()
         if now_s < self._quiet_from_s:
             self.wake_later()
@@ -123,7 +133,7 @@ class WorkerRun:
 
     @property
     def is_stopping(self) -> bool:
-        """Whether ``stop`` was called."""
+        """Whether the worker has been asked to shut down."""
         return self.stopping.is_set()
 
     def create_signal(self) -> Signal:
@@ -132,13 +142,16 @@ class WorkerRun:
         return self._signals[-1]
 
     def stop(self) -> None:
-        """Claim no more tasks. Running tasks may finish within the grace period."""
+        """Ask the worker to shut down and take no more tasks from the queue.
+
+        Running tasks may finish within the shutdown grace period.
+        """
         self.stopping.set()
         for signal in self._signals:
             signal.wake()
 
     def wake(self) -> None:
-        """Have the dispatcher and the loops check for new work."""
+        """Wake all of this worker's polling loops, so that they check for new work."""
         self.dispatcher.wake_debounced()
         self.loops.wake_debounced()
 
@@ -168,9 +181,10 @@ class WorkerRun:
 
 
 class Loop(Protocol):
-    """Background work that a worker runs repeatedly.
+    """The interface of background work that a worker runs repeatedly.
 
-    An idle loop is polled, and woken by commits unless it has ``ignores_wakeups = True``.
+    When the loop is idle, the worker polls it periodically. The worker also runs it when new work
+    is committed, unless the loop sets ``ignores_wakeups = True``.
     """
 
     @property
@@ -178,7 +192,10 @@ class Loop(Protocol):
         """The name that selects this loop in ``landed worker --queues``."""
 
     async def run_once(self) -> int:
-        """Do a bounded amount of work, and return the number of items. Return 0 if nothing was due."""
+        """Run one iteration of the background loop, and return the number of items processed.
+
+        Return 0 if no work was due.
+        """
 
 
 class Trigger:
@@ -253,7 +270,10 @@ def report_failure(on_event: EventCallback, name: str, error: BaseException) -> 
 
 
 async def shielded(work: Coroutine[object, object, T]) -> T:
-    """Await a coroutine to its end. A cancellation of the caller is raised only after that."""
+    """Run a coroutine to completion, even if the caller is cancelled.
+
+    The cancellation is raised after the coroutine has finished.
+    """
     task = asyncio.ensure_future(work)
     try:
         return await asyncio.shield(task)

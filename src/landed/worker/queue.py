@@ -378,13 +378,19 @@ _LEASE: Final = Prepared(
 
 
 def release(conn: Connection, claims: Sequence[Claim]) -> None:
-    """Give up the leases of tasks that did not start. The entries keep their place in the queue."""
+    """Release this worker's leases on tasks that did not start, so any worker can take them.
+
+    The tasks keep their place in the queue.
+    """
     if claims:
         _RELEASE.execute(conn, **_held(claims))
 
 
 def finish(conn: Connection, claims: Sequence[Claim]) -> int:
-    """Delete the entries of finished tasks. Return how many of them this worker still had leased."""
+    """Remove finished tasks from the queue, and return how many were removed.
+
+    A task is removed only if this worker still holds its lease.
+    """
     return _FINISH.execute(conn, **_held(claims)).rowcount if claims else 0
 
 
@@ -606,7 +612,7 @@ def stop_claims(conn: Connection) -> None:
 
 
 def stop(db: AppConnection, queue: str, *, by: str, why: str) -> bool:
-    """Pause a queue. Its entries remain. Return ``False`` if it was already paused."""
+    """Pause a queue, so that workers take no tasks from it. Return ``False`` if already paused."""
     stopped = db.conn.execute(
         insert_into(db.conn, stopped_queues)
         .values(queue=queue, reason=why[:1000], stopped_by=by, stopped_at=db.now)

@@ -66,7 +66,7 @@ class CronSchedule:
         return cls(expression, _parse_timezone(job, timezone), catch_up)
 
     def ticks_after(self, moment: datetime) -> Iterator[datetime]:
-        """Yield the scheduled times after an aware datetime, in UTC and strictly increasing."""
+        """Yield the cron schedule's run times after a timezone-aware datetime, in UTC and in order."""
         from cronsim import CronSim  # noqa: PLC0415  # optional dependency
 
         for local in CronSim(self.expression, moment.astimezone(self.timezone)):
@@ -284,6 +284,9 @@ class Registry:
         return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers.values()]
 
     def freeze(self) -> None:
-        """Run the validation callbacks, once all handlers, jobs and effects are registered."""
+        """Validate the application's handlers, jobs and effects, once all have been registered.
+
+        This calls each function in ``on_freeze``.
+        """
         for check in self.on_freeze:
             check()

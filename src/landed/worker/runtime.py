@@ -128,14 +128,20 @@ class Runtime:
 
     @cached_property
     def registry(self) -> Registry:
-        """Everything that the application has registered. Later registrations are rejected."""
+        """The application's registered handlers, jobs, effects and outboxes.
+
+        After this property is first read, registering another one raises ``ConfigurationError``.
+        """
         registry = Registry()
         for declare in self.declarations:
             declare(registry)
         return registry
 
     def check_not_started(self, name: str) -> None:
-        """Raise ``ConfigurationError`` if it is too late to register ``name``."""
+        """Raise ``ConfigurationError`` if a handler, job or effect is registered after startup.
+
+        ``name`` identifies it in the error message.
+        """
         if "registry" in vars(self):
             raise ConfigurationError(
                 f"{name} is registered after the application has started. Register it at import time."
@@ -143,7 +149,10 @@ class Runtime:
 
     @cached_property
     def engine(self) -> Engine:
-        """Landed's own connection pool. On SQLite, each of its transactions begins as a writer."""
+        """The SQLAlchemy engine for Landed's own queries.
+
+        On SQLite, each of its transactions takes the write lock when it begins.
+        """
         if self.borrowed is not None:
             return open_engine(self.borrowed.engine.url.render_as_string(hide_password=False))
         bind = self.sessions.kw.get("bind")
@@ -163,10 +172,10 @@ class Runtime:
         return derive_engine(self._worker_engine, is_dedicated=True)
 
     def reserve_connections(self, count: int) -> None:
-        """Make room in the pool for synchronous handlers, which hold one connection each.
+        """Enlarge Landed's connection pool by ``count``, for synchronous handlers.
 
-        If they filled the pool, the worker could neither claim tasks nor renew its leases. The size of a
-        ``worker_engine`` is the application's decision, so that only causes a warning.
+        Each running handler holds one connection. If the application passed its own
+        ``worker_engine``, that pool is not resized, and a warning is reported if it is too small.
         """
         if self._worker_engine is None:
             grow_pool(self.engine, count)
@@ -184,10 +193,13 @@ class Runtime:
         return AppContext(self.name, key, self.clock)
 
     def load_secrets(self, environ: Mapping[str, str], *, is_sending: bool = True) -> None:
-        """Load the secrets of all sources, and those of APIs and outboxes if this process sends.
+        """Load the secrets of webhook providers, external APIs, broker inboxes and outboxes.
+
+        With ``is_sending=False``, only the webhook providers' secrets are loaded.
 
         Raises:
-            ConfigurationError: Secrets are missing. The message names all of them.
+            ConfigurationError: Secrets are missing from ``environ``. The message lists each missing
+                secret.
         """
         self.has_secrets = True
         missing = []
@@ -242,7 +254,7 @@ class Runtime:
 
     @property
     def is_prepared(self) -> bool:
-        """Whether startup (``prepare``) has completed, or a test harness has replaced it."""
+        """Whether the application has completed startup, or is running in a test harness."""
         return self._is_prepared or self.borrowed is not None
 
     def prepare(self) -> None:
@@ -265,16 +277,19 @@ class Runtime:
             self._is_prepared = True
 
     def close(self) -> None:
-        """Close the pool's connections. One that is in use is closed when it is returned."""
+        """Close Landed's database connections.
+
+        A connection in use is closed when returned to the pool.
+        """
         if "notifier" in vars(self):
             self.notifier.close()
         if "engine" in vars(self):
             close_engine(self.engine)
 
     def reopen(self) -> None:
-        """Close the pool and reset startup, so that the next use connects again.
+        """Close Landed's connection pool, so that the next use repeats startup and reconnects.
 
-        It then uses the database that the sessionmaker is bound to at that time.
+        The new pool connects to whichever database the application's sessionmaker is then bound to.
         """
         self.close()
         self._reset()
@@ -330,7 +345,10 @@ class Runtime:
         return nullcontext()
 
     def call_in_context(self, function: Callable[..., R], *args: Any) -> R:
-        """Call a function within ``application_context``."""
+        """Call an application function inside the context that its framework needs on a new thread.
+
+        The context comes from ``application_context``.
+        """
         with self.application_context():
             return function(*args)
 
@@ -368,7 +386,7 @@ class Runtime:
     # --- Transactions -----------------------------------------------------------------------------
 
     def notify(self) -> None:
-        """Wake the workers after a commit."""
+        """Wake the workers so that they check for new work. Call this after a commit."""
         self.wakeup.notify()
 
     @cached_property

@@ -72,9 +72,9 @@ class Slots:
         return min(total, 1) if self._is_serial else total
 
     def set_closed(self, *, is_closed: bool) -> None:
-        """Prevent new tasks from starting, or allow them again.
+        """Set whether the concurrency limiter blocks all new tasks from starting.
 
-        Closing also turns away the tasks that are already waiting in ``occupy``.
+        With ``is_closed=True``, tasks that are already waiting to start are rejected too.
         """
         self._is_closed = is_closed
         self._grant()

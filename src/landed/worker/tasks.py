@@ -306,7 +306,10 @@ MARK_DONE: Final = Prepared(build_mark_done, not_before=NUMBER)
 
 
 def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
-    """Mark messages as done, each with its sink's acknowledgement. Return how many were still queued."""
+    """Mark outbox messages as delivered, and return how many were updated.
+
+    ``proofs`` maps each message's row id to the acknowledgement from its destination.
+    """
     return _MARK_DELIVERED.run(
         db, [{"outbox_id": id, "proof": proof} for id, proof in sorted(proofs.items())]
     )
@@ -406,7 +409,10 @@ def park(
 
 
 def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
-    """Make tasks due now and reset their attempts. Return how many were parked or queued."""
+    """Reset the attempt counts of unfinished tasks, and make the tasks due now.
+
+    This includes tasks whose retries were exhausted. Return the number of tasks that were reset.
+    """
     count = 0
     for page in _pages(outbox_ids):
         found: Sequence[Any] = _RETRY.execute(db.conn, ids=page).all()
@@ -422,7 +428,10 @@ def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
 
 
 def cancel(conn: Connection, outbox_ids: Collection[UUID], *, why: str) -> int:
-    """Cancel unfinished tasks, which unblocks their order keys. Return how many were cancelled."""
+    """Cancel unfinished tasks, and return how many were cancelled.
+
+    Later tasks with the same ordering key no longer wait for them.
+    """
     count = 0
     for page in _pages(outbox_ids):
         count += _CANCEL.execute(conn, ids=page, why=storable(why[:1000])).rowcount

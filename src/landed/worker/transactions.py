@@ -252,7 +252,10 @@ def is_open() -> bool:
 
 @contextmanager
 def in_managed_transaction() -> Iterator[None]:
-    """Make ``is_open`` return ``True`` within the block."""
+    """Mark the code within the block as running in a transaction that Landed manages.
+
+    ``is_open()`` returns ``True`` there.
+    """
     before = _OPEN.set(True)
     try:
         yield
