@@ -4,7 +4,7 @@ import sys
 
 import typer
 
-from demo.accounts.command import accounts
+from demo.accounts_command import accounts
 from demo.command import demo
 from landed.cli.app import run
 

@@ -34,7 +34,7 @@ LIBRARIES: Final = [
     "alembic.config",
     "anyio._backends._asyncio",
     "landed.app",
-    "demo.accounts.command",
+    "demo.accounts_command",
     "landed.cli.log.serve",
     "landed.dashboard",
     "landed.fastapi",
