@@ -119,7 +119,7 @@ class Topic:
         if not isinstance(key, str | int | UUID | None):
             raise TypeError(
                 f"{self.name}.publish: key must be a string, an integer or a UUID. Got "
-                f"{type(key).__name__}."
+                f"{key.__class__.__name__}."
             )
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
