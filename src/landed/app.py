@@ -434,7 +434,9 @@ class Landed(Registrations):
         return store
 
     async def get(self, kind: type[A], id: object) -> A:
-        """Load the current state of an aggregate for reading. One without events has version 0.
+        """Load the current state of an aggregate (an object rebuilt from its events), for reading.
+
+        If the aggregate has no events yet, the returned object's ``version`` is 0.
 
         Args:
             kind: The aggregate's class.
@@ -446,7 +448,7 @@ class Landed(Registrations):
         return await self._aggregates().run(lambda store: store.get(kind, str(id)))
 
     async def get_many(self, kind: type[A], ids: Iterable[object]) -> list[A]:
-        """Load several aggregates like ``get``, and return them in the order of ``ids``.
+        """Load the current state of several aggregates of class ``kind``, in the order of ``ids``.
 
         Raises:
             LandedError: The event log could not be read.
@@ -455,10 +457,11 @@ class Landed(Registrations):
         return await self._aggregates().run(lambda store: store.get_many(kind, named))
 
     async def purge_responses(self, older_than: timedelta) -> int:
-        """Erase the stored responses that are older than ``older_than``, and return their number.
+        """Erase the responses stored for idempotent requests, if older than ``older_than``.
 
-        This covers your database and the event log. The keys stay, so a late retry is not executed
-        again, but it no longer receives the original body.
+        Return the number of responses erased from your database and the event log. The idempotency
+        keys are retained, so a late retry is not executed again, but it no longer receives the
+        original response body.
 
         Raises:
             LandedError: The event log failed. It is safe to call this method again.
@@ -606,15 +609,17 @@ class Landed(Registrations):
         concurrency: int | None = None,
         grace_s: float = GRACE_S,
     ) -> Worker:
-        """Create a worker, which runs event handlers, jobs and effects in the background.
+        """Create a background worker for event handlers, jobs and external calls (effects).
 
-        Call ``start`` first, and then the worker's ``run`` and ``stop``. ``lifespan`` does all of
-        this for you.
+        Call ``Landed.start`` first. Then use the worker's ``run`` and ``stop`` methods.
+        ``Landed.lifespan`` does these steps for you.
 
         Args:
-            queues: The queues to run, as in ``landed worker --queues``. Defaults to all.
-            concurrency: How many handlers and jobs run at once. Also caps the calls per API.
-            grace_s: Seconds that running work may take after ``stop``.
+            queues: The names of the queues to process, as in ``landed worker --queues``.
+                Defaults to all queues.
+            concurrency: The maximum number of handlers and jobs that run at once. It also limits
+                the concurrent calls to each external API.
+            grace_s: Seconds to wait for running work to finish after ``stop`` is called.
         """
         return create_worker(self.runtime, queues=queues, concurrency=concurrency, grace_s=grace_s)
 

@@ -51,14 +51,16 @@ class Admin:
         self._connections = connections
 
     async def close(self) -> None:
-        """Stop listening and abort all connections."""
+        """Stop the admin HTTP server, and abort its open connections."""
         self._listening.close()
         for connection in list(self._connections):
             connection.abort()
 
 
 async def serve_admin(pages: Mapping[str, AdminPage], *, host: str, port: int) -> Admin:
-    """Start serving ``pages``, which maps paths to handlers. Port 0 picks a free port.
+    """Start the admin HTTP server on ``host`` and ``port``, and return it.
+
+    ``pages`` maps URL paths to their handlers. Port 0 picks a free port.
 
     Raises:
         ListenFailedError: The address is in use, not local, or not permitted.

@@ -53,9 +53,10 @@ def redacted(address: str) -> str:
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """Return ``message`` with the credentials masked in any of ``words`` that appear in it.
+    """Mask the credentials of known URLs in ``message``, and return the masked message.
 
-    ``words`` holds URLs, connection strings, or command-line options such as ``--log=URL``.
+    ``words`` lists the strings to look for: URLs, connection strings, or command-line options such
+    as ``--log=URL``.
     """
     for word in words:
         for address in (word, word.partition("=")[2]):

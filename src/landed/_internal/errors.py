@@ -128,7 +128,10 @@ class StorageRejectedError(StorageError):
 
 
 class StorageInUseError(StorageError):
-    """Another process has the file open. Use ``landed log serve`` to share it."""
+    """The SQLite file is already open in another process.
+
+    To share an event log between processes, run ``landed log serve`` and connect to that server.
+    """
 
 
 class StorageDamagedError(StorageError):

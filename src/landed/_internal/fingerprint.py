@@ -213,7 +213,10 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
 
 
 def _number(value: float) -> str:
-    """Format a number as RFC 8785 prescribes, or with all its digits if it is beyond 2**53."""
+    """Format a number for canonical JSON (RFC 8785).
+
+    Unlike the RFC, this does not round integers above 2**53.
+    """
     if isinstance(value, int):
         if abs(value) >= _INTEGER_LIMIT:
             raise NotExactError(

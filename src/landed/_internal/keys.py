@@ -36,7 +36,7 @@ PLAIN: Final = bytes(NAME_BYTES)
 
 
 class PayloadUnreadableError(ConfigurationError):
-    """A payload cannot be decrypted, because its key is missing or the data was modified."""
+    """A payload cannot be decrypted: its encryption key is missing, or the data was modified."""
 
     def __init__(self, why: str) -> None:
         super().__init__(f"Cannot decrypt a payload: {why}")
@@ -114,9 +114,10 @@ class PayloadKeys:
         return bytes.fromhex(name) in self._ciphers
 
     def protect(self, payload: StoredPayload) -> bytes:
-        """Encrypt a payload for storage with the newest key. Without keys, it stays unencrypted.
+        """Encrypt a payload for storage, using the first configured encryption key.
 
-        A payload that could not be decrypted is returned as its original ciphertext.
+        If no key is configured, the payload stays unencrypted. For an ``UnreadablePayload``, return
+        its original ciphertext.
         """
         if isinstance(payload, UnreadablePayload):
             return payload.stored
@@ -212,7 +213,10 @@ _HELD: Final[list[PayloadKeys]] = []
 
 
 def get_encryption_keys() -> PayloadKeys:
-    """Return this process's keys, which default to ``LANDED_ENCRYPTION_KEYS``."""
+    """Return the keys that this process uses to encrypt and decrypt stored payloads.
+
+    If none were set, they are read from the environment variable ``LANDED_ENCRYPTION_KEYS``.
+    """
     if not _HELD:
         _HELD.append(PayloadKeys(read_secret(ENVIRONMENT).split()))
     return _HELD[0]

@@ -103,9 +103,9 @@ class RetentionPeriod(NamedTuple):
 
     @property
     def unknown_inputs(self) -> tuple[str, ...]:
-        """The names of the delay settings that have no value.
+        """The names of the settings that this retention period depends on but that are ``None``.
 
-        If there are any, the retention period cannot be calculated, so records are never removed.
+        While any is unknown, the period cannot be calculated, so records are never removed.
         """
         return tuple(
             sorted({name for path in self.paths for name, span in path.parts if span is None})

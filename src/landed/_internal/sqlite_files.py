@@ -38,9 +38,9 @@ class OpenFiles:
 
     Args:
         path: The database file.
-        is_sole: Whether this process owns the file and closes all its other connections before
-            calling ``close``. If true, extra file locks are held, so that other processes cannot
-            remove the write-ahead log.
+        is_sole: Whether this process is the only user of the database. If true, the guard holds
+            file locks that stop other processes from removing the write-ahead log. Close all
+            other connections to the database before calling ``close``.
     """
 
     __slots__ = ("__weakref__", "_found", "_held", "_path")
@@ -61,9 +61,10 @@ class OpenFiles:
                     fcntl.fcntl(descriptor, _SET_LOCK, _lock(fcntl.F_RDLCK, start, length))
 
     def check(self, connection: sqlite3.Connection) -> None:
-        """Verify that the files are still in place. Call this before acknowledging a commit.
+        """Check that the SQLite database's files have not been removed or replaced.
 
-        On failure, earlier commits are checkpointed into the database file if that is safe.
+        Call this before acknowledging a commit. If the check fails, earlier commits are copied from
+        the write-ahead log into the database file, unless the log itself was replaced.
 
         Raises:
             StorageError: A file was removed, renamed or replaced. The commit's outcome is unknown.
@@ -83,9 +84,10 @@ class OpenFiles:
                 )
 
     def close(self, connection: sqlite3.Connection) -> None:
-        """Close ``connection`` and release the file locks.
+        """Close the last open connection to the SQLite database, and release the file locks.
 
-        Pass the database's last open connection. SQLite removes the write-ahead log when it closes.
+        If the write-ahead log was replaced, ``connection`` stays open. Closing it would delete the
+        new log, which belongs to another process.
         """
         for descriptor in self._held:
             with suppress(OSError):

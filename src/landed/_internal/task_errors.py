@@ -25,7 +25,7 @@ class PayloadMismatchError(HandlingError):
 
 
 class ScheduleMismatchError(HandlingError):
-    """A job was enqueued with a key that is already scheduled for a different time."""
+    """A job was enqueued again with the same idempotency key but a different scheduled time."""
 
 
 class OrderConflictError(HandlingError):
@@ -71,7 +71,10 @@ class CeilingReachedError(HandlingError):
 
 
 class ApprovalMissingError(HandlingError):
-    """The action requires an operator's approval, or the plan has changed since it was approved."""
+    """An operation, such as a replay of stored events, lacks a valid approval by an operator.
+
+    Either it was never approved, or its plan or input changed after the approval.
+    """
 
 
 class ActionRejectedError(HandlingError):

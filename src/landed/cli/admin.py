@@ -415,9 +415,10 @@ def _delays(
     audit: float | None,
     legal: float | None,
 ) -> InstallationDelays:
-    """Return the application's retention settings, with those given on the command line replaced.
+    """Return the delays in ``declared``, overridden by the command-line options.
 
-    The options are in days and are converted to seconds. ``None`` keeps the application's value.
+    Retention periods are calculated from these delays, such as how late an operator may replay an
+    event. The options are in days and are converted to seconds. ``None`` overrides nothing.
     """
     return replace(
         declared,

@@ -126,11 +126,11 @@ def _in_database(
     remarks: list[str],
     erasing: dict[str, bool] | None,
 ) -> dict[str, Any]:
-    """Count the stored events, external calls, jobs and responses that mention ``what``.
+    """Count, and optionally erase, the stored payloads that mention the identifier ``what``.
 
-    ``what`` is an identifier such as ``order/77``. Their payloads are also erased, using the
-    options in ``erasing``, unless that is ``None``. Output is appended to ``lines``, and warnings
-    to ``remarks``.
+    ``what`` is a name such as ``order/77``. Events, external calls, jobs and responses are
+    searched. ``erasing`` holds the options for the erasure; with ``None``, nothing is erased.
+    Output is appended to ``lines``, and warnings to ``remarks``.
     """
     from landed._internal.mentions import reference_pattern
     from landed.db.connection import overwrite_erased

@@ -92,14 +92,17 @@ AppArgument = Annotated[
 
 
 def load_app(target: str) -> Landed:
-    """Import an application. Opens no connection and needs no secret.
+    """Import and return the ``Landed`` object that ``target`` names.
+
+    This opens no database connection and needs no secret.
 
     Args:
-        target: ``package.module:attribute`` of a ``Landed``, of a function that returns one, or of a web
-            application in the same module as one. The current directory is searched first.
+        target: An import path of the form ``package.module:attribute``. The attribute is a
+            ``Landed`` object, a function that returns one, or a web application whose module
+            defines one. The current directory is searched first.
 
     Raises:
-        ConfigurationError: The target does not exist or is something else.
+        ConfigurationError: The target does not exist, or does not lead to a ``Landed`` object.
     """
     from landed.app import Landed
 
@@ -235,9 +238,10 @@ class _DroppingQueueHandler(QueueHandler):
 
 
 class _StderrListener(QueueListener):
-    """A listener that writes records to standard error.
+    """A logging queue listener that writes records directly to standard error.
 
-    It uses no ``StreamHandler``, whose lock ``logging.shutdown`` would wait for if the pipe is full.
+    A ``StreamHandler`` could hang the process at exit: it holds its lock while blocked on a full
+    pipe, and ``logging.shutdown`` waits for that lock.
     """
 
     def handle(self, record: logging.LogRecord) -> None:

@@ -40,9 +40,10 @@ if TYPE_CHECKING:
 
 
 def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
-    """Return a replay's reports of webhook events that were sent but never received, oldest first.
+    """Return the gap reports of the webhook replay ``id``, oldest first.
 
-    A report's ``phase`` says whether it was made ``"before"`` or ``"after"`` the replay.
+    A gap is an event that the provider sent but Landed never received. Each report's ``phase``
+    field says whether the report was made ``"before"`` or ``"after"`` the replay.
     """
     from sqlalchemy import select
 
@@ -102,10 +103,10 @@ def _manifest(path: Path, sha256: str) -> list[tuple[str, str]]:
 
 
 def check_digest(path: Path, sha256: str) -> None:
-    """Check that a file has not changed since the replay was planned.
+    """Check that a replay's input file still has the SHA-256 digest ``sha256``.
 
     Raises:
-        ApprovalMissingError: The file has changed.
+        ApprovalMissingError: The file has changed since the replay was created.
     """
     from landed._internal.task_errors import ApprovalMissingError
 
@@ -138,7 +139,11 @@ _COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "r
 
 
 class RunKind(StrEnum):
-    """The input of a replay: webhooks in a file, quarantined events, or already handled events."""
+    """The kind of replay, which determines which webhook events are processed.
+
+    ``backfill`` reads events from a file. ``reprocess`` takes events that were set aside
+    (quarantined). ``rerun`` takes events that were already handled.
+    """
 
     BACKFILL = "backfill"
     REPROCESS = "reprocess"

@@ -59,8 +59,8 @@ class Live:
     """The stream of server-sent events that keeps one open dashboard page up to date.
 
     Args:
-        read: Runs a query on the incidents.
-        events: The received webhook events under ``landed dev``, or else ``None``.
+        read: An async function that runs a query on the incidents (failures to review).
+        events: Reads the received webhook events. ``None`` unless ``landed dev`` is running.
     """
 
     def __init__(self, read: Read, events: Events | None) -> None:
@@ -136,13 +136,17 @@ _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 
 class Dashboard:
-    """Routes ``/SOURCE`` to the webhook receiver, and all other paths to the dashboard.
+    """The ASGI application that serves the webhook endpoints and the dashboard.
+
+    A path that names a webhook source, such as ``/stripe``, receives that source's webhooks. Other
+    paths belong to the dashboard.
 
     Args:
-        intake: The application's webhook sources and runtime.
-        auth: Returns the operator of a request, or a false value to deny access.
-        only: Serve only the webhooks or only the dashboard.
-        queues: Device queue files on this machine, whose rejected events are listed too.
+        intake: The object that verifies and stores the application's incoming webhooks.
+        auth: Returns the operator who made a request, or a false value to deny access.
+        only: Serve only ``"webhooks"`` or only the ``"dashboard"``. ``None`` serves both.
+        queues: Paths of offline queue files (``DeviceQueue``) on this machine. The dashboard
+            also lists the queued events that the event log rejected.
     """
 
     def __init__(

@@ -17,14 +17,14 @@ _POLL: Final = WebhookResponse(
 
 
 class HttpRequest(NamedTuple):
-    """A request of any synchronous framework.
+    """An HTTP request from a synchronous web framework, such as Flask or Django.
 
     Attributes:
-        method: In upper case.
-        path: The part after the mount point, such as ``stripe`` or ``api/incidents``.
+        method: The HTTP method, in upper case.
+        path: The URL path after the mount point, such as ``stripe`` or ``api/incidents``.
         query: The raw query string, without ``?``.
         headers: The request's headers.
-        read: Returns up to that many bytes of the body, and ``b""`` at its end.
+        read: ``read(n)`` returns up to ``n`` bytes of the body, or ``b""`` at its end.
         client: The client's IP address. In development mode, the dashboard is open to localhost.
     """
 

@@ -50,10 +50,10 @@ from landed.db.drivers import CancellableConnection, run_in_place
 
 
 def forbid_use_after_fork(engine: Engine) -> None:
-    """Make an engine raise an error in a forked child if it has connected in the parent.
+    """Prevent a forked child from using an engine that has already connected in the parent.
 
-    An engine that has not connected stays usable, because servers often load the application and
-    then fork.
+    Using such an engine in the child raises an error. An engine that has not connected yet stays
+    usable, because servers often load the application and then fork.
     """
     owned = _Connected(engine, is_usable_in_child=False)
     event.listen(engine, "connect", lambda *_: owned.own())
@@ -353,9 +353,10 @@ def _close_on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
 
 
 def roll_back_failed_commits(engine: Engine) -> None:
-    """Release SQLite's write lock after a ``COMMIT`` that violates a deferred constraint.
+    """Make a SQLite engine roll back a transaction whose ``COMMIT`` fails.
 
-    SQLite leaves the transaction open, but SQLAlchemy returns the connection to the pool as it is.
+    When a deferred constraint fails at commit, SQLite leaves the transaction open. Without a
+    rollback, the connection would return to the pool still holding the write lock.
     """
     dialect = engine.dialect
     if dialect.name == "sqlite" and not event.contains(dialect, "handle_error", _end_failed_commit):
@@ -464,13 +465,13 @@ def transact(
         engine: The database.
         work: The body of the transaction. It may be called more than once.
         is_durable: Whether to force a synchronous commit, whatever the server's default is.
-        tries_max: The most attempts at the whole transaction.
-        wait_ms: The lock timeout on PostgreSQL (see ``is_held``). ``None`` uses the server's
+        tries_max: The maximum number of attempts, including the first.
+        wait_ms: The lock timeout on PostgreSQL, in milliseconds. ``None`` uses the server's
             setting.
 
     Raises:
-        StorageError: The database failed. If ``is_outcome_known`` is false, the commit may have
-            succeeded, and the caller must check before it retries.
+        StorageError: The database failed. If the error's ``is_outcome_known`` is false, the
+            commit may have succeeded, so check the database before retrying.
     """
     for attempt in range(1, tries_max + 1):
         is_committing = False
@@ -538,9 +539,10 @@ def autocommit(engine: Engine, work: Callable[[Connection], T], *, in_place: boo
 
 
 def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
-    """Convert a driver error to a ``StorageError``.
+    """Convert a database driver's error to a ``StorageError``.
 
-    An interrupted commit has an unknown outcome.
+    If the error interrupted a commit that may have succeeded, the result's ``is_outcome_known`` is
+    false.
     """
     return StorageError(
         f"the database failed: {_first_line(error)}",

@@ -134,9 +134,10 @@ HEARTBEAT_GAP_MAX_US: Final = 60_000_000
 
 
 def ingest_us() -> ColumnElement[int]:
-    """Return an SQL expression for the total uptime of event ingestion, in microseconds.
+    """Return an SQL expression for how long the application has been able to receive events.
 
-    The value grows only while at least one process is able to receive events.
+    The value is a running total in microseconds. It does not grow while all receiving processes are
+    down.
     """
     ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)
@@ -145,8 +146,8 @@ def ingest_us() -> ColumnElement[int]:
 def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
     """Record a heartbeat, which shows that this process is able to receive events.
 
-    The time since the previous heartbeat is added to the total uptime (see ``ingest_us``). A gap
-    longer than ``gap_max_us`` counts as downtime instead.
+    The time since the previous heartbeat is added to the application's total uptime, which
+    ``ingest_us`` reads. A gap of more than ``gap_max_us`` microseconds is not added.
     """
     at = db.now
     statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)

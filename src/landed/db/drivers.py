@@ -100,11 +100,10 @@ class BridgedConnection:
         return self._adapted
 
     def call(self, function: Callable[..., R], *args: Any, **kwargs: Any) -> R:
-        """Run a function on the connection's event loop, and return its result.
+        """Run a function on this database connection's event loop, and return its result.
 
         Raises:
-            OperationalError: The connection failed or is closed. An ``OSError`` is converted to
-                this exception class of the driver.
+            OperationalError: The connection is closed, or the function raised ``OSError``.
         """
         try:
             if self.is_closed:
@@ -117,10 +116,11 @@ class BridgedConnection:
             raise operational_error(self._dialect, e) from e
 
     def run_in_place(self, function: Callable[[], R]) -> R:
-        """Run a function on this connection's event loop, to avoid two thread switches per statement.
+        """Run a function that executes several SQL statements, and return its result.
 
-        The function must use no other connection. The function must not block, since other
-        connections share the loop.
+        If this connection uses Landed's private event loop, the whole function runs on that loop,
+        which avoids switching threads for each statement. The function must not block or use
+        another connection.
         """
         if self.loop is not private_loop():
             return function()
@@ -302,10 +302,11 @@ class CancellableConnection(sqlite3.Connection):
             self._files = _OPEN.setdefault(self._path, known)
 
     def cancel(self) -> None:
-        """Roll back the transaction and close the connection, so that later calls fail.
+        """Interrupt this SQLite connection, roll back its transaction, and close it.
 
-        Call this from another thread than the one using the connection. It returns within about
-        ``CANCEL_S``.
+        Call this from a thread that is not using the connection. If a running statement does not
+        stop within ``CANCEL_S`` seconds, this method returns, and the statement's thread closes the
+        connection later.
         """
         self._is_cancelled = True
         until = time.monotonic() + CANCEL_S

@@ -121,9 +121,10 @@ def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]
 
 
 def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
-    """Return an SQL expression for a column's key prefix, and the prefix of the newest key.
+    """Return two SQL expressions that are equal if a value uses the current encryption key.
 
-    Each encrypted value starts with a prefix that identifies its encryption key.
+    Each encrypted value starts with a prefix that identifies its key. The first expression reads
+    that prefix from ``column``. The second is the prefix of the current key.
     """
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):

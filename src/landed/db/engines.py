@@ -172,7 +172,10 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
 
 
 def grow_pool(engine: Engine, connections: int) -> None:
-    """Enlarge an engine's pool to allow at least ``connections + POOL_SIZE_MIN`` connections."""
+    """Let an engine's pool open at least ``connections`` connections, plus a fixed reserve.
+
+    The reserve is ``POOL_SIZE_MIN`` connections. The pool never shrinks.
+    """
     pool = engine.pool
     if isinstance(pool, QueuePool) and pool._max_overflow >= 0:
         pool._max_overflow = max(pool._max_overflow, connections + POOL_SIZE_MIN - pool.size())
@@ -203,9 +206,10 @@ def _pool_options(source: Engine, *, is_dedicated: bool) -> dict[str, Any]:
 
 
 def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
-    """Create Landed's engine from the application's synchronous engine.
+    """Create an engine with a separate pool, based on the application's synchronous engine.
 
-    Handlers run on its connections, so all event listeners apply to it.
+    Event handlers use the new engine's connections, so the SQLAlchemy listeners of ``source`` are
+    carried over.
     """
     arguments = None if is_postgres(source.dialect) else connect_arguments(source)
 
@@ -231,9 +235,9 @@ def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
 
 
 def _from_async(source: Engine, options: dict[str, Any]) -> Engine:
-    """Create Landed's synchronous engine from the application's ``AsyncEngine``.
+    """Create a synchronous engine with a separate pool, based on an ``AsyncEngine``'s settings.
 
-    Handlers use the application's sessions, never this engine's connections.
+    Only Landed's own queries use the new engine. Event handlers use the application's sessions.
     """
     connector = _AsyncConnector(source)
     dialect = source.dialect if is_postgres(source.dialect) else create_engine("sqlite://").dialect

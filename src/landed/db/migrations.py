@@ -79,19 +79,23 @@ CORE: Final = TableSet("core", metadata)
 
 
 def migrate(engine: Engine, tables: TableSet = CORE) -> int:
-    """Create or upgrade the tables in one transaction. Safe to call from several processes at once.
+    """Create or upgrade Landed's database tables in one transaction.
 
-    Return the previous version, or 0 if the tables did not exist.
+    Return the previous schema version, or 0 if the tables did not exist. It is safe to call this
+    from several processes at once.
 
     Raises:
-        IncompatibleStorageError: A newer release created the tables.
+        IncompatibleStorageError: A newer release of Landed created the tables.
         StorageError: The database failed.
     """
     return transact(engine, lambda conn: migrate_within(conn, tables))
 
 
 def migrate_within(conn: Connection, tables: TableSet) -> int:
-    """Create or upgrade the tables in the caller's transaction, and return the previous version."""
+    """Create or upgrade Landed's database tables in the caller's transaction.
+
+    Return the previous schema version, or 0 if the tables did not exist.
+    """
     if is_postgres(conn.dialect) and version(conn, tables) == tables.newest:
         return tables.newest  # this path needs no CREATE privilege
     begin_migration(conn)
@@ -177,11 +181,12 @@ def installation(db: AppConnection) -> str:
 
 
 def digest_key(engine: Engine) -> bytes:
-    """Return the secret for Landed's keyed hashes, which was generated with the tables.
+    """Read the digest key, the secret that Landed uses to hash payloads, from the database.
 
     Raises:
-        ConfigurationError: The key was exported and is no longer in the database.
-        StorageError: The tables do not exist, or the database failed.
+        ConfigurationError: The key was moved out of the database with
+            ``landed admin digest-key --export``.
+        StorageError: Landed's tables do not exist, or the database failed.
     """
     return transact(engine, read_digest_key, is_durable=False)
 

@@ -168,10 +168,10 @@ class _Listener:
                 self._stopped.wait(RECONNECT_S)
 
     def _listen(self) -> bool:
-        """Receive PostgreSQL notifications until the connection fails.
+        """Receive PostgreSQL notifications until the connection ends.
 
-        Return whether to reconnect. That is pointless if ``LISTEN`` cannot work, for example behind
-        a connection pooler.
+        Return ``True`` if the caller should reconnect. Return ``False`` if the connection goes
+        through a pooler such as PgBouncer, where ``LISTEN`` cannot work.
         """
         pooled = self._engine.raw_connection()
         connection: Any = pooled.dbapi_connection
@@ -216,7 +216,10 @@ class _Listener:
 
 
 def _read_notifications(driver: Any) -> Iterator[str]:
-    """Yield the payloads that have arrived. Raises the driver's error if the connection is lost."""
+    """Yield the payloads of the PostgreSQL notifications that a connection has received.
+
+    Raises the driver's error if the connection is lost.
+    """
     if hasattr(driver, "pgconn"):  # psycopg 3, synchronous or not
         driver.pgconn.consume_input()
         while (notification := driver.pgconn.notifies()) is not None:

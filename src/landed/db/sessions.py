@@ -23,15 +23,15 @@ ENDS_TRANSACTION: Final = re.compile(
 
 
 class CommitGuard:
-    """A context manager that blocks commits and rollbacks on a connection.
+    """A context manager that stops application code from committing or rolling back a connection.
 
-    An early commit would store a function's changes without its response, or mark an event as
-    handled before its handler finished. The guard checks only the start of each statement. It
-    cannot see into stored functions, or statements sent directly to the driver's connection.
+    Landed commits the application's writes together with its own records, such as the stored
+    response. An early commit would separate them. The guard does not detect commits inside stored
+    functions, or statements sent directly to the driver's connection.
 
     Raises:
-        ConfigurationError: The code tried to end the transaction. If the code catches this error,
-            it is raised again at the end of the block.
+        ConfigurationError: Code in the ``with`` block tried to end the transaction. If that code
+            catches this error, the error is raised again at the end of the block.
         StorageError: SQLite rolled back the transaction after an error, and the code continued.
     """
 

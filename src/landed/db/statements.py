@@ -145,9 +145,10 @@ class StatementParts:
         return and_(is_equal, element == any_(func.array(select(ids).scalar_subquery())))
 
     def with_fresh_plan(self, name: str) -> ColumnElement[bool]:
-        """Return an always-true condition that keeps PostgreSQL from reusing a cached query plan.
+        """Return an always-true SQL condition that keeps PostgreSQL from reusing a cached plan.
 
-        The parameter ``name`` must not be null.
+        ``name`` is the name of one of the statement's bound parameters, whose value must not be
+        NULL.
         """
         return case((self[name].is_not(None), true()), else_=_EXPENSIVE)
 
@@ -222,11 +223,12 @@ Build = Callable[[StatementParts], Executable]
 
 
 class Prepared:
-    """A statement that is built on first use and cached per dialect.
+    """An SQL statement that is built on first use and cached for each database dialect.
 
     Args:
-        build: Builds the statement.
-        types: The type of each parameter, except the lists used with ``among``.
+        build: A function that takes a ``StatementParts`` and returns the statement.
+        types: The SQLAlchemy type of each bound parameter, by name. Lists of ids that are used
+            with ``StatementParts.among`` need no type.
     """
 
     def __init__(self, build: Build, **types: TypeEngine[Any]) -> None:

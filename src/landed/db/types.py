@@ -174,7 +174,10 @@ $$"""
 
 
 def register_trigger_function(metadata: MetaData) -> None:
-    """Make ``metadata.create_all`` create the PostgreSQL trigger function that rejects changes."""
+    """Make ``metadata.create_all`` create the PostgreSQL function that protects immutable rows.
+
+    Triggers call this function to reject a forbidden update or delete.
+    """
     _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
 
 
@@ -265,7 +268,10 @@ register_trigger_function(metadata)
 
 
 def only(where: str) -> dict[str, Any]:
-    """Return the ``Index`` arguments for a partial index on both databases."""
+    """Return the ``Index`` arguments that restrict an index to the rows that match ``where``.
+
+    The arguments cover both PostgreSQL and SQLite.
+    """
     return {"sqlite_where": text(where), "postgresql_where": text(where)}
 
 

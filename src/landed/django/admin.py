@@ -41,7 +41,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         ]
 
     def changelist_view(self, request: HttpRequest, extra_context: Any = None) -> Any:
-        """Render the admin's layout around the dashboard of each application."""
+        """Render the Django admin page that embeds the dashboard of each ``Landed`` object."""
         if not self.has_view_permission(request):
             raise PermissionDenied
         context = {

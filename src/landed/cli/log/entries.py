@@ -243,7 +243,10 @@ def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
 
 
 async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> None:
-    """Call ``take`` with each change in the log after position ``after``, until cancelled."""
+    """Follow the event log's change feed until cancelled, calling ``take`` with each entry.
+
+    Reading starts after the feed position ``after``.
+    """
     from landed.log.model import FeedRead
 
     while True:
