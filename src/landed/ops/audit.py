@@ -61,16 +61,19 @@ def perform(
     subject: str,
     work: Callable[[], tuple[Details, Details]],
 ) -> ActionResult:
-    """Perform an action once, and write its audit record in the same transaction.
+    """Perform an operator's action, and write its audit record in the same transaction.
+
+    If ``action.action_id`` is already in the audit log, return the recorded result instead.
 
     Args:
         verb: The action's name, such as ``effect.cancel``.
         subject: The action's target, such as ``effect/<id>``.
-        work: Performs the action, and returns the state before and after it.
+        work: A function that performs the action, and returns the target's state before and
+            after.
 
     Raises:
-        ActionRejectedError: The actor or reason is missing, the id belongs to another action, or
-            ``work`` rejects the current state.
+        ActionRejectedError: The actor or reason is empty, the action id was used for a different
+            action, or ``work`` rejects the target's current state.
         RetryTransactionError: The same action ran concurrently. Retry the transaction.
     """
     if not action.reason.strip() or not action.actor.strip():
@@ -117,10 +120,11 @@ def find(conn: Connection, action_id: UUID) -> RowMapping | None:
 
 
 def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> RowMapping | None:
-    """Return the audit record of an earlier attempt of this action, or ``None``.
+    """Return the audit record of the operator action ``action_id``, or ``None`` if there is none.
 
     Raises:
-        ActionRejectedError: The id belongs to a different action.
+        ActionRejectedError: ``action_id`` was already used with a different ``verb`` or
+            ``subject``.
     """
     known = find(conn, action_id)
     if known is not None and (known["action"], known["subject"]) != (verb, subject):
@@ -170,14 +174,14 @@ def release_previewed(
     digest: bytes,
     routes: Routes,
 ) -> ActionResult:
-    """Pass a reviewed set of quarantined (held back) events to their handlers, atomically.
+    """Pass the quarantined (held back) events that an operator previewed to their handlers.
 
-    ``digest`` comes from the preview that the operator reviewed. It is a hash of the event ids, and
-    ensures that no other events are released. See rule H43 in docs/rules.
+    Either all of the events are released or none is. ``digest`` is the hash of the event ids in the
+    preview. It ensures that no event is released unseen. See rule H43 in docs/rules.
 
     Raises:
-        ActionRejectedError: The set has changed since the preview, or an event is still not
-            acceptable.
+        ActionRejectedError: The quarantined events differ from those in the preview, or one of
+            them cannot be released.
     """
 
     def work() -> tuple[Details, Details]:

@@ -213,7 +213,9 @@ async def preview_event(run_context: RunContext, receipt_id: UUID) -> Preview:
 
 
 async def replay_event(run_context: RunContext, action: Action, receipt_id: UUID) -> None:
-    """Enqueue an event for its handlers again. A retry of the same action changes nothing.
+    """Enqueue a stored event so that its handlers run again, and record this in the audit log.
+
+    Calling this again with the same ``action.action_id`` does not enqueue the event twice.
 
     Raises:
         ActionRejectedError: The event does not exist, was not handled, or its payload was erased.

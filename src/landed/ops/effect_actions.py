@@ -144,11 +144,12 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
 
 
 def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Cancel an effect (outgoing call), provided that the provider has not executed it.
+    """Cancel an effect (outgoing API call), unless the external API has already executed it.
 
     An effect that is known not to have been executed is cancelled immediately. If its outcome is
-    unknown, a worker first asks the provider to block its idempotency key. If an attempt is in
-    progress, the effect is cancelled only if that attempt turns out not to have been executed.
+    unknown, a worker first asks the API to reject any later request with the effect's idempotency
+    key. If a request is in progress, the effect is cancelled only if the API turns out not to have
+    executed that request.
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
@@ -216,16 +217,17 @@ def resolve_manually(
     result: bytes | None = None,
     approved_by: str | None = None,
 ) -> ActionResult:
-    """Record an operator's finding on whether an effect with an unknown outcome was executed.
+    """Record an operator's decision on whether an effect (outgoing API call) was executed.
 
-    An effect that is marked as not executed is not retried automatically. Sending it again is a
-    separate action.
+    The effect's outcome must be unknown. An effect that is marked as not executed is not retried
+    automatically.
 
     Args:
-        has_acted: Whether the effect was executed.
+        has_acted: Whether the external API executed the call.
         evidence: The basis of the decision, such as a bank statement or a support ticket.
-        result: The effect's result, if it is known.
-        approved_by: The second operator, who must differ from the actor.
+        result: The call's result, if it is known.
+        approved_by: The name of a second operator who approved the decision, if any. It must
+            differ from ``action.actor``.
     """
     if approved_by is not None and approved_by == action.actor:
         raise ActionRejectedError(

@@ -153,7 +153,10 @@ def _search(
     sought: re.Pattern[bytes],
     mentions: Mentions,
 ) -> set[UUID]:
-    """Return the ids of the rows whose payloads match ``sought``."""
+    """Return the ``id`` of each table row in which any of ``columns`` matches the regex ``sought``.
+
+    Values that cannot be decrypted are counted in ``mentions.unreadable``.
+    """
     found: set[UUID] = set()
     ids = list(id.table.primary_key.columns)
     is_there = or_(*(column.is_not(None) for column in columns))
@@ -194,7 +197,7 @@ def _among(conn: Connection, id: Column[Any], ids: Collection[UUID]) -> set[UUID
 
 
 def _rows(conn: Connection, column: Column[Any], values: Iterable[Any]) -> Iterator[Any]:
-    """Yield the rows whose ``column`` is in ``values``, without their payloads."""
+    """Yield the rows of ``column``'s table where it has one of ``values``. Omit payload columns."""
     shown = [one for one in column.table.c if one.name not in _LONG]
     for page in _pages(sorted(values)):
         yield from conn.execute(select(*shown).where(column.in_(page)))

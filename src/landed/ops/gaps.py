@@ -56,16 +56,17 @@ def measure(
     replay_id: UUID | None = None,
     window_us: tuple[int, int] | None = None,
 ) -> ManifestGap:
-    """Compare a sender's list of events with the stored events, and store and return the report.
+    """Find which events a webhook sender lists that were never stored. Save and return a report.
 
     Args:
-        namespace: The source's name.
+        namespace: The name of the webhook source.
         manifest: The (source, id) of every event that the sender lists, or ``None`` if it has no
             list.
-        phase: ``before`` or ``after`` a replay, or ``audit``.
-        replay_id: The replay that the report belongs to.
-        window_us: The half-open range of receipt times, in microseconds, in which to count unlisted
-            receipts.
+        phase: When the comparison is made: ``before`` or ``after`` a replay of events, or
+            ``audit`` for a standalone check.
+        replay_id: The replay that the report belongs to, if any.
+        window_us: A (start, end) range in microseconds since the Unix epoch, end excluded.
+            Events received in this range that the sender does not list are reported too.
     """
     gap = ManifestGap(expected=None) if manifest is None else _compare(db, namespace, manifest)
     if manifest is not None and window_us is not None:

@@ -232,10 +232,10 @@ _AGAIN: Final = text("state = 'retry'")
 
 
 def retrying(conn: Connection) -> list[dict[str, Any]]:
-    """Return the oldest tasks and effects that are being retried automatically.
+    """Return the oldest tasks and effects (outgoing calls) that are being retried automatically.
 
-    Each has a ``subject``, a ``summary``, an ``error`` and the time of its next attempt,
-    ``next_at``.
+    Each is a dict with its display name (``subject``), a ``summary``, the latest ``error`` and the
+    time of its next attempt (``next_at``).
     """
     found = dict.fromkeys(_ids(conn, _failing(conn)), OUTBOX)
     found |= dict.fromkeys(_ids(conn, _retrying_effects(conn)), EFFECT)
@@ -476,7 +476,11 @@ class IncidentList:
         return next(map(self._other, found), None)
 
     def named(self, text: str) -> list[Json]:
-        """Return the incidents with this id, or about the item with this name, such as ``order/77``."""
+        """Return the open incidents that match ``text``, as JSON.
+
+        ``text`` is an incident id, or the name of an affected event, effect or job, such as
+        ``order/77``.
+        """
         id = next((one.id for one in self._others if one.info.about == text), text)
         entry = self.one(id)
         if entry is not None:
@@ -488,7 +492,8 @@ class IncidentList:
     def _causes(self, ids: Collection[UUID]) -> Mapping[UUID, str]:
         """Map the ids of events, effects or jobs to the ids of their open incidents.
 
-        An incident about a handler that ran for an item counts as that item's incident.
+        If an event's handler has an incident, it is returned under the event's id. The same applies
+        to handlers that effects and jobs triggered.
         """
         about = {id: id for id in ids}
         handlings = select(outbox.c.outbox_id, outbox.c.cause_id).where(outbox.c.cause_id.in_(ids))
@@ -621,9 +626,10 @@ class IncidentList:
         return self.db.conn.execute(query).all()
 
     def _format_groups(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
-        """Return a mapping from incident id to JSON for a page of incidents.
+        """Format a page of incidents as JSON, and return them by incident id.
 
-        Each item of ``groups`` is one incident, summarizing the database rows with the same cause.
+        The database has a row for each affected event, effect or job. Rows with the same cause form
+        one incident, and ``groups`` has one summary row per incident.
         """
         if not groups:
             return {}

@@ -61,8 +61,8 @@ def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
 def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
     """Return the rows that the work queue should contain for unfinished outbox tasks.
 
-    Quarantined events, and tasks that are no longer retried, are included only if they have an
-    ordering key. Their rows keep later tasks with the same key from running out of order.
+    Tasks that share an ordering key must run in sequence. So a quarantined event, or a task that is
+    no longer retried, also gets a row if it has such a key. That row blocks the later tasks.
     """
     rows = conn.execute(
         select(

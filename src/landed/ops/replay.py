@@ -187,14 +187,18 @@ _REPLAYABLE: Final = ("accepted", "released", "ignored")
 
 
 class HandledEvents:
-    """A source's events that were handled or whose type was ignored, ordered by id.
+    """The stored events of one webhook source that a replay will pass to their handlers again.
+
+    It includes events that were handled, and events that were ignored because of their type.
 
     Args:
         engine: The application's database.
-        namespace: The source's name.
-        selection: The range of receipt times, ``since_us`` and ``until_us``. ``type`` and ``event``
-            (a receipt id) optionally narrow it.
-        not_after: The replay's own id. Events that arrived later are excluded.
+        namespace: The name of the webhook source.
+        selection: The filters. ``since_us`` and ``until_us`` limit when the events were received,
+            in microseconds since the Unix epoch. ``type`` (an event type) and ``event`` (one
+            event's row id) are optional.
+        not_after: The replay's id, a time-ordered UUID. Events that arrived after the replay was
+            created are excluded.
     """
 
     def __init__(
@@ -339,13 +343,13 @@ async def run_replay(
     *,
     on_progress: ProgressCallback = lambda _progress: None,
 ) -> RunProgress:
-    """Run a replay until it is completed, paused or aborted, and return its progress.
+    """Run a replay of events until it is completed, paused or aborted, and return its progress.
 
     Raises:
-        ConfigurationError: The source's secret is missing.
-        ApprovalMissingError: The replay is not approved.
-        ActionRejectedError: The replay was aborted.
-        StorageError: The database failed. Starting the replay again continues from its cursor.
+        ConfigurationError: The secret that verifies the saved webhooks' signatures is missing.
+        ApprovalMissingError: No operator has approved the replay.
+        ActionRejectedError: The replay was aborted before this call.
+        StorageError: The database failed. Call this again to continue where the replay stopped.
     """
     verifier = await asyncio.to_thread(run_context.verifier)
     if isinstance(source, DeliveryFile):
@@ -473,9 +477,10 @@ def store_admitted(
 def _release(
     run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
-    """Pass a quarantined (held back) event to its handlers, if it is now acceptable.
+    """Try to pass a quarantined (held back) event to its handlers, as part of a replay.
 
-    Return two lists for the replay's counts: the results and the rejections.
+    Return (results, rejections). An event that is too old to release gives one rejection. Otherwise
+    there is one result, which may say that the event is still quarantined.
     """
     source_config = sources_of(run_context.registry)[run["namespace"]]
     try:
@@ -530,10 +535,10 @@ def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], c
 def _take_singly(
     run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
-    """Process a batch of replayed events one at a time, until the replay reaches a limit.
+    """Process a batch of replayed events one at a time, each in its own transaction.
 
-    This is the fallback when the whole batch would exceed a maximum count in the replay's plan.
-    Each item gets its own transaction. The replay is paused at the first item that does not fit.
+    This is used when the whole batch would exceed one of the maximum counts that were approved for
+    the replay. The replay is paused at the first event that would exceed one.
     """
     for number, take in enumerate(items):
         try:
@@ -616,9 +621,10 @@ def _load(run_context: RunContext, replay_id: UUID) -> RowMapping:
 
 
 class ReplayAgent(ConditionalLoop):
-    """The worker loop that runs approved replays of stored events.
+    """The worker loop that runs approved replays, which reprocess stored events.
 
-    It skips backfills, whose file a worker may not have. ``landed replay start`` runs those.
+    It skips backfills (imports of webhook requests from a file), because a worker may not have the
+    file. Run those with ``landed replay start``.
     """
 
     name = "replay"

@@ -34,8 +34,9 @@ def list_page(
 ) -> None:
     """List one page of the log's organizations, aggregate types or aggregates.
 
-    The page is passed to the callback ``done``. Its pagination cursor is a log position. Send list
-    requests to shard 0, which covers the whole log. Other shards respond ``Misrouted``.
+    The page is passed to the callback ``done``. Its pagination cursor is a log position. A listing
+    always covers the whole log, so ``request.shard`` must be 0. For any other shard number,
+    ``done`` receives the error response ``Misrouted``.
     """
     if request.shard:
         done(Misrouted(True, 1, "everything is listed on shard 0"))
@@ -77,10 +78,11 @@ def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
 def _current(
     entries: Sequence[FeedEntry], responses: Sequence[LogResponse], *, is_last: bool
 ) -> tuple[ListedAggregate, ...]:
-    """Build one page of the aggregate list from a page of log entries.
+    """Return the rows of an aggregate listing for one page of log entries.
 
-    ``responses`` holds the current metadata of each entry's aggregate. An aggregate that has
-    changed again since its entry is left for a later page, unless this is the last page.
+    ``responses`` holds the current metadata of each entry's aggregate. An aggregate with a newer
+    log entry is omitted, because a later page will list it. Set ``is_last`` on the last page to
+    include such aggregates.
     """
     return tuple(
         ListedAggregate(

@@ -101,10 +101,10 @@ class MemoryStore:
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Return the versions of aggregates and the highest sequence numbers of clients.
+        """Return the stored state that is needed to detect version conflicts and duplicate writes.
 
-        The writer uses them to detect version conflicts and duplicate writes. Keys that were never
-        written are omitted.
+        This is the version of each aggregate in ``keys``, and the highest sequence number used by
+        each (aggregate, client) pair in ``pairs``. Those that have no writes are omitted.
         """
         with self._lock:
             return Stored(

@@ -76,7 +76,7 @@ class HostClock:
         return WallMs(START_WALL_MS + int(self._now() * 1000) + self._offset_ms)
 
     def monotonic_ms(self) -> MonotonicMs:
-        """Return the virtual time in milliseconds."""
+        """Return the simulation's time in milliseconds. Wall-clock adjustments do not affect it."""
         return MonotonicMs(self._now() * 1000)
 
     def step_wall(self, by_ms: int) -> None:
@@ -153,7 +153,7 @@ class _Worker:
 
 
 class Threads:
-    """The simulated worker threads of one executor."""
+    """A simulated thread pool that runs calls on the event loop, after random delays."""
 
     def __init__(
         self,
@@ -315,7 +315,10 @@ class SimLoop(base_events.BaseEventLoop):
             threads.faults = CALM
 
     def pause(self, host: str) -> None:
-        """Suspend a host's callbacks until ``resume``, as SIGSTOP would. Time continues to pass."""
+        """Freeze the simulated machine ``host``, as SIGSTOP would, until ``resume`` is called.
+
+        Its callbacks do not run, but simulated time continues to pass.
+        """
         self._paused.setdefault(host, [])
 
     def resume(self, host: str) -> None:

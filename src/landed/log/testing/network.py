@@ -642,7 +642,10 @@ class Network:
         return transport, protocol
 
     def reset_host(self, host: str) -> None:
-        """Reset all connections of a host. Each side is notified after its own delay."""
+        """Reset all TCP connections to and from the simulated machine ``host``.
+
+        The two ends of a connection are notified after separate delays.
+        """
         for transport in list(self.ends):
             if transport.is_dialler and host in (transport.here[0], transport.there[0]):
                 self.reset_later(transport)
@@ -733,7 +736,10 @@ class Network:
         return False
 
     def _break(self, sender: SimTransport, data: bytes, count: int, name: str) -> None:
-        """Deliver only the first ``count`` bytes, then reset the connection or drop it silently."""
+        """Break a simulated connection after delivering the first ``count`` bytes of ``data``.
+
+        Either both ends get a connection reset, or the sender's later data is silently lost.
+        """
         is_silent = name == "net.lost_before" and self._rng.random() < self.faults.silence
         self._tell(name, sender.here, sender.there, after=count, silent=is_silent)
         if count:

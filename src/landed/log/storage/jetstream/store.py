@@ -59,7 +59,7 @@ _CONTINUATION: Final = 2
 class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
     """One append, trim or delete of an aggregate, as encoded in a JetStream message.
 
-    A row has no log position of its own. Rows are numbered consecutively within the message.
+    A row does not store its log position. The rows of a message take consecutive positions.
     """
 
     key: bytes
@@ -261,11 +261,11 @@ def boot_time_s() -> float:
 
 
 def build_metadata(log_id: UUID, limits: Limits, position: int = 0) -> dict[str, str]:
-    """Return the stream metadata that identifies a log.
+    """Return the metadata to store on a new JetStream stream, which says what log it holds.
 
     Args:
         log_id: The log's id.
-        limits: The sharding settings.
+        limits: The source of the shard count and of the rule that maps aggregates to shards.
         position: The last log position before the stream's first message.
     """
     return {
@@ -277,11 +277,11 @@ def build_metadata(log_id: UUID, limits: Limits, position: int = 0) -> dict[str,
 
 
 class DeposedError(StorageError):
-    """Another node became the leader. This node's message was not stored."""
+    """A write was not stored in JetStream, because another node is now the log's leader."""
 
 
 class MissingMessagesError(StorageError):
-    """No server has the next messages that the local file needs."""
+    """This node cannot update its copy of the log, because no NATS server has the next message."""
 
 
 class JetStreamStore:
@@ -421,10 +421,12 @@ class JetStreamStore:
         return state
 
     def _catch_up(self, last: int) -> None:
-        """Apply the stream's messages to the local file, up to sequence number ``last``.
+        """Apply JetStream messages to this node's SQLite file, up to sequence number ``last``.
 
-        If a message is unavailable, the file is replaced with a newer snapshot if there is one.
-        Otherwise ``MissingMessagesError`` is raised. See rule J5 in docs/rules.
+        If a message is unavailable, the file is replaced with a newer snapshot of the log.
+
+        Raises:
+            MissingMessagesError: A message is unavailable, and no snapshot covers it.
         """
         reads = 0
         while self.sequence < last:
@@ -528,9 +530,9 @@ class JetStreamStore:
         return self.position, self._last_ms
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Return True without writing the pending changes to the local SQLite file.
+        """Do nothing and return True. A JetStream commit needs no preparation.
 
-        Other stores write changes before the commit. This one must send them to JetStream first.
+        Changes are written to the local SQLite file only after JetStream has stored them.
         """
         return True
 
@@ -628,10 +630,11 @@ class JetStreamStore:
             time.sleep(min(0.02 * tries, WAIT_MAX_S))
 
     def _find_owner(self, message: GroupMessage) -> SequenceOwner:
-        """Check whether JetStream stored ``message``, after a publish with an unclear result.
+        """Check whether JetStream stored ``message``, after a publish that was not confirmed.
 
-        This reads the sequence number that the message would have received. Return ``OURS`` if
-        ``message`` is there, ``OTHER_NODE`` if a different message is, and ``NONE`` if nothing is.
+        Look at the stream's next message after the last one that this node applied. Return ``OURS``
+        if it is ``message``, ``OTHER_NODE`` if it is a different one, and ``NONE`` if there is
+        none.
         """
         sequence = self.sequence + 1
         stored = self._stream.read(sequence, 1)

@@ -301,7 +301,7 @@ class CommitResult(NamedTuple):
 
 
 class EpochChangedError(StorageError):
-    """The log was restored after the pending writes were submitted. None of them was applied."""
+    """Queued writes were not applied, because the log was restored from a backup meanwhile."""
 
 
 class _ServerChangedError(Exception):

@@ -226,7 +226,7 @@ class TablesSource(SourceTables):
     """
 
     def __init__(self, dsn: Dsn) -> None:
-        """Lock out writers and take a snapshot of the log.
+        """Open a PostgreSQL log for copying, and block writes to it until ``close``.
 
         Raises:
             ConfigurationError: The database has no log, or only an incomplete copy.
@@ -261,10 +261,13 @@ class TablesTarget(SourceTables):
     """
 
     def __init__(self, dsn: Dsn) -> None:
-        """Lock the database for copying and check that it has no log. ``begin`` creates the tables.
+        """Lock the PostgreSQL database that will receive a copy, and check that it has no log.
+
+        No tables are created until ``begin`` is called.
 
         Raises:
-            ConfigurationError: The database already has a log, or the server is unsuitable.
+            ConfigurationError: The database already has a log, or the server is too old or
+                read-only.
             StorageError: The connection failed, or another copy is in progress.
         """
         super().__init__(dsn)

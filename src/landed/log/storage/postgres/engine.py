@@ -198,10 +198,10 @@ class PostgresEngine:
         self.submit(write.as_write(), done)
 
     async def close(self) -> None:
-        """Complete pending requests, then close the connections. Idempotent.
+        """Complete pending requests, then close the PostgreSQL connections. Safe to call twice.
 
-        A commit that is still running after ``shutdown_grace_s``, such as one waiting for a
-        standby, is not cancelled. Its changes get ``Unknown``.
+        This waits up to ``shutdown_grace_s`` seconds for a running commit. A slower commit may
+        still succeed on the server, so its requests get the response ``Unknown`` (outcome unknown).
         """
         self._closed = self._closed or self._loop.create_task(self._close())
         if not self._closed.done():
@@ -357,8 +357,8 @@ class PostgresEngine:
     def _complete(self, validated: ValidatedGroup, outcome: CommitResult) -> None:
         """Respond to the requests of a finished transaction, and start the next transaction.
 
-        If the commit failed, accepted requests get an error. Requests whose result depended on them
-        are queued to be validated again.
+        If the commit failed, the requests that it would have stored get an error. Requests that
+        were validated against those unstored changes are queued to be validated again.
         """
         error = outcome.error
         results = validated.results

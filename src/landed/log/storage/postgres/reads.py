@@ -318,8 +318,10 @@ class Readers:
     ) -> None:
         """Create the pool of read connections, without connecting yet.
 
-        ``on_finished`` is called after each batch of reads. ``on_position`` is called with the last
-        log position read, whenever a request has read the changes to all aggregates.
+        Args:
+            on_finished: Called after each batch of reads.
+            on_position: Called after a read of the log-wide change feed, with the last log
+                position that was read.
         """
         self._sessions = sessions
         self._limits = limits
@@ -419,7 +421,10 @@ class Readers:
     # --- on a thread
 
     def _read(self, request: Sequence[ReadRequest]) -> list[LogResponse]:
-        """Run reads in one round trip, retrying once if the connection is dead."""
+        """Run read requests in one round trip to PostgreSQL, and return their responses in order.
+
+        The queries are retried once if the connection was lost.
+        """
         budget = self._limits.max_response_size
         calls = [_call(each, budget) for each in request]
         for is_last in (False, True):

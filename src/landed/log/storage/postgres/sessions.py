@@ -86,7 +86,10 @@ class StatementPipeline:
     __slots__ = ("_connection", "_pgconn", "_poll", "_prepared", "_prepares")
 
     def __init__(self, connection: psycopg.Connection[Any], *, prepares: bool) -> None:
-        """Create a pipeline. Set ``prepares`` to False for poolers without prepared statements."""
+        """Wrap a PostgreSQL connection so that it can send several statements at once.
+
+        Set ``prepares`` to False if a connection pooler does not support prepared statements.
+        """
         self._connection = connection
         self._pgconn = connection.pgconn
         self._prepares = prepares

@@ -186,12 +186,13 @@ class FileSource(SourceFile):
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Lock and open the log without modifying it.
+        """Lock a SQLite log file and open it for copying. The log is not modified.
 
         Raises:
             ConfigurationError: There is no log at this path.
             StorageInUseError: A process has the log open.
-            IncompatibleStorageError, StorageDamagedError: As for ``open_sqlite``.
+            IncompatibleStorageError: The file is not a Landed log, or has another schema version.
+            StorageDamagedError: The file is corrupt.
         """
         real = resolve(path)
         if not real.exists():
@@ -239,7 +240,9 @@ class FileTarget(SourceFile):
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Lock the path and check that it is unused. ``begin`` creates the file.
+        """Lock the path that a log will be copied to, and check that no file exists there.
+
+        The SQLite file is not created until ``begin`` is called.
 
         Raises:
             ConfigurationError: The path is invalid or already exists.

@@ -167,9 +167,10 @@ MALFORMED: Final = (
 
 
 def encode_pair(aggregate: int, client: bytes) -> bytes:
-    """Return the primary key of the ``sequences`` table for an aggregate and a client.
+    """Encode an aggregate's internal id and a client id as a key of the ``sequences`` table.
 
-    Keys sort by aggregate number and then by client.
+    That table holds the highest sequence number that each client has used on each aggregate. Keys
+    sort by aggregate and then by client.
     """
     return _PAIR.pack(aggregate, client)
 
@@ -412,7 +413,9 @@ class DecodedPack:
     """The row's key."""
 
     def __init__(self, row: Sequence[Any]) -> None:
-        """Decode a row of (position, entries, bodies). ``bodies`` may be None.
+        """Verify and decode a row of the ``packs`` table, which holds several log entries.
+
+        ``row`` is (log position, encoded metadata, payloads). The payloads may be None.
 
         Raises:
             StorageDamagedError: The row is corrupt.
@@ -538,8 +541,8 @@ def find_entry(
 ) -> tuple[PackedEntry, object] | None:
     """Return (metadata, payload) of the log entry at ``position``, or None if there is none.
 
-    The payload is None unless ``with_body`` is set and it is small. Only the metadata's checksum is
-    verified here.
+    The payload is None unless ``with_body`` is set. Large payloads are stored separately, and must
+    be read with ``find_body``. The caller must verify the payload's checksum.
 
     Raises:
         StorageDamagedError: The row that holds the entry is corrupt.
@@ -592,10 +595,10 @@ def newest_packs(connection: sqlite3.Connection) -> Iterator[DecodedPack]:
 
 
 def newest_position(connection: sqlite3.Connection) -> int:
-    """Return the last position in the file, or 0 for an empty log.
+    """Return the log position of the newest entry in the SQLite file, or 0 for an empty log.
 
     Raises:
-        StorageDamagedError: The last row is corrupt.
+        StorageDamagedError: The table row that holds the newest entry is corrupt.
     """
     for opened in newest_packs(connection):
         return max(entry.position for entry in opened.entries())

@@ -211,9 +211,10 @@ class _Check:
         return self._dirty.get(row.key.packed, row)
 
     def _check_link(self, entry: PackedEntry, row: HeadRow) -> None:
-        """Report a problem if a batch of events does not link to the aggregate's previous version.
+        """Report a problem if the event batch before ``entry`` in the same aggregate is missing.
 
-        Trimmed and deleted batches, and the oldest retained one, are not checked.
+        Each batch stores the log position of the previous one. Trimmed and deleted batches are not
+        checked, nor is the aggregate's oldest remaining batch.
         """
         head = row.head
         if (

@@ -322,9 +322,10 @@ def _chunk(
 
 
 def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool:
-    """Return whether ``entry`` can be the batch before ``newer`` in aggregate ``number``.
+    """Return whether ``entry`` is a valid predecessor of the event batch ``newer``.
 
-    False means that the link between the two batches is corrupt.
+    ``entry`` must be an event batch of the aggregate whose internal id is ``number``. If ``newer``
+    is None, nothing else is checked.
     """
     if entry.aggregate != number or entry.kind != FeedKind.WRITTEN:
         return False
@@ -496,10 +497,10 @@ def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
 
 
 def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
-    """Apply a log entry to an aggregate's version and status, and return the updated row.
+    """Return an aggregate's version and status as they are after the log entry ``entry``.
 
-    Crash recovery calls this for each entry in log order. It may safely start with entries that
-    were already applied to ``row``.
+    ``row`` holds the earlier version and status. Crash recovery calls this for each entry in log
+    order, and may start with entries that ``row`` already reflects.
     """
     number, last_position = row.number, row.last_position
     client, highest_seq = row.last_writer, row.highest_seq

@@ -83,10 +83,12 @@ class DirtyHeads:
     """The position up to which the heads in the file are current."""
 
     def __init__(self, rows: dict[bytes, HeadRow], *, until: int, changes_max: int) -> None:
-        """Start tracking with ``rows``, the aggregate versions that the file does not have yet.
+        """Create a cache of the aggregate versions that are not yet saved to the SQLite file.
 
-        The saved versions are current up to log position ``until``. They are allowed to lag behind
-        the log by about ``changes_max`` entries.
+        Args:
+            rows: The versions that are unsaved at the start, by aggregate key.
+            until: The log position up to which the versions in the file are current.
+            changes_max: Roughly how many log entries the versions in the file may lag behind.
         """
         self.rows = self._changed = rows
         self.until = until
@@ -102,9 +104,9 @@ class DirtyHeads:
         self._changed.update(rows)
 
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
-        """Choose which cached aggregate versions the next commit should also save to the file.
+        """Return the cached aggregate versions that the next commit should save to the file.
 
-        Return None if no save is due yet. Otherwise save the result, then call ``mark_clean``.
+        Return None if no save is due yet. After saving the versions, call ``mark_clean``.
 
         Args:
             changes: The number of log entries in the next commit.
@@ -481,7 +483,10 @@ class Transaction:
     __slots__ = ("_connection", "_stays_open")
 
     def __init__(self, connection: sqlite3.Connection, *, stays_open: bool = False) -> None:
-        """Create the context manager. With ``stays_open``, the caller must call ``commit``."""
+        """Create a context manager for one SQLite write transaction.
+
+        If ``stays_open`` is set, leaving the block does not commit. Call ``commit`` afterwards.
+        """
         self._stays_open = stays_open
         self._connection = connection
 
@@ -584,7 +589,10 @@ def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
 
 
 def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | None:
-    """Remove some trimmed or deleted batches. Return how many, or None if no work remains."""
+    """Remove some trimmed or deleted event batches from the SQLite file, and return how many.
+
+    If there are none to remove, shrink the file and return None.
+    """
     try:
         row = connection.execute("SELECT * FROM dead ORDER BY position LIMIT 1").fetchone()
         if row is None:
