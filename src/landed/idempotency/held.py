@@ -144,9 +144,10 @@ class HeldTransaction:
                 self._changes_at_commit += self._total_changes() - changes
 
     def mark_start(self) -> None:
-        """Create a savepoint at the start of an idempotent call that runs in an outer transaction.
+        """Create a savepoint if other code, such as a test fixture, owns the transaction.
 
-        A test fixture may own such a transaction. ``undo`` then keeps the fixture's earlier writes.
+        ``undo`` rolls back to this savepoint, so it keeps the writes that the other code made
+        earlier.
         """
         if self.is_external and not self._has_start:
             with self.internal() as conn:
@@ -154,7 +155,11 @@ class HeldTransaction:
             self._has_start = True
 
     def is_aborted(self) -> bool:
-        """Return whether a failed statement aborted the transaction. Raises if the connection is lost."""
+        """Return whether a failed statement aborted the session's database transaction.
+
+        Raises:
+            StorageError: the database connection was lost.
+        """
         if self.conn.invalidated:
             self._fatal = _lost_transaction()
             raise self._fatal
@@ -208,7 +213,8 @@ class HeldTransaction:
     def undo(self) -> None:
         """Roll back an idempotent call's writes, even those followed by ``session.commit()``.
 
-        Landed keeps delaying the session's commits afterwards. Use ``abort`` to stop that too.
+        Later ``session.commit()`` calls still send no COMMIT. To roll back and also restore normal
+        commits, call ``abort`` instead.
         """
         session, conn = self._session, self.conn
         self._listeners.clear()
@@ -575,11 +581,11 @@ class _DeferredListeners:
 
 
 def _merge_queues(earlier: Any, current: Any) -> Any:
-    """Merge two copies of a list, set or dict in ``session.info``, keeping the items of both.
+    """Merge an earlier and a current copy of a list, set or dict from ``session.info``.
 
-    Applications queue work in ``session.info`` for their ``after_commit`` listeners. A copy is
-    taken at each delayed commit. If the current list starts with the earlier one, those items are
-    not repeated.
+    Applications queue work in ``session.info`` for their ``after_commit`` listeners. The result has
+    the items of both copies. If the current list starts with the earlier list, those items appear
+    only once.
     """
     if type(earlier) is not type(current):
         return current.copy()

@@ -169,7 +169,7 @@ class KeyStore:
         return session_factory(self.sessions, kind)(join_transaction_mode="create_savepoint")
 
     def is_interchangeable(self, session: Session, own: Session) -> bool:
-        """Return whether ``session`` has the same configuration as ``own``, which Landed opened.
+        """Return whether ``session`` is configured like ``own``, a session that Landed opened.
 
         Both must use the same engine. If Landed was given a sessionmaker, both must also have the
         same class and settings.
@@ -197,10 +197,10 @@ class KeyStore:
         return scope_of(self.name, None if caller is None else name_of(caller))
 
     def unprepared(self) -> Runtime | None:
-        """Return the application's ``Runtime`` if its ``prepare()`` method still has to be called.
+        """Return the application's ``Runtime`` if its job and webhook tables still need setting up.
 
-        That method sets up the tables for jobs and webhooks. Return ``None`` if it has already run,
-        if there is no runtime, or if sessions are not bound to an engine.
+        Call ``prepare()`` on the result to set them up. Returns ``None`` if that was already done,
+        if the application has no runtime, or if its sessions are not bound to an engine.
         """
         runtime = self.runtime
         if runtime is None or runtime.is_prepared or self.sessions is None:

@@ -118,9 +118,10 @@ def acquire_write_lock(conn: Connection) -> None:
 
 
 def is_free(conn: Connection, name: bytes) -> bool:
-    """Return whether no other transaction holds a named lock, without waiting.
+    """Return whether no other transaction holds the database lock ``name``. Does not wait.
 
-    If the lock is free, other transactions cannot acquire it until the caller's transaction ends.
+    After a result of ``True``, other transactions cannot acquire the lock until the transaction of
+    ``conn`` ends.
     """
     if conn.dialect.name == "postgresql":
         return bool(conn.execute(_TRY_SHARED, {"number": _number(name)}).scalar_one())
@@ -149,9 +150,10 @@ def set_role(conn: Connection, role: str) -> None:
 
 @contextmanager
 def as_login_role(conn: Connection, role: str | None) -> Iterator[None]:
-    """Switch from ``role`` to PostgreSQL's login role within the block.
+    """Run the block as the PostgreSQL user that logged in, then switch back to ``role``.
 
-    Does nothing if ``role`` is ``None``.
+    ``role`` is the role that the application chose with ``SET ROLE``. If it is ``None``, the role
+    is not changed.
     """
     if role is None:
         yield

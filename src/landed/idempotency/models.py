@@ -102,7 +102,7 @@ def key_in_use() -> IdempotencyError:
 
 
 def database_busy() -> IdempotencyError:
-    """Build the 503 for a deadlock, serialization failure, lock timeout or lost connection."""
+    """Build the HTTP 503 error that asks a client to retry after a temporary database failure."""
     return IdempotencyError(
         RejectionReason.TEMPORARILY_UNAVAILABLE,
         "The database is busy. Retry with the same idempotency key.",
@@ -216,7 +216,7 @@ class BodyDigest:
         self._pending = bytearray()
 
     def update(self, chunk: bytes) -> None:
-        """Add the next part of the body."""
+        """Add the next chunk of the request body to the digest."""
         self._pending += chunk
         if self._is_json:
             return
@@ -313,9 +313,9 @@ TABLES: Final = TableSet("idempotency", metadata)
 
 
 def create_tables(conn: Connection) -> None:
-    """Create or upgrade the key tables in your transaction. Concurrent calls are safe.
+    """Create or upgrade the idempotency key tables in your transaction.
 
-    In an Alembic migration, call ``create_tables(op.get_bind())``.
+    Concurrent calls are safe. In an Alembic migration, call ``create_tables(op.get_bind())``.
 
     Raises:
         IncompatibleStorageError: A newer version of Landed created the tables.

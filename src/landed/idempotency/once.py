@@ -188,11 +188,11 @@ class OnceFunction:
         )
 
     def replays_despite(self, status: int) -> bool:
-        """Return whether a retry should get its stored response instead of the error ``status``.
+        """Return whether a retry that fails with HTTP ``status`` may get the first call's response.
 
-        For example, a request succeeds, and its retry then fails validation. The result is always
-        ``False`` for idempotency keys computed by a ``key=`` function, because anyone could guess
-        such a key.
+        For example, a request succeeds, and its retry then fails validation. Returns ``False`` for
+        server errors and for errors that a retry may fix, such as 401 and 429. Also returns
+        ``False`` if a ``key=`` function computes the idempotency key, which anyone could guess.
         """
         return is_final(status) and not callable(self.key)
 
@@ -362,7 +362,10 @@ class OnceFunction:
         return self.store.open_session(session_class(annotation))
 
     def call(self, key: object, arguments: dict[str, Any], caller: object = None) -> Any:
-        """Call the function once per key without HTTP, and return the first call's result."""
+        """Call the decorated function directly, without HTTP, at most once per idempotency key.
+
+        A later call with the same ``key`` returns the first call's stored result.
+        """
         request = self.direct_request(key, arguments, caller)
         arguments = self._field_defaults() | arguments
         with self._explain_renames():
@@ -374,7 +377,10 @@ class OnceFunction:
     async def call_async(
         self, key: object, arguments: dict[str, Any], caller: object = None
     ) -> Any:
-        """Await the function once per key without HTTP, and return the first call's result."""
+        """Await the decorated function directly, without HTTP, at most once per idempotency key.
+
+        A later call with the same ``key`` returns the first call's stored result.
+        """
         request = self.direct_request(key, arguments, caller)
         arguments = self._field_defaults() | arguments
         with self._explain_renames():
@@ -400,10 +406,10 @@ class OnceFunction:
             raise
 
     def _render(self, returned: Any) -> StoredResponse:
-        """Convert a return value to a response.
+        """Convert the decorated function's return value to the JSON response stored for retries.
 
         Raises:
-            ConfigurationError: the value could not be read back on a retry.
+            ConfigurationError: the JSON cannot be decoded as the function's annotated return type.
         """
         response = json_response(returned)
         try:
@@ -417,10 +423,10 @@ class OnceFunction:
         return response
 
     def value_of(self, response: StoredResponse) -> Any:
-        """Convert a stored response to the function's return value.
+        """Decode a stored response into the decorated function's return value.
 
         Raises:
-            Rejected: the function rejected the call, or the response was erased.
+            Rejected: the stored response is an error, or its body has been erased.
         """
         if not response.body:
             raise Rejected(

@@ -121,10 +121,11 @@ def key_status(
 def key_status(
     conn: Connection | Session | AsyncConnection | AsyncSession, *, scope: str, key: str
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Return whether an idempotency key is completed, in progress, tombstoned (blocked) or absent.
+    """Return the state of an idempotency key, and the stored response if its request completed.
 
-    It is never ``ABSENT`` while a request with the key is running. Use a separate, short
-    transaction, because requests with this key wait until it ends. See rule K11 in docs/rules.
+    The state is completed, in progress, tombstoned (permanently blocked) or absent. It is never
+    ``ABSENT`` while a request with the key is running. Call this in a separate, short transaction,
+    because requests with the key wait until that transaction ends. See rule K11 in docs/rules.
     """
 
     def _status(sync: Connection) -> KeyStatus:

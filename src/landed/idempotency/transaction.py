@@ -73,7 +73,7 @@ class Held(Protocol):
         """Yield the connection for Landed's own statements."""
 
     def mark_start(self) -> None:
-        """Mark the current point, so that a rollback undoes only later work."""
+        """Mark the start of an idempotent call, so that ``undo`` keeps earlier writes."""
 
     def recover(self) -> None:
         """Make the transaction usable after a failed statement."""
@@ -85,7 +85,7 @@ class Held(Protocol):
         """Return whether the application has changed any rows in this transaction."""
 
     def undo(self) -> None:
-        """Roll back the call's writes, but continue to delay the application's commits."""
+        """Roll back the idempotent call's writes, and keep delaying the application's commits."""
 
     def commit(self) -> None:
         """Commit the transaction, and stop delaying the application's commits."""
@@ -94,7 +94,7 @@ class Held(Protocol):
         """Stop delaying commits, and let the application commit or roll back by itself."""
 
     def abort(self) -> None:
-        """Roll back everything, unless the transaction was committed or released."""
+        """Roll back the idempotent call's writes. Does nothing after ``commit`` or ``release``."""
 
     def call_listeners(self) -> None:
         """Run the application's after-commit callbacks, which had to wait for the real commit."""
@@ -122,13 +122,14 @@ class KeyedTransaction(Generic[H]):
         """The response of an earlier or concurrent request with this key. It replaces this call's own."""
 
     def begin(self, request: IdempotentRequest, *, wait: float) -> bool:
-        """Lock the idempotency key, and return ``True`` if the function must run.
+        """Lock the request's idempotency key, and return ``True`` if the request must be executed.
 
-        For the retry of a completed request, put its response in ``stored`` and return ``False``.
+        For the retry of a completed request, set ``self.stored`` to its response and return
+        ``False``.
 
         Raises:
-            IdempotencyError: the key is invalid, reused, blocked or in use, or the version is
-                stale.
+            IdempotencyError: the key is invalid, reused, blocked or in use, or the request carries
+                an outdated version of the resource that it changes.
             ConfigurationError: the connection is in autocommit mode.
         """
         if request.key is not None:
@@ -208,7 +209,10 @@ class KeyedTransaction(Generic[H]):
         return True
 
     def close(self) -> None:
-        """Roll back unless ``finish`` stored the response, and release the session."""
+        """End the idempotent call.
+
+        Its writes are rolled back unless ``finish`` stored a response.
+        """
         self.held.abort()
 
     def _claim(self) -> None:
@@ -283,12 +287,12 @@ class KeyedTransaction(Generic[H]):
 
 
 class IdempotentTransaction(KeyedTransaction[HeldTransaction]):
-    """The transaction of a call that writes through a SQLAlchemy session.
+    """A transaction that commits a SQLAlchemy session's writes together with an idempotency key.
 
     Args:
-        session: the session that the function writes through.
-        auto_migrate: create the key tables if they are missing.
-        is_fresh: the session's transaction began in this request.
+        session: the session that the idempotent function writes through.
+        auto_migrate: whether to create the idempotency key tables if they are missing.
+        is_fresh: whether the session's transaction began in this request, not in a test fixture.
     """
 
     def __init__(self, session: Session, *, auto_migrate: bool, is_fresh: bool = False) -> None:

@@ -101,10 +101,11 @@ WAIT_MS: Final = 500
 
 
 def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
-    """Store the JSON fields that each webhook source excludes from its payload hashes.
+    """Store which JSON fields each webhook source leaves out when it hashes an event's payload.
 
-    Returns all sets of excluded fields, past and present, by the name of their hashing scheme. Past
-    sets are needed to compare a redelivery with an event that was hashed under older settings.
+    Returns every set of excluded fields ever stored, keyed by the name that identifies the set.
+    Older sets are needed to compare a redelivery with an event that was hashed before the settings
+    changed.
     """
     declared = {
         form_name(source_config.excluded_paths): source_config.excluded_paths

@@ -403,10 +403,11 @@ def _provider_at(intake: Receiver, endpoint: str) -> Provider | None:
 def acknowledged(
     response: Acknowledged, provider: Provider | None = None
 ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-    """Build the HTTP response for a stored webhook: 202, or 200 with ``provider``'s own body.
+    """Build the HTTP status, headers and body that acknowledge a stored webhook request.
 
-    For a single event, two headers also give the id of its stored record and what happened to it,
-    such as ``accepted`` or ``duplicate``.
+    The status is 202, with a JSON list of the events. If ``provider`` is given, it is 200, with the
+    body that the provider expects. For a request with one event, two headers give the event's row
+    id and its outcome, such as ``accepted`` or ``duplicate``.
     """
     events = [
         {"disposition": disposition_name(item)}

@@ -99,9 +99,10 @@ class Inbox(Source):
             self._reader = url_or_reader
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Create the broker's reader from the given URL or the ``<INBOX>_URL`` variable.
+        """Create the object that reads this inbox's messages from the broker, without connecting.
 
-        This does not connect.
+        The broker's URL is the one passed to ``landed.inbox()``, or else an environment variable
+        named after the inbox, such as ``ORDERS_URL`` for the inbox ``orders``.
 
         Raises:
             ConfigurationError: The URL is missing or invalid, or the broker's client is not
@@ -331,9 +332,10 @@ def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
 
 
 def _salvage(message: Message, unreadable: DeliveredEvent) -> DeliveredEvent:
-    """Return an event with the attributes that can still be read from an invalid broker message.
+    """Return an event with the CloudEvents attributes that an invalid broker message still has.
 
-    The attributes determine the event's ordering key, so that related messages stay in order.
+    The attributes identify related messages, such as those of one customer, so that these are still
+    handled in order.
     """
     with suppress(Invalid, IndexError):
         return _with_headers(_read_cloudevents(message)[0], unreadable.headers)

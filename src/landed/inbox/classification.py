@@ -92,7 +92,10 @@ class SourceConfig:
     """Deliveries of events that are older than this are rejected."""
 
     def age_floor_us(self, now_us: int) -> int | None:
-        """Return the oldest event time that ``max_age_s`` allows, in microseconds since 1970."""
+        """Return the earliest event time that this source accepts, in microseconds since 1970.
+
+        This is ``max_age_s`` seconds before ``now_us``, or ``None`` if the source has no age limit.
+        """
         return None if self.max_age_s is None else now_us - int(self.max_age_s * 1_000_000)
 
 

@@ -95,7 +95,10 @@ class RejectedDelivery:
 
 
 def split_query(stored: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
-    """Split stored headers into the real headers and the parameters of the query string."""
+    """Return a stored webhook's HTTP headers and its query parameters as two dicts.
+
+    In ``stored``, the request's query string is kept as an extra header.
+    """
     headers = dict(stored)
     return headers, dict(parse_qsl(headers.pop(QUERY, ""), keep_blank_values=True))
 

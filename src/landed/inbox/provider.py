@@ -138,10 +138,11 @@ class Provider:
         return f"{self.name.upper().replace('-', '_')}_WEBHOOK"
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Load and validate the secrets. Landed calls this at startup.
+        """Load and validate the provider's webhook signing secrets. Landed calls this at startup.
 
         Raises:
-            ConfigurationError: A secret is missing or insecure, or a required URL is missing.
+            ConfigurationError: A secret is missing or insecure, or the provider signs the
+                endpoint's URL and no URL is configured.
         """
         variable = self._variable
         given = self._given
@@ -222,14 +223,17 @@ class Provider:
         return tuple(events)
 
     def may_be_challenge(self, body: bytes) -> bool:
-        """Return ``True`` if the body might be a URL verification challenge.
+        """Return whether a webhook body might be the provider's request to verify the endpoint URL.
 
-        Does not parse the body.
+        This is a quick substring check. Call ``challenge`` to parse the body and be sure.
         """
         return self.challenge_type is not None and self.challenge_type.encode() in body
 
     def challenge(self, body: bytes) -> str | None:
-        """Return the value to echo if the body is a URL verification challenge, or else ``None``."""
+        """Return the token that a provider sends to verify the endpoint URL, to be echoed back.
+
+        Returns ``None`` if ``body`` is an ordinary webhook.
+        """
         try:
             document = json.loads(body)
         except (ValueError, RecursionError):
@@ -310,7 +314,10 @@ class Provider:
         return headers | self.signature(body, id, now_s=now_s), body
 
     def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
-        """Return the signature headers for a body that a test built itself."""
+        """Sign a webhook body as this provider would, and return the signature headers.
+
+        For tests.
+        """
         now_s = int(SystemClock().wall_ms()) // 1000 if now_s is None else now_s
         return signatures.sign(self.authentication, self._signed(body), id=id, now_s=now_s)
 

@@ -46,9 +46,9 @@ BULK_MAX: Final = 1000
 
 
 class Released(NamedTuple):
-    """The row id of an event that was released from quarantine, and its handler task ids.
+    """The result of releasing an event from quarantine: its row id and its new handler task ids.
 
-    No tasks are created if the source now ignores the event's type.
+    There are no task ids if the event's source now ignores its type.
     """
 
     receipt_id: UUID
@@ -184,10 +184,12 @@ def release(
 
 
 def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
-    """Reject a quarantined event permanently. Redeliveries still count as duplicates.
+    """Discard an event that was held for review, so that no handler ever runs for it.
+
+    A redelivery of the event still counts as a duplicate.
 
     Raises:
-        ActionRejectedError: The event is already resolved or was never quarantined.
+        ActionRejectedError: The event was already released or rejected, or was never quarantined.
     """
     if not close_quarantine(db, receipt_id, to="rejected", by=by, why=why):
         raise _not_open(db.conn, receipt_id, "reject")

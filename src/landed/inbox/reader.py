@@ -220,10 +220,10 @@ class ReaderLoop:
                     await self._wait_for_handlers()
 
     async def _wait_for_handlers(self) -> None:
-        """Pause reading briefly while too many stored messages wait for their handlers.
+        """Pause reading from the broker briefly while too many stored messages are unhandled.
 
-        The pause ends as soon as the backlog stops shrinking, so that blocked messages never hold
-        up unrelated ones.
+        The pause ends as soon as that backlog stops shrinking. Otherwise messages that cannot be
+        handled yet would keep new, unrelated messages from being read.
         """
         previous = math.inf
         with suppress(StorageError):

@@ -141,10 +141,10 @@ def new_receipt(
 
 
 def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
-    """Return the events, each with the handlers that any deployed application version has for it.
+    """Return the events, adding the handlers that other deployed application versions registered.
 
     During a rolling deployment, this process may receive an event that only a newer or older
-    version handles. That event is accepted too.
+    version of the application handles. Such an event is marked as accepted too.
     """
 
     def topics(a: NewReceipt) -> set[str]:

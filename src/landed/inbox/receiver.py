@@ -125,7 +125,10 @@ class RejectionCounter:
         self._counts: dict[_Key, tuple[int, str]] = {}
 
     def count(self, namespace: str | None, reason: str, detail: str) -> None:
-        """Count one rejected delivery. ``detail`` must not contain data from the request."""
+        """Count one rejected webhook request for the source named ``namespace``.
+
+        ``detail`` is kept as an example of the error, so it must not contain data from the request.
+        """
         key = _Key(namespace or receipts.UNVERIFIED, reason)
         with self._lock:
             if key in self._counts or len(self._counts) < REASONS_MAX:
@@ -434,7 +437,11 @@ def rejection_for(error: Exception) -> RejectedDelivery:
 
 
 def _identities(admitted: AdmittedDelivery) -> _Identities:
-    """Return the (source name, event source, event id) of each event in a webhook request."""
+    """Return the identity of each event to be stored from a webhook request.
+
+    An identity is a tuple of the webhook source's name, the event's ``source`` attribute and its
+    id.
+    """
     return tuple(
         (admitted.source_config.namespace, a.event.source, a.event.id)
         for a in admitted.arrivals
@@ -667,7 +674,11 @@ class Receiver:
     def receive_sync(
         self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
     ) -> DeliveryResponse:
-        """Verify and store a delivery synchronously, in ``conn`` or in a new transaction."""
+        """Verify a webhook request and store its events. Return an acknowledgement or a rejection.
+
+        This call blocks. If ``conn`` is given, the events are stored in its transaction, which the
+        caller must commit. Otherwise they are committed before the call returns.
+        """
         context = self._app_context
         # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
         verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
@@ -718,7 +729,10 @@ class Receiver:
         )
 
     def now_us(self) -> int:
-        """Return the host's time in microseconds since 1970, for checking signed timestamps."""
+        """Return the current wall-clock time in microseconds since 1970.
+
+        The timestamp in a webhook's signature is checked against this time.
+        """
         return self._app_context.wall_us()
 
     def reject(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:

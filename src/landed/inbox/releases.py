@@ -46,10 +46,13 @@ class Renamed(NamedTuple):
 
 
 def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
-    """Store the names and subscriptions of the functions in this version of the application.
+    """Store the names of the application's handlers, jobs and effects (outgoing calls) at startup.
+
+    The event types that each handler subscribes to are stored too.
 
     Raises:
-        ConfigurationError: A function seems to have been renamed.
+        ConfigurationError: A previously stored name is missing and a new one has appeared. That
+            suggests a renamed function, which would repeat completed work.
     """
     conn = db.conn
     handlers = (*registry.handlers, *registry.done_handlers)
@@ -143,9 +146,10 @@ def function_name(destination: str) -> str:
 
 
 def retire(conn: Connection, name: str) -> list[str]:
-    """Mark a handler, job or effect as deliberately removed, and delete its event subscriptions.
+    """Mark a handler, job or effect (outgoing call) as deliberately removed from the application.
 
-    ``name`` may also specify one event type of a handler. Returns the names that matched.
+    A handler's event subscriptions are deleted too. To remove only one subscription, include its
+    event type in ``name``. Returns the stored names that matched.
     """
     rows = conn.execute(select(meta.c.name).where(meta.c.name.startswith(_PREFIX))).scalars()
     found = [row for row in rows if name in (row.removeprefix(_PREFIX), row.rpartition(" ")[2])]

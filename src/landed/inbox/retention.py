@@ -149,9 +149,9 @@ def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
 
 
 def effect_identities(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the business keys and correlation values of finished effects (outgoing calls).
+    """Erase the identifiers, such as order ids, stored with these finished calls to external APIs.
 
-    The id that the provider returned, such as a refund id, is replaced with its hash.
+    An id that the API returned, such as a refund id, is replaced with its hash.
     """
     if not ids:
         return
@@ -198,9 +198,9 @@ def reference_digest(reference: str) -> str:
 
 
 def notes(conn: Connection, ids: Sequence[UUID]) -> None:
-    """Erase the descriptions and resolution notes of closed incidents.
+    """Erase the free text of the closed incidents about these events, API calls or messages.
 
-    ``ids`` identifies the events, calls or messages that the incidents are about.
+    An incident is a problem reported to operators. Its description and resolution note are erased.
     """
     if not ids:
         return
@@ -314,10 +314,10 @@ def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
 
 
 def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH) -> Erased:
-    """Erase one batch of expired data and return the counts. Call this again until they are zero.
+    """Erase one batch of the events, API calls and messages that ``policy`` says have expired.
 
-    The erasure and its report commit atomically. Rows that have been reopened in the meantime are
-    skipped.
+    Only their payloads and identifiers are erased. Returns the row counts; call again until they
+    are zero. An audit report is stored in the same transaction.
     """
     first = _due_receipts(db, [(None, policy.payload_us)], level=0, limit=limit)
     second = _due_receipts(db, list(policy.receipts_us.items()), level=1, limit=limit)
@@ -446,10 +446,11 @@ def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
 
 
 def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElement[bool]]:
-    """Return one SQL condition per (name, age) pair, to select the rows that are due for erasure.
+    """Return SQL conditions that select the rows that are old enough to be erased.
 
-    A row matches if ``column`` equals the name and the row has reached the age. A name of ``None``
-    matches any row. Pairs with an age of ``None`` (never erase) are skipped.
+    ``ages`` has (name, age in microseconds) pairs, and each pair gives one condition: ``column``
+    equals the name, and the row has reached the age. A name of ``None`` matches any row. Pairs with
+    an age of ``None`` (never erase) are skipped.
     """
     return [
         old_enough(age) if name is None else and_(column == name, old_enough(age))
@@ -600,11 +601,11 @@ def spans_of(source_config: SourceConfig) -> SourceDelays:
 
 
 def memory_of(contract: Contract) -> RecipientDelays:
-    """Return the durations that determine how long records of calls to an external API are kept.
+    """Return the durations that determine how long to keep records of calls to an external API.
 
-    The durations are Landed's retry window, the time for which the API stores idempotency keys
-    (zero if it has none), and the time for which the API remembers cancelled or superseded
-    requests.
+    The result has three durations in seconds: how long Landed retries a call, how long the API
+    stores idempotency keys (zero if it has none), and how long the API keeps rejecting requests
+    that were cancelled or replaced by a newer version.
     """
     controls = [
         control.retention_s

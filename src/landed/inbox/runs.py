@@ -141,10 +141,10 @@ def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) 
 
 
 def start(db: AppConnection, replay_id: UUID) -> None:
-    """Start an approved replay, or resume a paused one.
+    """Mark a replay of past events as running, either after its approval or after a pause.
 
     Raises:
-        ApprovalMissingError: The replay is not approved.
+        ApprovalMissingError: No operator has approved the replay yet.
         ActionRejectedError: The replay is completed or aborted.
     """
     if load(db.conn, replay_id)["state"] == "draft":
@@ -182,7 +182,7 @@ def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapp
 
 
 def begin(db: AppConnection, replay_id: UUID) -> None:
-    """Change a replay's state from ``approved`` to ``running``.
+    """Change the state of a replay of past events from ``approved`` to ``running``.
 
     Does nothing in any other state, for example if an operator has just paused the replay.
     """
@@ -194,7 +194,7 @@ def begin(db: AppConnection, replay_id: UUID) -> None:
 
 
 def pause_all(db: AppConnection, *, because: str) -> int:
-    """Pause all running replays, and return their number."""
+    """Pause all running replays of past events, and return how many were paused."""
     paused = db.conn.execute(
         update(replays)
         .where(replays.c.state == "running")
@@ -224,10 +224,10 @@ def abort(db: AppConnection, replay_id: UUID, *, because: str) -> None:
 
 
 def load(conn: Connection, replay_id: UUID) -> RowMapping:
-    """Return a replay's row.
+    """Return the database row of a replay of past events.
 
     Raises:
-        ActionRejectedError: The replay does not exist.
+        ActionRejectedError: No replay has this id.
     """
     row = conn.execute(select(replays).where(replays.c.replay_id == replay_id)).mappings().first()
     if row is None:

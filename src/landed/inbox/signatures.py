@@ -166,7 +166,7 @@ def verify(
 
 
 def sign(scheme: Authentication, body: bytes, *, id: str, now_s: int) -> dict[str, str]:
-    """Sign a body with the scheme's first key and return the headers, for tests."""
+    """Sign a webhook body with the first key of ``scheme``, and return the headers. For tests."""
     key, time = scheme.keys[0], str(now_s)
     if isinstance(scheme, StandardScheme):
         signed = f"{id}.{time}.".encode() + body
@@ -336,7 +336,10 @@ def _hex(text: str) -> bytes | None:
 
 @functools.cache
 def find_ed25519_check() -> Ed25519Check | None:
-    """Return a function that verifies Ed25519 signatures, or ``None`` without ``cryptography``."""
+    """Return a function that verifies Ed25519 signatures.
+
+    Returns ``None`` if the ``cryptography`` package is not installed.
+    """
     try:
         from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # an extra
         from cryptography.hazmat.primitives.asymmetric.ed25519 import (  # noqa: PLC0415

@@ -575,15 +575,18 @@ class Intake:
         )
 
     async def app(self) -> WebhookApp:
-        """Return the ASGI application that receives webhooks, starting Landed if necessary."""
+        """Return the ASGI application that receives webhooks.
+
+        The first call loads the signing secrets and prepares the database, in a separate thread.
+        """
         if self._app is not None:
             return self._app
         return await asyncio.to_thread(self.app_sync)
 
     def app_sync(self) -> WebhookApp:
-        """Return the ASGI application that receives webhooks, starting Landed if necessary.
+        """Return the ASGI application that receives webhooks.
 
-        This call blocks.
+        The first call blocks while it loads the signing secrets and prepares the database.
         """
         if self._app is not None:
             return self._app

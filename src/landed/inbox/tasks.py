@@ -107,10 +107,10 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
 def load_events(
     db: AppConnection, registry: Registry, rows: Sequence[tasks.OutboxRow]
 ) -> CallBuilder:
-    """Load the events for a batch of handler tasks that a worker has claimed.
+    """Load the received events that a batch of queued handler tasks refers to.
 
-    Returns a function that takes one task and its handler, and builds the call with the event as
-    its argument.
+    Returns a function ``build(task, handler)``. That function returns a ``Call``, which describes
+    how to run the handler with the task's event.
     """
     events = stored_rows(db.conn, [row.cause_id for row in rows if row.cause_id is not None])
 

@@ -287,7 +287,11 @@ class Aggregate:
         object.__setattr__(self, name, value)
 
     def as_dict(self) -> dict[str, Any]:
-        """Return the id, the version including any recorded events, and the public attributes."""
+        """Return the aggregate's id, version and public attributes as a dict.
+
+        If the aggregate has unsaved events, the version is the one that it will have once they are
+        saved.
+        """
         state = self._data | {n: value for n, value in vars(self).items() if n[0] != "_"}
         version = state.pop("version") + bool(self._pending_events)
         return {"id": state.pop("id"), "version": version, **state}
@@ -484,12 +488,14 @@ def fold(state: Aggregate, stored: bytes) -> None:
 
 
 def replay_decision(before: A, decided: A) -> A:
-    """Check that replaying a request's new events reproduces the state that its handler left.
+    """Check that a request handler changed an aggregate only through its ``@event`` methods.
 
-    ``before`` is the aggregate before the handler ran, and ``decided`` is the handler's copy of it.
+    ``before`` is the aggregate before the handler ran, and ``decided`` is the copy that the handler
+    changed. Applying the new events to a copy of ``before`` must give the same state as
+    ``decided``.
 
     Returns:
-        The replayed state, which shares no object with the handler's copy.
+        The aggregate with the new events applied. It shares no mutable object with ``decided``.
 
     Raises:
         ConfigurationError: The two states differ.
@@ -538,8 +544,8 @@ def attributes_of(state: Aggregate) -> dict[str, Any]:
 def copy_of(state: A, *, is_for_decision: bool) -> A:
     """Return a deep copy of an aggregate.
 
-    Calling an event method on the copy raises an error, unless ``is_for_decision`` is true, as it
-    is for the copy that a request handler receives.
+    If ``is_for_decision`` is true, a request handler may call ``@event`` methods on the copy.
+    Otherwise such calls raise an error.
     """
     copied = object.__new__(type(state))
     vars(copied).update(

@@ -102,7 +102,7 @@ class Names:
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "kinds"))
 
     def snapshots(self, place: AggregateKey) -> AggregateKey:
-        """Return the key under which an aggregate's snapshots are stored."""
+        """Return the log key for the saved state copies (snapshots) of the aggregate at ``place``."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"snapshots/{place}"))
 
     def _mentions(self, place: AggregateKey) -> AggregateKey:
@@ -176,8 +176,9 @@ class KnownKinds:
         """Check that an aggregate class was not renamed, which would hide its stored events.
 
         Raises:
-            ConfigurationError: The class is new to the log, and a stored class no longer exists.
-            LandedError: The log cannot be read.
+            ConfigurationError: The log has no aggregates of this class, but has aggregates under a
+                class name that the application no longer defines.
+            LandedError: The event log cannot be read.
         """
         if kind._name in self._known:
             return
@@ -194,9 +195,9 @@ class KnownKinds:
             )
 
     async def remember(self, kind: type[Aggregate]) -> None:
-        """Record in the log that it contains aggregates of this class.
+        """Store an aggregate class's name in the event log, so that a later rename can be detected.
 
-        If that fails, the next write tries again.
+        Log errors are ignored, and the next call tries again.
         """
         if kind._name in self._known:
             return
@@ -345,14 +346,15 @@ async def find_aggregate(log: Log, application: str, name: str) -> StoredAggrega
 
 
 async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -> None:
-    """Delete an aggregate's events and snapshots, and the stored responses that involve it.
+    """Delete an aggregate's events and snapshots, and erase stored responses that involve it.
 
-    The id cannot be used again, so a replica with a stale cache cannot recreate the aggregate.
-    Responses are erased before events, so an interrupted erasure can be repeated.
+    The aggregate's id cannot be used again, so an application process that still has the aggregate
+    cached cannot recreate it. An interrupted call can safely be repeated.
 
     Raises:
-        VersionConflictError: The aggregate changed after it was found. Find it again.
-        LandedError: The log failed. Retry the call.
+        VersionConflictError: The aggregate changed after ``find_aggregate`` returned ``stored``.
+            Call ``find_aggregate`` again.
+        LandedError: A request to the event log failed. Retry the call.
     """
     for record in sorted(stored.records, key=str):
         for batch in await _read(log, record):

@@ -73,7 +73,10 @@ def compute_code_digest(cls: type) -> str | None:
 
 
 def _find_parts(value: Any) -> Iterator[Any]:
-    """Yield the code and values that determine an object's behavior, for inclusion in a code digest."""
+    """Yield the bytecode, constants and other values that determine how an object behaves.
+
+    They are hashed to detect changes to an aggregate class's code.
+    """
     match value:
         case ModuleType():
             yield value.__name__  # the function that uses it yields the attributes that it names
