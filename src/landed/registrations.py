@@ -73,24 +73,32 @@ class Registrations(ABC):
         rate_limit: float | None = None,
         max_event_age: timedelta | None = None,
     ) -> Source:
-        """Receive a provider's webhooks at ``/landed/NAME``. Register handlers with ``@source.on(…)``.
+        """Receive a provider's webhooks at ``/landed/NAME``, and return a ``Source``.
 
-        Every authentic event is stored. A type that has no handler and is not ignored opens one incident.
+        Register handlers with ``@source.on(…)``. Every event with a valid signature is stored.
+        An event type that has no handler and is not in ``ignore`` opens one incident.
 
         Args:
             provider: The sender, such as ``Stripe()``.
-            name: The source's name. Defaults to the provider's, such as ``stripe``. It is part of the URL, of the
-                secret's variable ``NAME_WEBHOOK_SECRET`` and of each event's identity, so it must not change.
-            ignore: Types that need no handler, or patterns such as ``"invoice.*"``. A handler overrides a pattern.
-            order_by: A template over ``event.object``, such as ``"{customer}"``, or a function that takes the event
-                and returns a ``str``, an ``int``, a ``UUID`` or ``None``. Events with the same key are handled one
-                at a time, in order of receipt, across all handlers. ``None`` and a JSON null mean no ordering.
-                The key is computed before the event is stored, so ``receipt_id`` and ``received_us`` are not set.
+            name: The source's name. Defaults to the provider's, such as ``stripe``. It is
+                part of the URL, of the environment variable ``NAME_WEBHOOK_SECRET`` and
+                of each event's identity, so it must not change.
+            ignore: Event types that need no handler, or patterns such as ``"invoice.*"``.
+                A registered handler still runs if its type matches a pattern.
+            order_by: The ordering key. Events with the same key are handled one at a time,
+                in order of receipt, across all handlers. Pass a template over
+                ``event.object``, such as ``"{customer}"``, or a function that takes the
+                event and returns a ``str``, an ``int`` or a ``UUID``. A key of ``None``
+                or JSON null means no ordering. The function runs before the event is
+                stored, so ``event.receipt_id`` and ``event.received_us`` are not set.
             owner: The team or person named in this source's incidents and alerts.
-            max_body_bytes: The largest body. Defaults to 1 MiB, or 25 MiB for GitHub. A larger one gets status 413.
-            rate_limit: Authentic deliveries per second and process. Further ones get status 429.
-            max_event_age: The retention boundary. An event whose signed time is older gets status 400 and is not
-                stored. It must exceed the provider's retry period. By default, events of any age are accepted.
+            max_body_bytes: The maximum size of a request body. A larger body gets status
+                413. Defaults to 1 MiB, or 25 MiB for GitHub.
+            rate_limit: The maximum number of verified requests per second in each process.
+                Further requests get status 429.
+            max_event_age: The maximum age of an event, according to its signed timestamp.
+                An older event gets status 400 and is not stored. The value must exceed
+                the provider's retry period. By default, events of any age are accepted.
 
         Raises:
             ConfigurationError: An option is invalid, or the name is already in use.
@@ -130,34 +138,43 @@ class Registrations(ABC):
         **limits: Unpack[LimitOptions],
     ) -> Callable[[Callable[Concatenate[Any, P], Any]], Effect[P]]: ...
     def effect(self, api: Any = None, /, **options: Any) -> Any:
-        """Register a function that makes one write to an external system, once per key.
+        """Register an effect: a function that makes one write to an external system.
 
-        The function's first argument is an httpx client: ``ApiClient`` for an ``async def``, and
-        ``SyncApiClient`` for a ``def``. docs/guides/effects.md explains how the outcome is determined.
+        The function's first argument is an httpx client: ``ApiClient`` for an ``async def``,
+        and ``SyncApiClient`` for a ``def``. docs/guides/effects.md explains how Landed
+        determines whether the write succeeded.
 
         Args:
             api: The provider, such as ``Stripe.api()``, ``Smtp()`` or ``Api(name, url)``.
             name: Defaults to the function's name. It must not change after deployment.
-            key: A template over the function's arguments, such as ``"{order}/{part}"``. Defaults to
-                the first argument after ``api``.
-            on_unknown: What to do with an unknown outcome that the provider cannot resolve.
-                ``"incident"`` (at most once) leaves it to an operator. ``"retry"`` (at least once)
-                runs the function again, for up to 20 attempts.
-            single_write: State that the function makes one write, as its last call. Landed then
-                classifies the errors of requests, httpx, boto3, smtplib and the Stripe SDK.
-            order_by: A template such as ``"{user}"``. Effects of one ``Api`` with the same value are
-                sent one after another, in the order of their commits. See docs/guides/ordering.md.
-            version: A template such as ``"{revision}"`` that yields an integer. It orders effects
-                instead of their commits, and requires a fence or a tombstone.
-            latest_wins: Let a newer effect overtake older ones, which are cancelled or rejected.
-                Requires a fence.
-            limits: ``retries`` (19), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
-                ``concurrency`` (that of the ``Api``). See :class:`LimitOptions`. ``retries`` also limits
-                the resends of an unknown outcome, which otherwise continue within ``idempotency_ttl``.
+            key: The deduplication key. Calls with the same key create only one effect. Pass a
+                template over the function's arguments, such as ``"{order}/{part}"``.
+                Defaults to the first argument after ``api``.
+            on_unknown: What to do if Landed cannot find out whether the write happened, as
+                after a timeout. ``"incident"`` (at most once) leaves the decision to an
+                operator. ``"retry"`` (at least once) runs the function again, for up to
+                20 attempts.
+            single_write: Declare that the function makes one write, as its last call.
+                Landed then uses the exceptions of requests, httpx, boto3, smtplib and
+                the Stripe SDK to determine whether that write may have happened.
+            order_by: A template such as ``"{user}"``. Effects of one ``Api`` with the same
+                value are sent one after another, in commit order.
+            version: A template such as ``"{revision}"`` that yields an integer. Effects are
+                then ordered by this number instead of by commit. The provider must be
+                able to reject old versions (a fence) or to block an idempotency key (a
+                tombstone). See docs/guides/ordering.md.
+            latest_wins: Let a newer effect overtake older ones, which are cancelled or
+                rejected. The provider must be able to reject old versions (a fence).
+            limits: ``retries`` (default 19), ``backoff`` (about 1 second), ``timeout`` (30
+                seconds) and ``concurrency`` (that of the ``Api``). See
+                :class:`LimitOptions`. If you set ``retries``, it also limits how often a
+                write with an unknown outcome is resent. Otherwise resending continues
+                within the provider's ``idempotency_ttl``.
 
         Raises:
-            ConfigurationError: The provider deduplicates, but the function never uses ``api``; or an
-                option is invalid or cannot be applied.
+            ConfigurationError: An option is invalid or cannot be applied. Also raised if
+                the provider supports idempotency keys, but the function never uses the
+                ``api`` client that sends them.
         """
         is_bare = callable(api)  # @landed.effect, without parentheses
 
@@ -200,18 +217,22 @@ class Registrations(ABC):
         catch_up: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> Any:
-        """Register a function that a worker runs in one database transaction, once for each key.
+        """Register a background job: a function that a worker runs in one database transaction.
 
         Args:
-            function: Its first parameter is the session.
+            function: The job's function. Its first parameter is the database session.
             name: Defaults to the function's name. It must not change after deployment.
-            key: A template over the arguments, such as ``"{order}/{part}"``. Defaults to the first argument.
-            cron: A five-field cron expression. The job then runs once per tick across all workers. It may
-                take the tick as a ``datetime`` parameter.
+            key: The deduplication key. The job commits only once for each key. Pass a
+                template over the arguments, such as ``"{order}/{part}"``. Defaults to
+                the first argument after the session.
+            cron: A five-field cron expression. The job then runs once per scheduled time
+                across all workers. It may take that time as a ``datetime`` parameter.
             timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to UTC.
-            catch_up: Run every tick that was missed while no worker ran. By default, only the latest runs.
-            limits: ``retries`` (9), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
-                ``concurrency`` (per worker process). See :class:`LimitOptions`.
+            catch_up: Make up for every scheduled run that was missed while no worker was
+                running. By default, only the latest missed run is made up.
+            limits: ``retries`` (default 9), ``backoff`` (about 1 second), ``timeout`` (30
+                seconds) and ``concurrency`` (per worker process). See
+                :class:`LimitOptions`.
 
         Raises:
             ConfigurationError: An option or the function's signature is invalid.

@@ -90,11 +90,12 @@ def check_not_routed(function: Callable[..., Any], places: Iterable[object]) -> 
     This happens if ``@landed.once`` is written above ``@app.post`` instead of below it.
 
     Args:
-        function: the undecorated function.
-        places: objects to search for routes. Those that are not apps or routers are ignored.
+        function: The undecorated function.
+        places: The apps and routers to search for routes. Other objects are ignored.
 
     Raises:
-        ConfigurationError: a route would run on every retry.
+        ConfigurationError: A route bypasses ``@landed.once``, so a retried request would
+            run the function again.
     """
     places, is_routed = list(places), is_route_already(function)
     if "fastapi" in sys.modules:

@@ -90,18 +90,20 @@ def decide(
     request: ResolutionRequest,
     external: ExternalIncidents | None = None,
 ) -> Json:
-    """Apply a resolution and return the updated incident, with ``ended`` if it is closed.
+    """Apply an operator's resolution to an incident, and return the incident's updated JSON.
+
+    The JSON has the key ``ended`` if the incident is now closed.
 
     Args:
         db: A connection in a durable transaction.
-        registry: The application's registry, or ``None`` if only the database is available.
+        registry: The application's handlers, jobs and effects, or ``None`` if not loaded.
         id: The incident's id.
-        request: The resolution, its actor and its reason.
-        external: The incidents outside the database.
+        request: The chosen action, the operator's name and the reason.
+        external: A source of incidents that are not stored in the database.
 
     Raises:
-        ReasonMissingError: The reason or the approver is missing. Nothing was changed.
-        ActionRejectedError: The incident was already resolved, or the resolution does not apply.
+        ReasonMissingError: A required reason or second approver is missing or invalid.
+        ActionRejectedError: The incident is already resolved or does not allow the action.
         RetryTransactionError: The same request ran concurrently. Retry the transaction.
     """
     action_id = _action_id(request.actor, request.key)

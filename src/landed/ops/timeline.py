@@ -132,7 +132,10 @@ _ANY: Final[Mapping[str, str]] = {}
 
 
 class TimelineEntry(NamedTuple):
-    """One entry of a timeline. ``at_us`` is in microseconds since 1970, or ``None`` if unknown."""
+    """One line in the history of an event, effect or job.
+
+    ``at_us`` is its time in microseconds since 1970, or ``None`` if unknown.
+    """
 
     at_us: int | None
     text: str
@@ -343,7 +346,7 @@ class _TimelineLoader:
     # --- Shared parts
 
     def _next(self, ids: Sequence[UUID]) -> str:
-        """Return a phrase that says what happens next, such as "a worker runs it now"."""
+        """Describe the next step for an event, effect or job, such as "a worker runs it now"."""
         for id in ids:
             if any(row["state"] == "open" for row in self._of(incidents.c.subject_id, id)):
                 return "manual review: landed incidents list"

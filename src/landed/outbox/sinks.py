@@ -40,16 +40,17 @@ _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutgoingMessage:
-    """One message. Every attempt gets the same values.
+    """An outbox message, as passed to ``Sink.send``. Its values are the same on every retry.
 
     Attributes:
-        message_id: Unique. Consumers use it to discard duplicates.
-        type: As passed to ``publish``.
+        message_id: The message's unique id. Consumers use it to discard duplicates.
+        type: The event type passed to ``publish``, such as ``order.placed``.
         source: The CloudEvents source, ``APPLICATION/events``.
-        data: The data, as UTF-8 JSON.
-        created_us: The time of ``publish``, in microseconds since 1970.
+        data: The payload, as UTF-8 JSON.
+        created_us: The time of the ``publish`` call, in microseconds since 1970.
         order_key: The ``key`` passed to ``publish``, as a string.
-        order_seq: The position within that key, from 1 and without gaps.
+        order_seq: The sequence number among messages with the same ``order_key``.
+            The numbers start at 1 and have no gaps.
     """
 
     message_id: str
@@ -94,10 +95,12 @@ class Delivered(NamedTuple):
 
 
 class NotDelivered(NamedTuple):
-    """Delivery failed, or its outcome is unknown. The same message is sent again later.
+    """The result of ``Sink.send`` when delivery failed or may have failed.
+
+    Landed sends the message again later.
 
     Attributes:
-        error: Shown to operators.
+        error: A description of the failure, shown to operators.
         retry_after_s: The worker sends nothing to this destination for this many seconds.
     """
 
@@ -138,14 +141,19 @@ SendResult = Delivered | NotDelivered | Unavailable | Undeliverable | Gone
 
 
 class Sink(Protocol):
-    """A destination of your own, such as a message broker.
+    """The interface for a custom outbox destination, such as an unsupported message broker.
 
-    It may also define ``close()``, which is called when the worker stops, and ``dedup_window_s``, the
-    seconds for which the destination recognizes a duplicate. A later retry is then logged.
+    Two members are optional. ``close()`` is called when the worker stops. ``dedup_window_s``
+    is the number of seconds for which the destination recognizes a duplicate message. Landed
+    logs any retry that is sent after that window.
     """
 
     def send(self, message: OutgoingMessage, /) -> SendResult | Awaitable[SendResult]:
-        """Send one message, as ``def`` or ``async def``. An exception counts as ``NotDelivered``."""
+        """Send one outbox message, and return a result such as ``Delivered``.
+
+        Implement this method with ``def`` or ``async def``. An exception counts as
+        ``NotDelivered``.
+        """
         ...
 
 

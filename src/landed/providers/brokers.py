@@ -225,7 +225,10 @@ class BrokerSink(ABC, Generic[C]):
         """Send a message, and wait for the broker's confirmation."""
 
     def _is_closed(self, client: C) -> bool:
-        """Return whether the broker has closed the connection. Clients that reconnect by themselves need no check."""
+        """Return whether the broker has closed the client's connection.
+
+        The default is ``False``, which suits clients that reconnect by themselves.
+        """
         del client
         return False
 

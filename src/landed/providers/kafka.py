@@ -52,7 +52,10 @@ class KafkaReader:
         }
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
-        """Yield batches of messages, and commit each batch's offsets when the generator is resumed."""
+        """Yield batches of messages from the Kafka topic.
+
+        A batch's offsets are committed when the caller requests the next batch.
+        """
         consumer = AIOKafkaConsumer(self._topic, group_id=self._group or group, **self._options)
         loop = asyncio.get_running_loop()
         try:
@@ -100,7 +103,10 @@ class KafkaReader:
 
 
 class KafkaSink(BrokerSink[AIOKafkaProducer]):
-    """Publishes to a topic, and waits until all in-sync replicas have the message."""
+    """An outbox destination that publishes to a Kafka topic.
+
+    Each send waits until all in-sync replicas of the partition have the message.
+    """
 
     def __init__(self, address: Address, timeout_s: float) -> None:
         super().__init__(timeout_s)

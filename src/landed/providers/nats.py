@@ -34,10 +34,12 @@ _HEADER_BYTES: Final = 256
 
 
 class NatsReader:
-    """Reads a subject through a durable pull consumer, which it creates if necessary.
+    """A reader that receives the messages of a NATS subject from JetStream, in order.
 
-    JetStream redelivers the messages of a killed reader only after ``ack_wait``, behind newer ones. To preserve
-    order, this reader first copies all unacknowledged messages directly from the stream.
+    It uses a durable pull consumer, and creates the consumer if necessary.
+
+    After a reader crashes, JetStream redelivers its unacknowledged messages late, behind newer
+    ones. This reader therefore fetches those messages directly from the stream first.
     """
 
     exclusive = True
@@ -55,7 +57,10 @@ class NatsReader:
         self._connect = _connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
-        """Yield batches of messages, and acknowledge each batch when the generator is resumed."""
+        """Yield batches of messages from the NATS subject.
+
+        A batch is acknowledged when the caller requests the next batch.
+        """
         durable = self._group or re.sub(r"[^\w-]", "-", group)
         client = await self._connect()
         try:
@@ -118,9 +123,9 @@ class NatsReader:
         return state
 
     def _checked(self, state: api.ConsumerInfo) -> api.ConsumerInfo:
-        """Check that the JetStream consumer filters by this subject and uses acknowledgements.
+        """Check that a JetStream consumer reads the inbox's subject and uses acknowledgements.
 
-        Returns ``state`` unchanged, or raises ``LookupError``.
+        Return the consumer's ``state`` unchanged, or raise ``LookupError``.
         """
         config = state.config
         if config.filter_subject != self._subject or config.ack_policy == api.AckPolicy.NONE:
@@ -166,7 +171,10 @@ class NatsReader:
 
 
 class NatsSink(BrokerSink[Client]):
-    """Publishes to a subject, and waits until a stream has stored the message."""
+    """An outbox destination that publishes to a NATS subject.
+
+    Each send waits until JetStream has stored the message.
+    """
 
     def __init__(self, address: Address, timeout_s: float) -> None:
         super().__init__(timeout_s)

@@ -46,7 +46,7 @@ _SIZE_LIMIT: Final = re.compile(r"larger than (?:configured )?max size (\d+)")
 
 
 class RabbitMqReader:
-    """Reads an existing queue as its only consumer."""
+    """A reader for an existing RabbitMQ queue. The queue must have no other consumer."""
 
     exclusive = True
 
@@ -55,7 +55,10 @@ class RabbitMqReader:
         self._queue, self._connect = address.name, _connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[Batch, None]:
-        """Yield batches of messages, and acknowledge each batch when the generator is resumed."""
+        """Yield batches of messages from the RabbitMQ queue.
+
+        A batch is acknowledged when the caller requests the next batch.
+        """
         del group  # the queue is the group
         arrived: asyncio.Queue[DeliveredMessage] = asyncio.Queue()  # bounded by the prefetch count
         loop = asyncio.get_running_loop()

@@ -391,7 +391,10 @@ class SendGrid(Provider):
 
 
 class _Ecdsa:
-    """ECDSA with SHA-256. A private key, as used in tests, can both sign and verify."""
+    """The signature algorithm of SendGrid webhooks: ECDSA with SHA-256.
+
+    Signing requires a private key, and is meant for tests.
+    """
 
     def sign(self, secret: bytes, message: bytes) -> bytes:
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415

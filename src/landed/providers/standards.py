@@ -87,13 +87,18 @@ Svix = StandardWebhooks
 
 
 class CloudEvents(StandardWebhooks):
-    """A sender of CloudEvents 1.0, singly or in batches, signed as Standard Webhooks.
+    """A webhook provider for CloudEvents 1.0 with Standard Webhooks signatures.
+
+    A request may contain one event or a batch.
 
     Args:
         secret: See ``Provider``.
-        binary: Also accept binary mode. Its ``ce-`` headers are not signed, so a captured delivery can be sent
-            again with another id or type for five minutes. Without this option such a delivery is quarantined.
-        origins: The values of ``WebHook-Request-Origin`` for which the validation handshake succeeds.
+        binary: Also accept CloudEvents' binary mode, in which the event's id and type are
+            in ``ce-*`` headers. These headers are not signed, so for five minutes an
+            attacker can resend a captured request with another id or type. By default,
+            binary-mode requests are quarantined: stored, but not passed to handlers.
+        origins: The senders that may complete the CloudEvents validation handshake, as
+            named in its ``WebHook-Request-Origin`` header.
         subject: See ``Provider``. By default, the event's ``subject``.
         name: See ``Provider``.
         headers: See ``Provider``.

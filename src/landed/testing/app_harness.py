@@ -183,9 +183,10 @@ class Harness:
         assert not isinstance(receipt, RejectedDelivery), receipt.detail
 
     async def settle(self, *, after: timedelta = timedelta(0)) -> None:
-        """Run all work that is due, then advance the clock by ``after``, running work as it becomes due.
+        """Run all due handlers, jobs and effects, then advance the simulated clock by ``after``.
 
-        That includes delayed jobs, retries and cron ticks. An exception in a handler or job is raised here.
+        Delayed jobs, retries and cron jobs that become due in that time run too. An exception
+        in a handler or job is raised here.
 
         Raises:
             AssertionError: An effect tried to use the network.
@@ -200,7 +201,7 @@ class Harness:
     # --- Setup ------------------------------------------------------------------------------------
 
     async def _start(self, stack: ExitStack) -> None:
-        """Create the tables, replace the clock and the network, and build the worker's loops."""
+        """Set up the test harness: Landed's tables, a fake clock and network, and a worker."""
         conn = _sync(self._conn)
         event.listen(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
         stack.callback(event.remove, conn, "before_cursor_execute", self._clock.rewrite)

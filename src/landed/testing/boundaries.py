@@ -55,13 +55,13 @@ class Crash(BaseException):  # simulates the end of the process
 
 
 def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback:
-    """Return an event callback that crashes the process at a named crash point.
+    """Return an ``on_event`` callback that crashes the process at a named point in Landed's code.
 
     Args:
-        point: The crash point, such as ``"crash-15"``.
-        passes: How many times the point is passed before the crash.
-        kill: Whether to send SIGKILL to this process, which is useful only in a child process. If
-            false, ``Crash`` is raised instead, and open transactions are rolled back normally.
+        point: The name of the crash point, such as ``"crash-15"``.
+        passes: How many times to skip the point. With 0, the first visit crashes.
+        kill: Whether to send SIGKILL to this process. Use that only in a child process. If
+            false, ``Crash`` is raised instead, and open transactions are rolled back.
 
     Raises:
         ConfigurationError: ``point`` does not have the form ``crash-n``.
@@ -437,9 +437,10 @@ def _stepping(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..
 
 
 class _Steps:
-    """A wrapper that runs an awaitable step by step, and can crash between two steps.
+    """A wrapper for an awaitable that can simulate a crash wherever the awaitable is suspended.
 
-    A crash unwinds the awaitable, so that nothing stays open. Commits during the unwinding fail.
+    The crash is thrown into the awaitable as an exception, so its cleanup code runs. Any
+    commit during that cleanup fails.
     """
 
     def __init__(self, awaited: Awaitable[Any], run: _AppRun, name: str) -> None:

@@ -14,18 +14,20 @@ from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, Un
 
 
 async def check_broker(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> None:
-    """Test that a reader and a sink provide the guarantees on which an inbox and an outbox rely.
+    """Test that a message broker adapter loses no messages and keeps their order.
 
-    Messages must arrive unchanged and in order per key. A batch must be redelivered, ahead of newer messages, unless
-    the reader was resumed after it. An idle reader must yield empty batches.
+    Messages must arrive unchanged and in order per key. If the reader is closed before the
+    next batch is requested, its last batch must be redelivered ahead of newer messages. An
+    idle reader must yield empty batches.
 
     Args:
-        reader: Reads an empty queue or topic of a real broker.
-        sink: Publishes to the same one.
-        timeout: The time limit of each step, in seconds. It must exceed the broker's redelivery delay.
+        reader: The adapter's consumer, for an empty queue or topic of a real broker.
+        sink: The adapter's publisher, for the same queue or topic.
+        timeout: The time limit in seconds for each step of the test. It must exceed the
+            broker's redelivery delay.
 
     Raises:
-        AssertionError: A guarantee is broken. The message names it.
+        AssertionError: The adapter broke a guarantee. The error says which one.
     """
     sender, numbers = CustomSink(sink, threads=1), count(1)
 

@@ -138,23 +138,25 @@ def explore(
     runs: int = 100,
     seed: int | None = None,
 ) -> None:
-    """Test aggregate functions with random requests under simulated network and storage faults.
+    """Test functions that change aggregates (event-sourced objects) under simulated faults.
 
-    Each request must take effect atomically and at most once, based on the state that was current
-    when it was written. All of its duplicates must get the same response.
+    The functions receive random requests while the network and storage fail. Each request
+    must take effect atomically and at most once, and must not act on outdated state.
+    Duplicates of a request must get the same response.
 
     Args:
-        functions: The functions, with or without ``@landed.once``. Pass all functions that change
-            the same aggregates.
-        check: Called with every state that each aggregate has had. It raises ``AssertionError`` or
-            returns ``False`` for an invalid state.
-        draw: Generators for arguments, by name, such as ``{"cents": lambda rng: rng.randint(1,
-            50)}``. Other arguments are generated from their annotations.
-        runs: The number of runs. Each takes about a tenth of a second.
-        seed: Repeat only the run with this seed.
+        functions: The functions to test, with or without ``@landed.once``. Pass all
+            functions that change the same aggregates.
+        check: Called with every state that each aggregate has had. It raises
+            ``AssertionError`` or returns ``False`` for an invalid state.
+        draw: Maps parameter names to functions that pick a random value, such as
+            ``{"cents": lambda rng: rng.randint(1, 50)}``. Other parameters get their
+            default, or a random value of their annotated type.
+        runs: The number of simulations. Each takes about a tenth of a second.
+        seed: Run only the simulation with this seed, to reproduce a failure.
 
     Raises:
-        AssertionError: A run failed. The message includes the violations and the seed.
+        AssertionError: A simulation failed. The message lists the violations and the seed.
     """
     for one in range(runs) if seed is None else (seed,):
         again = f"explore(..., seed={one}) repeats it"

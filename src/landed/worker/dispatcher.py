@@ -65,9 +65,10 @@ class QueueRunner(ABC, Generic[T]):
     Args:
         name: The queue's name.
         database: The worker's database.
-        owner: Identifies the worker in leases.
-        lease_s: How long a claimed task is reserved for this worker. Renewed while the task runs.
-        on_event: Receives failures.
+        owner: The worker's name, stored with each task that it claims.
+        lease_s: The seconds for which a claimed task is reserved for this worker. The
+            reservation is renewed while the task runs.
+        on_event: The callback to which failures are reported.
     """
 
     def __init__(
@@ -287,12 +288,11 @@ class Dispatcher:
     It also runs the worker's background loops, until the worker stops.
 
     Args:
-        loops: The queue runners, which share one database, and the other loops.
-        database: The database on which the conditions of loops are checked.
-        worker_run: The running worker.
-        on_event: Receives failures.
-        notify_remote: Wakes the workers of other processes, for which a task may have enqueued
-            work.
+        loops: The queue runners and background loops. The runners must share one database.
+        database: The database to query for whether a background loop has work.
+        worker_run: The worker's wake-up signals and stop flag.
+        on_event: The callback to which failures are reported.
+        notify_remote: Wakes workers in other processes, in case a task enqueued new work.
     """
 
     def __init__(

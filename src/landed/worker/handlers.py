@@ -317,14 +317,18 @@ class HandlerCaller:
         self._pacer = _ReturnPacer()
 
     async def run(self, task: LoadedTask, *, timeout_s: float) -> bool:
-        """Run the handler and commit. Return ``False`` if an earlier commit had already done the work.
+        """Run a task's handler, and commit its changes together with the task's completion.
+
+        Return ``False`` if the task was already finished or rescheduled.
 
         Raises:
             TimeoutError: The handler exceeded ``timeout_s``. Its changes are rolled back.
             HandlerError: The handler raised. Its changes are rolled back.
-            ConfigurationError: The handler tried to end the transaction and swallowed the error.
+            ConfigurationError: The handler tried to end the transaction, which is not
+                allowed, and caught the resulting error.
             RetryTransactionError: The database asked for the transaction to be retried.
-            StorageError: The database failed. If that was during the commit, the outcome is unknown.
+            StorageError: The database failed. If it failed during the commit, the changes
+                may or may not be stored.
         """
         async with self._database.write_lock:
             if isinstance(task.handler.function, AsyncHandler):
@@ -403,9 +407,10 @@ class _Cancellation:
                 self._sqlite = None
 
     def cancel(self) -> None:
-        """Prevent the commit. On SQLite, also roll back at once, since the handler holds the write lock.
+        """Prevent a running handler's transaction from committing.
 
-        PostgreSQL's own timeouts end a transaction that is stuck in a statement or idle.
+        On SQLite, also roll the transaction back now, to free the write lock. On PostgreSQL,
+        the server's timeouts end a transaction that is stuck.
         """
         with self._lock:
             self._is_cancelled = True
@@ -463,16 +468,17 @@ def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
 class HandlerRunner(QueueRunner[LoadedTask]):
     """The worker loop that runs event handlers and jobs, within their concurrency limits.
 
-    It serves the ``handle`` queue.
+    It serves the queue named ``handle``.
 
     Args:
         database: The worker's database.
-        registry: The application's functions.
-        loaders: By the kind of task, for all kinds except jobs.
-        owner: Identifies the worker in leases.
-        on_event: Receives log events.
-        rng: For the jitter of retries.
-        settings: The defaults of functions.
+        registry: The application's registered handlers and jobs.
+        loaders: The functions that read a handler's inputs, by kind of task. Jobs need
+            none.
+        owner: The worker's name, stored with each task that it claims.
+        on_event: The callback that receives log events.
+        rng: The source of random jitter for retry delays.
+        settings: The default concurrency, retry and timeout settings.
     """
 
     def __init__(

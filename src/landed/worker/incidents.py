@@ -63,11 +63,13 @@ def cause_digest(*parts: str) -> str:
 
 
 def open_incident(db: AppConnection, incident: NewIncident) -> bool:
-    """Open an incident and enqueue its alert, unless one of this kind is open for the same item.
+    """Open an incident about an event, effect or job, and enqueue an alert for operators.
 
-    Incidents with one cause share an alert, which is repeated at the 1st, 10th, 100th incident and
+    No second incident is opened if the item already has an open one of the same kind.
+    Incidents with the same cause send an alert only at the 1st, 10th, 100th occurrence and
     so on.
-    Returns ``True`` if the incident is new, or if it was reopened because a retry failed.
+
+    Return ``True`` if the incident is new, or if it was reopened because a retry failed.
     """
     if incident.subject_kind == tasks.OUTBOX:  # a task waits for one reason at a time
         id, why = incident.subject_id, f"now: {incident.description}"[:2000]

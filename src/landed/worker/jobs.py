@@ -61,13 +61,14 @@ _TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=da
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Enqueued:
-    """The result of ``later``.
+    """The result of enqueuing a job or effect with its ``later`` method.
 
     Attributes:
-        key: The key of the job or effect, as a string.
-        created: ``False`` if the key had been enqueued before. It is then not executed again.
-        state: For a job, see ``JobStatus``. For an effect, ``pending``, ``sending``, ``retry``,
-            ``accepted``, ``unknown``, ``parked``, or one of the final states of ``Result``.
+        key: The deduplication key of the job or effect, as a string.
+        created: ``False`` if this key was enqueued before, so the call added no work.
+        state: For a job, see ``JobStatus``. For an effect, ``pending``, ``sending``,
+            ``retry``, ``accepted``, ``unknown``, ``parked`` (waiting for an operator), or
+            one of the final states of ``Result``.
     """
 
     key: str
@@ -234,17 +235,20 @@ class Job(Task[JobStatus], Generic[P]):
     def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
 
-        A worker runs the job after the commit. Repeating the call for the same key does nothing.
+        A worker runs the job after the commit. A rollback discards the job. Repeating the call
+        with the same deduplication key does nothing.
 
         Args:
-            args: Your session, then the function's other arguments. By default, the first of those is
-                the key. A cron job takes a tick, which need not be on its schedule. A rollback discards
-                the job. With Django, omit the session.
-            kwargs: Further arguments, and ``after``, a ``timedelta`` to wait before the first attempt.
+            args: Your session (omit it with Django), then the function's other arguments.
+                By default, the first of those arguments is the deduplication key. A cron
+                job takes a ``datetime``, which need not match its schedule.
+            kwargs: The function's keyword arguments, and optionally ``after``, a
+                ``timedelta`` to wait before the first attempt.
 
         Raises:
-            PayloadMismatchError: The key was enqueued with other arguments.
-            ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
+            PayloadMismatchError: The key was already enqueued with other arguments.
+            ScheduleMismatchError: The key was already enqueued for another time, or a
+                running job tried to enqueue its own key.
             TypeError: The function does not accept the arguments.
         """
         db, args = self._runtime.split_session(f"{self.name}.later", args)

@@ -168,18 +168,18 @@ _PUT: Final = Each(
 
 
 def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Claimed:
-    """Lease due tasks from several queues and return them. Paused queues are skipped.
+    """Reserve due tasks from several queues for one worker, and return them.
 
-    Each function's oldest tasks are claimed first, and a queue's limit is shared among its
-    functions. Among tasks that must run in order, only the first can be claimed.
+    Paused queues are skipped. Each function's oldest tasks are claimed first. Among tasks
+    that must run in order, only the first can be claimed.
 
-    Write nothing else in the same transaction. On PostgreSQL its commit is asynchronous, so a
-    server crash may lose it.
+    Write nothing else in the same transaction. On PostgreSQL the transaction commits
+    asynchronously, so a server crash may lose its writes.
 
     Args:
         db: The connection.
-        requests: What to claim, by queue.
-        owner: Identifies the worker to operators.
+        requests: The limits on how many tasks to claim, by queue name.
+        owner: The worker's name, shown to operators.
     """
     token = db.new_id()
     if is_postgres(db.conn.dialect):
@@ -202,7 +202,10 @@ def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Clai
 def claim(
     db: AppConnection, *, queue: str, owner: str, limit: int, lease_us: int = LEASE_US
 ) -> list[Claim]:
-    """Lease up to ``limit`` due tasks of one queue, whatever their names. See ``claim_all``."""
+    """Reserve up to ``limit`` due tasks of one queue for the worker ``owner``, and return them.
+
+    The reservation lasts ``lease_us`` microseconds. See ``claim_all`` for details.
+    """
     request = ClaimRequest(limit=limit, default_limit=limit, lease_us=lease_us)
     return claim_all(db, {queue: request}, owner=owner).claims
 
@@ -288,7 +291,7 @@ def _next_due_s(heads: Sequence[Any]) -> float | None:
 
 
 def _distinct_names() -> Any:
-    """Select the distinct queues and task names with one index probe for each."""
+    """Build a query for the distinct ``(queue, task name)`` pairs that avoids a table scan."""
     entry = queue_rows.alias("entry")
 
     def first(of: Any, *conditions: ColumnElement[bool]) -> Any:

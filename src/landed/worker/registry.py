@@ -37,10 +37,13 @@ class CronSchedule:
     def parse(
         cls, job: str, expression: str | None, timezone: str | tzinfo | None, *, catch_up: bool
     ) -> CronSchedule | None:
-        """Validate the options of ``@landed.job``. Return ``None`` for a job without a schedule.
+        """Build a ``CronSchedule`` from the options of ``@landed.job``.
+
+        Return ``None`` if the job has no cron expression.
 
         Raises:
-            ConfigurationError: The expression or the time zone is invalid.
+            ConfigurationError: The expression or the time zone is invalid, or ``timezone``
+                or ``catch_up`` is set without an expression.
         """
         if expression is None:
             if timezone is not None or catch_up:

@@ -72,15 +72,16 @@ class Secrets(NamedTuple):
 
 
 class Runtime:
-    """An application's registry, its own connection pool, and its startup.
+    """The internal object that starts an application and holds its handlers and database pool.
 
-    Nothing is opened and no secret is read until the first use.
+    No connection is opened and no secret is read until the first use.
 
     Args:
         name: The application's name.
         sessions: The application's session factory.
-        auto_migrate: Create missing tables.
-        worker_engine: Opens Landed's own connections instead of the engine of ``sessions``.
+        auto_migrate: Whether to create and migrate Landed's tables at startup.
+        worker_engine: The engine for Landed's own connections, instead of the engine of
+            ``sessions``.
     """
 
     has_implicit_session = False
@@ -221,14 +222,15 @@ class Runtime:
             raise ConfigurationError("\n".join([*missing, hint]))
 
     def open(self, *, auto_migrate: bool) -> None:
-        """Validate the registrations and the database, and migrate it if ``auto_migrate`` is set.
+        """Validate the application's handlers, jobs and effects, and check its database.
 
-        Unlike ``prepare``, this does not record the running version as deployed, so CLI commands
-        can use it.
+        The database is migrated if ``auto_migrate`` is set. Unlike ``prepare``, this method
+        does not record the application's code as deployed, so CLI commands can use it.
 
         Raises:
-            ConfigurationError: A registration cannot work. Or the database belongs to another
-                application or digest key, or may lose acknowledged commits.
+            ConfigurationError: A handler, job or effect is invalid. Also raised if the
+                database belongs to another application, was set up with another
+                ``LANDED_DIGEST_KEY``, or has settings that may lose commits.
             StorageError: The database failed.
         """
         if self._is_open:

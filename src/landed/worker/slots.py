@@ -36,16 +36,16 @@ class _Function:
 
 
 class Slots:
-    """The concurrency limiter for handlers and jobs.
+    """The concurrency limiter for handlers and jobs. Each running task occupies one slot.
 
-    It decides how many tasks of each function are claimed, and which one starts next. A function
-    with ``concurrency=`` has its own slots. The others share ``concurrency`` slots, and a free one
-    goes to the function with the fewest running tasks.
+    A function registered with ``concurrency=`` has that many slots of its own. All other
+    functions share a pool of slots. A free shared slot goes to the function with the fewest
+    running tasks.
 
     Args:
-        handlers: All functions of the ``handle`` queue.
+        handlers: All handlers and jobs that the worker runs.
         concurrency: The number of shared slots.
-        is_serial: The database has a single writer, so only one task runs at a time.
+        is_serial: Whether to run only one task at a time, as SQLite requires.
     """
 
     def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool) -> None:

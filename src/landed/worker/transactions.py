@@ -140,10 +140,10 @@ _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", defaul
 
 
 class OuterTransaction:
-    """A transaction around a session, in which the session's own transactions are savepoints.
+    """A transaction that wraps a session, so that ``session.commit()`` only releases a savepoint.
 
-    If the session is bound to a connection that is in a transaction, as in a test, this is a
-    savepoint too.
+    If the session's connection is already in a transaction, as in a test, the wrapping
+    transaction is itself a savepoint.
 
     Args:
         session: A session with no open transaction.
