@@ -54,14 +54,14 @@ class Request(Protocol):
         """Return whether ``ATOMIC_REQUESTS`` applies to the request."""
 
     def is_error_contained(self, *, is_atomic_request: bool) -> bool:
-        """Return whether the view's exception is caught before it can exit ``atomic()``.
+        """Return whether the web framework catches a view's exception inside ``atomic()``.
 
-        Django REST framework, for example, turns exceptions into responses inside the block. Django
-        then does not roll the transaction back automatically.
+        If so, Django never sees the exception and does not roll back. For example, Django REST
+        framework turns exceptions into responses inside the block.
         """
 
     def asks_for_correction(self, response: StoredResponse) -> bool:
-        """Return whether the response displays the submitted form again, as after a validation error."""
+        """Return whether a response shows a submitted form again, for the user to fix its errors."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -248,9 +248,10 @@ def _prepare(engine: Engine, alias: str) -> None:
 
     @event.listens_for(engine, "after_cursor_execute")
     def record(_conn: Connection, cursor: Any, sql: str, *_rest: Any) -> None:
-        """Track Landed's own SQL statements, such as enqueuing a job, as work of the current call.
+        """Note whether one of Landed's own SQL statements wrote during an idempotent call.
 
-        These statements bypass Django's cursors, so their writes would otherwise go unnoticed.
+        These statements, such as the one that enqueues a job, bypass Django's cursors. Their writes
+        would otherwise go unnoticed.
         """
         for held in connections[alias].execute_wrappers:
             if isinstance(held, HeldAtomic):
@@ -260,14 +261,15 @@ def _prepare(engine: Engine, alias: str) -> None:
 class HeldAtomic:
     """A controller for the ``atomic()`` block in which an idempotent Django function runs.
 
-    It tracks whether the function wrote anything, and can roll its writes back. Code written for
-    autocommit may catch a database error and continue, so savepoints are also set after writes.
+    It tracks whether the function wrote anything, and can roll those writes back. It also sets
+    savepoints after writes, so that the function can catch a database error and continue.
 
     Args:
-        db: Django's connection.
-        conn: The same connection, for Landed's statements.
-        was_autocommit: Without Landed, the function would run in autocommit mode.
-        shares_block: The block is that of ``ATOMIC_REQUESTS``, and continues after the call.
+        db: Django's database connection.
+        conn: A SQLAlchemy wrapper of ``db``, used for Landed's own SQL.
+        was_autocommit: Whether the function would run in autocommit mode without Landed.
+        shares_block: Whether ``ATOMIC_REQUESTS`` opened the block, which then stays open after
+            the function returns.
     """
 
     has_commit = is_external = may_have_changed_role = False
@@ -302,7 +304,10 @@ class HeldAtomic:
         """
 
     def recover(self) -> None:
-        """Do nothing. With Django, failed SQL statements are detected by ``must_roll_back``."""
+        """Do nothing, because Django needs no recovery step after a failed SQL statement.
+
+        ``must_roll_back`` reports whether such a failure broke the transaction.
+        """
 
     def call_listeners(self) -> None:
         """Do nothing. Django itself runs the ``transaction.on_commit`` callbacks after a commit."""
@@ -355,14 +360,15 @@ class HeldAtomic:
             self.release()
 
     def must_roll_back(self) -> bool:
-        """Return whether the function's writes must be rolled back, as Django would do by itself.
+        """Return whether an idempotent function's writes must be rolled back.
 
-        That is the case after ``set_rollback(True)`` or a database error that broke the
+        That is the case after ``set_rollback(True)``, or after a database error broke the
         transaction.
 
         Raises:
-            ConfigurationError: The function continued after an error that Landed could not isolate.
-            StorageError: The transaction was lost.
+            ConfigurationError: The function ignored a database error that aborted the whole
+                transaction.
+            StorageError: The transaction ended early, for example because the connection closed.
         """
         self._check_not_lost()
         is_aborted = self._status() == _ABORTED

@@ -126,7 +126,7 @@ class DjangoRuntime(Runtime):
     # --- Startup ----------------------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Prepare Landed's tables and registered functions before their first use.
+        """Set up Landed's tables, and the application's jobs and handlers, before their first use.
 
         A separate connection is used if possible, so that a request's rollback cannot undo the
         setup.
@@ -161,9 +161,9 @@ class DjangoRuntime(Runtime):
     # --- The application's transaction ------------------------------------------------------------
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
-        """Return ``(None, args)``, meaning that a call such as ``job.later(...)`` has no session.
+        """Return ``(None, args)``: no session, and the arguments of a ``later()`` call unchanged.
 
-        With SQLAlchemy the first argument is a session. Django code does not pass one.
+        In a SQLAlchemy application, the first argument is a session. Django code does not pass one.
         """
         del name
         return None, args
@@ -264,10 +264,10 @@ class DjangoRuntime(Runtime):
 
     @contextmanager
     def application_context(self) -> Iterator[None]:
-        """Set up Django's connections for application code that runs on a background thread.
+        """Manage Django's database connections while application code runs on a background thread.
 
-        The block uses the test's connection, if any. The thread's connections are closed
-        afterwards.
+        During a test, the block shares the test's connection. The thread's connections are closed
+        when the block exits.
         """
         try:
             with activate(self.test_connection[0]) if self.test_connection else nullcontext():

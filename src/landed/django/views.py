@@ -113,10 +113,10 @@ def _is_framework_class(kind: object) -> bool:
 def make_view(once: OnceFunction, caller: Caller, direct: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap a function as an idempotent Django view, and return the wrapper.
 
-    If the wrapper is called without a request, it delegates to ``direct``.
+    If the wrapper is called without an HTTP request, it calls the ``direct`` callback instead.
 
     Raises:
-        ConfigurationError: A retry would skip the view's access checks.
+        ConfigurationError: The decorators are in an order that lets a retry skip access checks.
     """
     function = once.function
     _check_order(function)
@@ -158,8 +158,9 @@ def decorate_method(
 ) -> Any:
     """Wrap a method decorated with ``@method_decorator(landed.once)`` as an idempotent view.
 
-    Return ``None`` if ``function`` does not come from ``method_decorator``. Django reapplies the
-    decorator on every request, so ``declared`` caches the methods that were already inspected.
+    Return ``None`` if ``function`` does not come from ``method_decorator``. Django applies the
+    decorator again on every request, so the result of inspecting each method is cached in the
+    ``declared`` dictionary.
     """
     if getattr(function, "__qualname__", "") == "_update_method_wrapper.<locals>.dummy":
         declare(function, options)  # only to validate the options
@@ -347,8 +348,8 @@ def respond(
 def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str) -> None:
     """Make the handler of a class-based view, such as ``post``, idempotent for this request.
 
-    This is used when ``dispatch`` is decorated. Skipping ``dispatch`` itself on a retry would also
-    skip its access checks.
+    Used when ``@landed.once`` decorates the view's ``dispatch`` method. A retry then skips only the
+    handler, so the access checks in ``dispatch`` still run.
     """
     if not any(hasattr(view, each) for each in ("post", "put", "patch", "delete", "get")):
         raise _not_a_handler(view.dispatch)
@@ -498,10 +499,10 @@ class _Exchange:
         return alias not in getattr(match.func, "_non_atomic_requests", ())
 
     def is_error_contained(self, *, is_atomic_request: bool) -> bool:
-        """Return whether the view's exception is caught before it can exit ``atomic()``.
+        """Return whether the web framework catches a view's exception inside ``atomic()``.
 
-        Django REST framework, for example, turns exceptions into responses inside the block. Django
-        then does not roll the transaction back automatically.
+        If so, Django never sees the exception and does not roll back. For example, Django REST
+        framework turns exceptions into responses inside the block.
         """
         if is_atomic_request:
             return self._catcher != _Exchange._catcher
@@ -600,7 +601,7 @@ class _Exchange:
         return _load_hooks(tuple(settings.MIDDLEWARE), name)
 
     def _observe_object_checks(self) -> None:
-        """Record the object permissions that the handler checks, so that a retry can check them too."""
+        """Record the objects whose permissions a view checks, so that a retry repeats those checks."""
         view = self._view
         get_object = getattr(view, "get_object", None)
         check = getattr(view, "check_object_permissions", None)

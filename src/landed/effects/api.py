@@ -191,10 +191,11 @@ class Smtp(Api):
 def apply_limits(
     name: str, contract: Contract, rate_limit: object, concurrency: object
 ) -> Contract:
-    """Return the contract with the ``rate_limit`` and ``concurrency`` options of an ``Api``.
+    """Return a copy of a provider's contract with the given rate and concurrency limits set.
 
     Raises:
-        ConfigurationError: An option is out of range, or the contract sets another value.
+        ConfigurationError: A limit is out of range, or ``contract`` already has a different value
+            for it.
     """
     is_number = isinstance(rate_limit, int | float) and not isinstance(rate_limit, bool)
     if rate_limit is not None and not (is_number and 0 < rate_limit < math.inf):  # type: ignore[operator]  # a number

@@ -518,10 +518,10 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
 
 
 def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
-    """Retry updating an effect's state after another transaction changed the effect first.
+    """Try again to update an effect's state, after a conflict with another transaction.
 
-    The update is retried only if that change recorded a late success of an earlier attempt. Return
-    the new state, or ``None`` if nothing was updated.
+    This happens only if the other transaction recorded that an earlier attempt had succeeded.
+    Return the effect's new state, or ``None`` if nothing was updated.
     """
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:

@@ -67,17 +67,18 @@ class Exchange:
 class Recorder:
     """A record of the HTTP requests that an effect function makes during one attempt.
 
-    It also blocks writes that are not safe to send. A sync function keeps running in its thread
-    after a timeout, so access is locked, and nothing is sent or returned after ``close``.
+    It also blocks write requests that are not safe to send. It is thread-safe. After ``close`` it
+    blocks all requests, because a sync function keeps running after its timeout.
 
     Args:
-        api: The provider.
-        contract: The contract that the effect is bound to.
+        api: The external API that the function calls.
+        contract: The guarantees that were declared for that API when the effect was enqueued.
         key: The effect's idempotency key.
-        timeout_s: The time left for the attempt.
-        attempt_no: The attempt's number, from 1. It is 0 for a lookup or tombstone.
-        headers: The key, fence and expiry headers to set on the write.
-        slot: The attempt's share of the per-host concurrency limit.
+        timeout_s: The seconds left for the attempt.
+        attempt_no: The attempt's number, from 1. It is 0 for an ``@effect.lookup`` or
+            ``@effect.tombstone`` function.
+        headers: The idempotency key, version and deadline headers to add to the write request.
+        slot: The attempt's reservation against the per-host concurrency limit.
     """
 
     def __init__(
@@ -123,10 +124,10 @@ class Recorder:
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
-        """Return the concurrency slot to move to the host that ``request`` is sent to, or ``None``.
+        """Return the attempt's concurrency slot if ``request`` must count against its own host.
 
-        Each attempt to send an effect holds one slot of a per-host concurrency limit. The slot
-        stays where it is if the request counts against the API's own host, or if a write request
+        Each attempt to send an effect holds one slot of a per-host concurrency limit. Return
+        ``None`` if the request counts against the host of the API's base URL, or if a write request
         may already have been sent.
         """
         if any(not isinstance(one.outcome, NotSent) for one in self.writes):
@@ -139,12 +140,14 @@ class Recorder:
     def record(
         self, request: httpx.Request, *, is_admitted: bool = True
     ) -> Iterator[Callable[[httpx.Response, bytes], None]]:
-        """Check that a request may be sent, and record its result.
+        """Check that an effect's HTTP request may be sent, and record its result.
 
-        Yields the function to call with the response.
+        Send the request inside the ``with`` block. Then pass the response and its body to the
+        yielded callback.
 
         Raises:
-            BlockedWriteError: The request must not be sent, or the attempt has ended.
+            BlockedWriteError: The request is unsafe, such as a second write, or the attempt has
+                ended.
         """
         exchange = self._begin(request)
 
@@ -356,17 +359,18 @@ def conclude_attempt(
     returned: Any,
     error: BaseException | None,
 ) -> AttemptOutcome:
-    """Work out the outcome of an attempt from its recorded requests and the function's result.
+    """Return the outcome of one call of an effect function, such as ``Success`` or ``NotSent``.
 
-    Return an outcome such as ``Success`` or ``NotSent``. The recorder allows no request afterwards.
+    This also closes ``recorder``, so that the function can send no more requests.
 
     Args:
-        recorder: The attempt's record.
-        effect: The effect as it was when the attempt began.
-        provider: The declared provider, if there is one.
-        single_write: See ``Attempt``.
+        recorder: The HTTP requests that the function made.
+        effect: The effect's row from when the attempt began.
+        provider: The external API that the effect calls, if one is declared.
+        single_write: Whether the application promises that the function makes only one write
+            request, as its last call.
         returned: The function's return value.
-        error: The exception that the function raised, or its timeout.
+        error: The exception that the function raised, or the timeout error.
     """
     sends, contract = recorder.close(), recorder.contract
     first_unknown = effect.first_unknown_attempt
@@ -429,7 +433,7 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
 
 
 def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: Send | None) -> bool:
-    """Return whether an effect function failed because the provider was unavailable for a read."""
+    """Return whether an effect function failed because its last read request met an outage."""
     if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
         return False
     status = getattr(read.outcome, "code", "")

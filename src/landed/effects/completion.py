@@ -66,9 +66,11 @@ UNKNOWN_OUTCOME: Final = "unknown_outcome"
 
 
 class Delays(Struct, frozen=True, kw_only=True):
-    """The delays before an effect's next retry and status lookup, and its completion callbacks.
+    """The settings for scheduling an effect's follow-up work.
 
-    The delays are in microseconds.
+    ``retry_us`` and ``lookup_us`` are the microseconds to wait before the next retry and the next
+    status check. ``done_handlers`` names the ``@effect.done`` callbacks to enqueue when the effect
+    finishes.
     """
 
     retry_us: int = 1_000_000
@@ -151,9 +153,10 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
 
 
 def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
-    """Add the ``@effect.done`` callbacks of other application releases to each state change.
+    """Return ``moves`` with the ``@effect.done`` callbacks that other processes define added.
 
-    During a rolling deploy, another running release may define callbacks that this process lacks.
+    During a rolling deploy, another release of the application may have callbacks that this one
+    lacks.
     """
     subscribers = Subscribers(conn, {effect_topic(move.effect.effect_type) for move in moves})
     found = []
@@ -246,7 +249,10 @@ def _shared_cause(effect: EffectView, outcome: AttemptOutcome | None) -> str:
 def request_manual_review(
     db: AppConnection, effect: EffectView, *, why: str, cause: str = ""
 ) -> bool:
-    """Open an incident for an unknown outcome. Return whether a new incident was opened."""
+    """Open an incident that asks an operator to find out whether an effect was executed.
+
+    Return ``False`` if such an incident is already open.
+    """
     note = f"{effect.recipient}: {why}"
     return open_incident(db, effect, UNKNOWN_OUTCOME, note, severity="warning", cause=cause)
 
@@ -668,9 +674,11 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
 def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
     """Return whether sending an effect could overwrite data that a newer effect already sent.
 
-    "Newer" means the same ``order_by`` value and a higher version number. The check applies only to
-    providers that can block an idempotency key but cannot reject outdated writes. If the result is
-    ``True``, block the effect's key instead of sending the effect.
+    "Newer" means the same ``order_by`` value and a higher version number. On ``True``, ask the
+    provider to block the effect's idempotency key instead of sending the effect.
+
+    The result is always ``False`` if the effect is not strictly ordered, if the provider cannot
+    block keys, or if the provider rejects outdated writes by itself.
 
     Call this in the transaction that starts the attempt. The ``order_by`` value stays locked until
     that transaction ends.

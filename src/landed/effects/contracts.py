@@ -123,14 +123,19 @@ class Lookup:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fence:
-    """A check at the provider that rejects a version older than the newest it has accepted.
+    """A provider's support for rejecting outdated writes to an object.
+
+    Each write request carries a version number. The provider rejects a request if it has already
+    accepted a higher number for the same object.
 
     Attributes:
-        header: The request header that carries ``DOMAIN/KEY/VERSION``.
-        rejected_by: The status codes with which the provider rejects an old version.
-        is_key_consulted_first: Whether the provider checks the idempotency key before the version.
-            A rejection then proves that no earlier attempt was executed.
-        retention_s: Seconds for which the provider remembers a version, or ``None`` if not known.
+        header: The request header that identifies the object and carries the version number, in the
+            form ``DOMAIN/KEY/VERSION``.
+        rejected_by: The HTTP status codes with which the provider rejects an outdated request.
+        is_key_consulted_first: Whether the provider checks the idempotency key before the version
+            number. A rejection then proves that no earlier attempt was executed.
+        retention_s: Seconds for which the provider remembers a version number, or ``None`` if not
+            known.
     """
 
     header: str = "Landed-Fence"
@@ -144,7 +149,7 @@ class Tombstone:
     """A provider's support for blocking an idempotency key, so that its request is never executed.
 
     Attributes:
-        retention_s: Seconds for which the provider keeps a tombstone, or ``None`` if not known.
+        retention_s: Seconds for which the provider keeps a key blocked, or ``None`` if not known.
     """
 
     retention_s: float | None = None
@@ -165,18 +170,22 @@ class Expiry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StatusMap:
-    """The meaning of each HTTP status code. A code that has no meaning is an unknown outcome.
+    """The meaning of a provider's HTTP status codes for an effect (a call to that provider).
+
+    After a response with an unlisted code, it is unknown whether the effect was executed.
 
     Attributes:
-        success: The effect was executed.
-        is_success_durable: Whether a success is final. If not, it counts as ``accepted`` until a
-            lookup or an event confirms it.
-        accepted: The provider has stored the request and will execute it later.
-        rejections: The effect was not executed, and a retry would not help.
-        not_executed: The effect was not executed, and can be retried.
-        in_flight: The provider is still processing a request with the same key.
-        key_conflict: The provider has seen the key with a different payload.
-        gone: The provider has a tombstone for the key.
+        success: Codes that mean the effect was executed.
+        is_success_durable: Whether a ``success`` code is final. If not, the effect stays
+            ``accepted`` until a status lookup or a webhook event confirms it.
+        accepted: Codes that mean the provider has stored the request and will execute it later.
+        rejections: Codes that mean the effect was not executed, and a retry would not help.
+        not_executed: Codes that mean the effect was not executed, and can be retried.
+        in_flight: Codes that mean an earlier request with this idempotency key is still in
+            progress.
+        key_conflict: Codes that mean the idempotency key was already used with a different payload.
+        gone: Codes that mean the provider has blocked the idempotency key, and will never execute
+            a request that carries it.
     """
 
     success: tuple[str, ...] = ()
@@ -586,11 +595,16 @@ EFFECT_KEY_CHARS_MAX: Final = 512
 
 
 def idempotency_key(installation: str, recipient: str, effect_type: str, effect_key: str) -> UUID:
-    """Derive an effect's idempotency key, which is also unique among the stored effects.
+    """Return the idempotency key that is sent with an effect, as a hash of the four arguments.
 
-    The result is deterministic, so a restored database derives the same key. The installation id
-    separates applications that share a provider account and both have an order 1. The effect type
-    separates a charge from a refund of the same order.
+    The same arguments always give the same key, even after a database restore.
+
+    Args:
+        installation: The id of this Landed installation. It keeps apart applications that share a
+            provider account.
+        recipient: The provider's name.
+        effect_type: The effect's name. It keeps a charge apart from a refund of the same order.
+        effect_key: The application's own key for the effect, such as an order id.
     """
     parts = (installation, recipient, effect_type, effect_key)
     return _made_of(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))

@@ -432,16 +432,21 @@ class Effect(Task[Result], Generic[P]):
     @overload
     def lookup(self, /, *, final_after: timedelta | None = None) -> Callable[[F], F]: ...
     def lookup(self, function: Any = None, /, *, final_after: timedelta | None = None) -> Any:
-        """Register a function that asks the provider about an unknown outcome.
+        """Register a function that asks the provider whether this effect was executed.
 
-        It takes the effect's parameters, including ``api``, and returns ``Found(value)``, ``NotFound()``
-        or ``InProgress()``. Any other result, or an exception, leaves the outcome unknown.
+        Landed calls the function when an attempt's outcome is unknown, as after a timeout. The
+        function takes the effect's parameters, including ``api``, and returns ``Found(value)``,
+        ``NotFound()`` or ``InProgress()``. Any other result, or an exception, leaves the outcome
+        unknown.
 
         Args:
             function: A ``def`` or an ``async def``.
-            final_after: The provider's bound on how long after an attempt's timeout its request can
-                still be executed and become visible. After that, ``NotFound()`` allows a retry.
-                Without it, ``NotFound()`` proves nothing unless the contract's ``Lookup`` says so.
+            final_after: The longest time that the provider may need, after a request has timed out,
+                to
+                execute the request and show it in lookups. Once this time has passed,
+                ``NotFound()``
+                allows a retry. If omitted, ``NotFound()`` allows a retry only under the guarantees
+                declared in ``Contract(lookup=...)``.
         """
         given: object = final_after
         if given is not None and not (isinstance(given, timedelta) and given >= timedelta(0)):

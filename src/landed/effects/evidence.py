@@ -90,10 +90,10 @@ def record_lookup(
     delays: completion.Delays,
     certainty: Certainty = Certainty.PROVEN,
 ) -> CheckResult:
-    """Store the result of asking the provider about an effect, and return the effect's new state.
+    """Store the provider's report on whether an effect was executed, and return the effect's state.
 
-    If the check decided nothing, schedule another one. A "not found" result counts only if
-    ``outcome.finality`` says why no delayed request can still be executed.
+    If the report is inconclusive, schedule another check. "Not found" is conclusive only if a
+    delayed request can no longer be executed, as ``outcome.finality`` indicates.
     """
     trigger = _trigger_of(outcome)
     transition = decide(trigger, situation_of(effect.history, contract))
@@ -223,7 +223,7 @@ def _store_check(
     *,
     finality: Finality | None = None,
 ) -> None:
-    """Add a check with the provider, and its result, to the effect's history.
+    """Add the result of a status check with the provider to an effect's history.
 
     After ten inconclusive checks, a repeated result increments a counter instead of adding a row.
     """
@@ -434,9 +434,10 @@ def _names(body: bytes, key: str, wanted: Mapping[str, str]) -> bool:
 
 
 def _is_about(value: Json, wanted: Mapping[str, str]) -> bool:
-    """Return whether one JSON object in ``value`` has all the fields and values in ``wanted``.
+    """Return whether one object in the JSON ``value`` has all the fields and values in ``wanted``.
 
-    Fields of enclosing objects count, but fields from different items of a list are not combined.
+    An object also counts as having the fields of its parents. Fields from different items of a list
+    are not combined.
     """
     left = {name: text for name, text in wanted.items() if not _has(value, name, text, lists=False)}
     return not left or any(_is_about(item, left) for item in _items(value))

@@ -102,7 +102,7 @@ class RecipientAgent(QueueRunner[W]):
         self._attempts = Attempts(worker_context, rate_limiter)
 
     def claims_of(self, item: W) -> Sequence[queue.Claim]:
-        """Return a one-item list with the lease that reserves this effect for this worker."""
+        """Return this worker's queue lease on the effect ``item``, as a one-item list."""
         return [item.claim]
 
     def _read(self, db: AppConnection, claims: Sequence[queue.Claim]) -> list[ClaimedEffect]:
@@ -129,7 +129,10 @@ class Executor(RecipientAgent[AttemptToSend]):
         rate_limiter.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
 
     def capacity(self) -> queue.ClaimRequest:
-        """Return how many effects may be claimed now, within the concurrency and rate limits."""
+        """Return how many effects this worker may dequeue now without exceeding its limits.
+
+        Both the concurrency limits and the provider's rate limit apply.
+        """
         limiter = self._rate_limiter
         free = min(self.slots + limiter.elsewhere, self._total_max) - self.held.total()
         limit = limiter.available(min(free, BATCH_MAX))
@@ -329,9 +332,9 @@ class Executor(RecipientAgent[AttemptToSend]):
 def _within_limits(
     db: AppConnection, claims: Sequence[queue.Claim], limit: int, free: dict[str, int]
 ) -> list[queue.Claim]:
-    """Return the claimed effects that fit the concurrency limits, and requeue the others.
+    """Return the dequeued effects that fit the concurrency limits, and requeue the others.
 
-    A retry may have used up the capacity since they were claimed.
+    Retries of other effects may have used up the capacity that was free when these were dequeued.
     """
     kept: list[queue.Claim] = []
     excess = []

@@ -96,12 +96,14 @@ HALTING: Final = frozenset(
 
 
 class Finality(StrEnum):
-    """The reason why a provider's "not found" is final, so that no delayed request can execute.
+    """The reason to trust that an effect which the provider did not find will never be executed.
 
-    ``EXPIRY``: the request's deadline has passed. ``TOMBSTONE``: the provider has blocked its key.
-    ``FENCE``: the provider has a newer version. ``QUIESCENCE``: the longest possible delay has
-    passed.
-    ``NONE``: the result is not final.
+    Attributes:
+        NONE: There is no such reason. A delayed request may still be executed.
+        EXPIRY: The deadline that was sent with the request has passed.
+        TOMBSTONE: The provider has blocked the request's idempotency key.
+        FENCE: The provider has accepted a newer write to the same object, and rejects older ones.
+        QUIESCENCE: The longest time for which a request can be delayed has passed.
     """
 
     NONE = "none"
@@ -148,7 +150,7 @@ class RejectedByRecipient(NamedTuple):
 
 
 class Fenced(NamedTuple):
-    """The outcome when the provider rejects a request as outdated, or has blocked its key."""
+    """The outcome when the provider rejects a request as outdated, or blocks its idempotency key."""
 
     code: str = ""
 

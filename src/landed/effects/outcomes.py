@@ -174,7 +174,11 @@ def _refine_rejection(outcome: RejectedByRecipient, claim: AttemptOutcome | None
 
 
 def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
-    """Mark an unknown outcome as not retryable, unless a retry is safe or the application allows it."""
+    """Return an attempt's outcome, marked to stop automatic retries where necessary.
+
+    Only an effect that may have been executed is marked. Reasons include a redirected write
+    request, a retry limit that was reached, and a write that Landed could not observe.
+    """
     stays_unknown = attempt.follows_unknown and isinstance(outcome, NOT_EXECUTED)
     if not (stays_unknown or isinstance(outcome, UNKNOWN)) or getattr(outcome, "halt", None):
         return outcome

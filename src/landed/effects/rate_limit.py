@@ -138,7 +138,7 @@ class RateLimiter:
 
     @property
     def free_by_type(self) -> Mapping[str, int]:
-        """How many more calls may start for each effect that has a ``concurrency`` limit, by name."""
+        """The number of calls that may still start, by name of effect with a ``concurrency`` limit."""
         return dict(self._free_by_type)
 
     def take_some(self, wanted: int) -> int:
@@ -179,7 +179,7 @@ class RateLimiter:
         self._vacate(host, 1)
 
     def reserve_types(self) -> dict[str, int]:
-        """Reserve all free capacity of the effect types that have their own ``concurrency`` limit.
+        """Reserve every call that the effects' own ``concurrency`` limits still allow.
 
         Return the number of reserved calls by effect name, such as ``{"send_email": 3}``.
         """
@@ -209,7 +209,10 @@ class RateLimiter:
             await asyncio.sleep(max(0.0, -self._tokens) / self._rate_per_s)
 
     def is_host_blocked(self, effect_id: UUID) -> bool:
-        """Return whether the host that this effect last called is busy or paused after failures."""
+        """Return whether the host that an effect last called cannot take another request now.
+
+        The host is either at its concurrency limit, or paused after repeated failures.
+        """
         host = self._hosts.get(self._host_of.get(effect_id, ""))
         return host is not None and not self._room_at(host)
 

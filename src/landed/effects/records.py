@@ -144,7 +144,10 @@ def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
 def view_by_key(
     db: AppConnection, recipient: str, effect_type: str, effect_key: str
 ) -> EffectView | None:
-    """Return an effect by type and key, or ``None``. This works even after the key was erased."""
+    """Return an effect by its provider, its name and the application's key for it, or ``None``.
+
+    The search uses a hash of these values, so it works even if the stored key has been erased.
+    """
     return view_by_identity(
         db.conn,
         idempotency_key(installation(db), recipient, effect_type, effect_key),
@@ -157,9 +160,9 @@ def is_not_terminal(state: ColumnElement[str]) -> ColumnElement[bool]:
 
 
 def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:
-    """Update an effect's state and columns, unless it has changed since it was read.
+    """Set an effect's state to ``to``, write the column ``values``, and return ``True``.
 
-    Return ``False`` if it has changed. The caller must then read it again or drop the work.
+    If another transaction changed the effect since it was read, write nothing and return ``False``.
     """
     result = conn.execute(
         update(effects)
@@ -271,9 +274,9 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
 def record_version(
     conn: Connection, order: OrderedEffect, version: int, effect_id: UUID, *, is_newest: bool
 ) -> None:
-    """Store an effect's version number within its sequence of ordered effects.
+    """Store the version number that orders an effect among those with the same ``order_by`` value.
 
-    If ``is_newest`` is set, also store it as the sequence's highest version.
+    If ``is_newest`` is set, also record the number as the highest so far for that value.
     """
     conn.execute(
         insert(order_versions).values(
@@ -336,12 +339,17 @@ class EffectRef(NamedTuple):
 
 
 def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
-    """Enqueue an effect in the caller's transaction, or return the existing one with its key.
+    """Enqueue an effect in the caller's transaction, and return a reference to the effect.
+
+    If an effect with the same provider, name and key exists, return a reference to that one
+    instead.
 
     Raises:
-        PayloadMismatchError: The key is in use with another payload. Nothing was written.
-        OrderConflictError: Another effect has this version. Nothing was written.
-        CeilingReachedError: The current replay has reached its limit. The caller must roll back.
+        PayloadMismatchError: The existing effect has a different payload. Nothing was written.
+        OrderConflictError: Another effect has the same ``order_by`` value and version number.
+            Nothing was written.
+        CeilingReachedError: An operator is replaying stored events, and the replay has already
+            created as many effects as were approved. The caller must roll back.
     """
     identity = _identity(db, intent)
     if intent.order is not None:
@@ -431,14 +439,14 @@ def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRe
 
 
 def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
-    """Enqueue a rejected effect again as a new effect. Its key then refers to the new one.
+    """Enqueue a copy of an effect that the provider rejected, and return a reference to the copy.
 
-    The new effect has a new idempotency key, because the provider may replay the rejection for the
-    old one.
+    Lookups by the application's key then find the copy. The copy gets a new idempotency key,
+    because the provider may replay the rejection for the old one.
 
     Raises:
-        ActionRejectedError: The effect was not rejected, was already retried, was erased, or is
-            ordered.
+        ActionRejectedError: The effect was not rejected, was already retried, uses ``order_by``, or
+            has had its arguments erased.
     """
     if rejected.state is not EffectState.REJECTED or rejected.superseded_by is not None:
         raise ActionRejectedError(

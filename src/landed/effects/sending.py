@@ -128,12 +128,14 @@ class AttemptCompleter:
         return asyncio.get_running_loop().time() < until_s
 
     async def end(self, finished: FinishedAttempt, *, is_resend: bool) -> AttemptEnd:
-        """Store an outcome with any others that are waiting, and return after the commit.
+        """Store the outcome of an attempt to send an effect, and return after the commit.
 
-        If the calling task is cancelled, the outcome is stored before the cancellation propagates.
+        Outcomes of concurrent attempts share one transaction. If the calling task is cancelled, the
+        outcome is stored before the cancellation propagates.
 
         Raises:
-            StorageError: The outcome was not stored. The attempt is later recovered as unknown.
+            StorageError: The outcome was not stored. A worker later marks the attempt's outcome as
+                unknown.
         """
         waiting = PendingOutcome(finished, is_resend)
         self._waiting.append(waiting)
@@ -215,14 +217,16 @@ class Attempts:
         *,
         is_resend: bool = False,
     ) -> AttemptEnd | AttemptNotBegun:
-        """Run one whole attempt: record its start, call the effect function and store the outcome.
+        """Send an effect once: record the attempt, call the effect function and store the outcome.
 
-        The caller must have reserved one call with the rate limiter. This method releases it.
+        The caller must have reserved one call with the rate limiter. This method releases the
+        reservation.
 
         Raises:
-            StorageError: A transaction failed, or its outcome is unknown (crash-15). Nothing is
-                sent unless the start is known to be committed. An attempt that stays open is
-                recovered later.
+            StorageError: A transaction failed, or may not have committed. Nothing is sent unless
+                the
+                attempt was recorded. A worker later marks a recorded attempt with no outcome as
+                unknown.
         """
         started_ms = self._worker_context.database.monotonic_ms()
         if isinstance(effect.payload, UnreadablePayload):
@@ -249,17 +253,20 @@ class Attempts:
         started_ms: float,
         is_resend: bool = False,
     ) -> AttemptEnd:
-        """Call the effect function for a started attempt, store the outcome and return the new state.
+        """Call the effect function for a started attempt, and return the effect's new state.
 
-        This always releases the call that the caller reserved with the rate limiter.
+        The caller must have reserved one call with the rate limiter. This method releases the
+        reservation.
 
         Args:
-            begun: The attempt, which this worker has just committed.
-            contract: The contract that the effect is bound to.
-            effect_type: The registered effect.
-            started_ms: The monotonic time just before the attempt was started.
-            is_resend: Whether this retries an unknown outcome. If the outcome stays unknown, the
-                attempt also counts as a check.
+            begun: The attempt, whose start this worker has just committed.
+            contract: The guarantees that were declared for the provider when the effect was
+                enqueued.
+            effect_type: The effect's ``@landed.effect`` definition.
+            started_ms: The monotonic clock's time just before the attempt started, in milliseconds.
+            is_resend: Whether this is a retry after an unknown outcome. If the outcome stays
+                unknown,
+                the attempt is also recorded as an inconclusive status check.
         """
         effect = begun.effect
         with span(

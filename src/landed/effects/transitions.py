@@ -68,9 +68,10 @@ class SameVersion(NamedTuple):
 def classify_version(
     version: int, *, head_version: int | None, is_version_taken: bool
 ) -> FreeVersion | SameVersion:
-    """Return ``SameVersion`` if a new effect's version is already in use, or else ``FreeVersion``.
+    """Check a new effect's version number against other effects with the same ``order_by`` value.
 
-    ``FreeVersion`` also tells whether a higher version, ``head_version``, was enqueued first.
+    Return ``SameVersion`` if the number is taken. Otherwise return ``FreeVersion``, which tells
+    whether the number is below ``head_version``, the highest one enqueued so far.
     """
     if is_version_taken:
         return SameVersion()
@@ -88,11 +89,11 @@ class FenceVerdict(StrEnum):
 def compare_fence(
     version: int, key: str, *, taken_version: int | None, taken_key: str | None
 ) -> FenceVerdict:
-    """Decide whether a provider that rejects outdated writes should accept a request.
+    """Decide whether a provider should accept a write request, or reject the request as outdated.
 
-    Return ``TAKE`` if its version is the highest so far, or repeats the highest with the same
-    idempotency
-    key. Otherwise return ``REJECT``.
+    ``taken_version`` and ``taken_key`` are the version number and idempotency key of the newest
+    write accepted so far. Return ``TAKE`` if the request has a higher version number, or is a retry
+    of that write. Otherwise return ``REJECT``.
     """
     if taken_version is None or version > taken_version:
         return FenceVerdict.TAKE
@@ -353,14 +354,15 @@ def situation_of(
     now_us: int | None = None,
     is_cancelling: bool = False,
 ) -> EffectSituation:
-    """Return the conditions that determine an effect's next state transition, for ``decide``.
+    """Return the facts that the state machine needs to choose an effect's next state.
 
     Args:
         history: The effect's attempts so far.
-        contract: The contract that the effect is bound to.
-        attempt_no: The attempt whose outcome is being applied, if any.
-        now_us: The database time. Without it, retrying an unknown outcome is not allowed.
-        is_cancelling: Whether a tombstone was requested to cancel the effect.
+        contract: The guarantees that were declared for the provider when the effect was enqueued.
+        attempt_no: The number of the attempt whose outcome is being applied, if any.
+        now_us: The database time, in microseconds since the Unix epoch. If omitted, an effect with
+            an unknown outcome may not be retried.
+        is_cancelling: Whether the provider was asked to block the effect in order to cancel it.
     """
     earlier = history.first_unknown_attempt is not None and (
         attempt_no is None or history.first_unknown_attempt < attempt_no
@@ -388,11 +390,12 @@ def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> b
 
 
 def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
-    """Return the latest time at which a retry is safe, as the provider still knows the key.
+    """Return the latest safe time to retry an effect, in microseconds since the Unix epoch.
 
-    If it is not known how long the provider keeps idempotency keys, ``contract.retry_window_s`` is
-    used.
-    Return ``None`` if no request can have reached the provider yet, or duplicates are tolerated.
+    After that time, the provider may have forgotten the effect's idempotency key. If the provider's
+    retention period for keys is not known, ``contract.retry_window_s`` is used instead. Return
+    ``None`` if there is no limit, because no request can have reached the provider or duplicates
+    are tolerated.
     """
     if history.key_known_since_us is None or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         # If duplicates are harmless, the key's retention does not matter.
@@ -498,9 +501,10 @@ def reason_of(outcome: AttemptOutcome) -> EffectReason | None:
 
 
 def weakest(*certainties: Certainty | None) -> Certainty:
-    """Return the least reliable of several certainty levels, ignoring ``None``.
+    """Return the least reliable of the given ``Certainty`` values, ignoring ``None``.
 
-    From most to least reliable, they are ``PROVEN``, ``CONTRACTUAL`` and ``MANUAL``.
+    From most to least reliable, they are ``PROVEN``, ``CONTRACTUAL`` (assumed from the provider's
+    guarantees) and ``MANUAL`` (stated by an operator).
     """
     order = (Certainty.PROVEN, Certainty.CONTRACTUAL, Certainty.MANUAL)
     return max((c for c in certainties if c is not None), key=order.index, default=Certainty.PROVEN)
@@ -562,10 +566,11 @@ def final_absence(
 
 
 def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
-    """Return how reliable a provider's "not found" result is.
+    """Return how reliable a provider's report is that it did not find an effect.
 
-    It is ``CONTRACTUAL`` if it relies only on enough time having passed, and ``PROVEN`` otherwise.
-    If ``so_far``, the certainty of earlier evidence, is weaker, return that instead.
+    The result is ``CONTRACTUAL`` if Landed only waited long enough to rule out a delayed request,
+    and ``PROVEN`` otherwise. The result is never more reliable than ``so_far``, the certainty of
+    earlier evidence.
     """
     rests = Certainty.CONTRACTUAL if finality is Finality.QUIESCENCE else Certainty.PROVEN
     return weakest(rests, so_far)

@@ -134,7 +134,10 @@ class ConnectionPools:
             return self._async[loop]
 
     async def aclose(self) -> None:
-        """Close the connections of this process and event loop. The pools stay usable."""
+        """Close the HTTP connections that belong to this process and the running event loop.
+
+        Later requests open new connections.
+        """
         with self._lock:
             sync_pool = self._sync.pop(os.getpid(), None)
             async_pool = self._async.pop(asyncio.get_running_loop(), None)
@@ -219,7 +222,7 @@ def _copy_response(response: httpx.Response, decoded: bytearray) -> httpx.Respon
 
 
 def read_body(response: httpx.Response) -> bytes:
-    """Return the body of a ``BufferingTransport`` response, and leave it unread for the client."""
+    """Return a buffered HTTP response's body, without marking the response as read."""
     assert isinstance(response.stream, httpx.ByteStream)
     return b"".join(response.stream)
 

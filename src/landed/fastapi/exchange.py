@@ -253,7 +253,7 @@ class Exchange:
 
     @property
     def is_committing(self) -> bool:
-        """Whether the route's function has ended, and its transaction still has to be finished."""
+        """Whether the route function has ended, but its transaction has yet to commit or roll back."""
         return self.has_returned and not self._is_finished
 
     # --- ASGI -----------------------------------------------------------------------------------
@@ -399,12 +399,13 @@ class Exchange:
             self._queued_s += time.monotonic() - began
 
     def identify(self, arguments: dict[str, Any] | None) -> IdempotentRequest:
-        """Return the request's idempotency key, user and content hash.
+        """Return an HTTP request's idempotency key, user and content hash.
 
-        ``arguments`` is ``None`` when only a stored response is being looked up.
+        ``arguments`` are those of the route function, or ``None`` if Landed is only looking for a
+        stored response and will not call the function.
 
         Raises:
-            Rejected: the user is not logged in, or there is no valid key.
+            Rejected: The user is not logged in, or the request has no valid idempotency key.
         """
         headers = Headers(scope=self.scope).items()
         request = self._route.once.http_request(self.caller, headers, self.fingerprint, arguments)
@@ -616,10 +617,11 @@ def problem(rejection: Rejected) -> Response:
 
 
 def exempt_from_thread_limit() -> None:
-    """Let a request that is about to commit use a worker thread even if the shared limit is reached.
+    """Let a request that is about to commit exceed FastAPI's limit on worker threads.
 
-    FastAPI validates the response of a ``def`` route on a shared thread. Under load, all of them can be
-    waiting for the connection or the row locks that this request holds until its commit.
+    This prevents a deadlock. FastAPI needs a thread to validate the response of a ``def`` route.
+    Under load, every thread may be waiting for database locks or a connection that this request
+    holds.
     """
     limiter = anyio.to_thread.current_default_thread_limiter()
     if not hasattr(limiter, "exempt_tasks"):

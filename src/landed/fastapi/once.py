@@ -150,10 +150,12 @@ def make_endpoint(
 ) -> Callable[..., Any]:
     """Build the endpoint function that FastAPI registers for an idempotent route.
 
-    Calls that do not come from FastAPI go to ``direct``.
+    If code other than FastAPI calls the endpoint, the endpoint calls the ``direct`` callback
+    instead.
 
     Raises:
-        ConfigurationError: the function returns a stream, or its session cannot be found.
+        ConfigurationError: The route function returns a streaming response, or Landed cannot find
+            its database session.
     """
     for kind in kinds_of(once.returns):
         if isinstance(kind, type) and issubclass(kind, STREAMS):
@@ -182,7 +184,10 @@ def make_endpoint(
 
 
 class _LookupEnded(Exception):  # noqa: N818  # not an error
-    """An internal signal that makes FastAPI dependencies roll back after a stored response lookup."""
+    """An exception raised into FastAPI dependencies to make them roll back their writes.
+
+    Used when the dependencies ran only so that Landed could look for a stored response.
+    """
 
 
 class _Lookup:

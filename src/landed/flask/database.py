@@ -101,10 +101,11 @@ class FlaskDatabase:
         flask.appcontext_popped.connect(self._follow, app)
 
     def count_request(self) -> Callable[[], None]:
-        """Record that a request has started, and return a function that records its end.
+        """Record that a Flask request has started, and return a function to call when it ends.
 
         Raises:
-            ConfigurationError: Another application is serving a request with another database.
+            ConfigurationError: The same ``Landed`` object is serving a request for another Flask
+                application, which uses a different database.
         """
         url = self.engine.url
         with self._lock:

@@ -29,11 +29,12 @@ class Extension:
     """The hooks, routes and command that one ``Landed`` object adds to a Flask application.
 
     Args:
-        landed: The application object, for ``flask landed``.
-        store: Its idempotency keys.
-        database: Its Flask-SQLAlchemy database, if it has one.
-        intake: Returns its webhook sources, or ``None`` if it has no webhooks, jobs or effects.
-        auth: Returns the operator of a dashboard request.
+        landed: The ``Landed`` object that the ``flask landed`` command operates on.
+        store: The storage for idempotency keys and their responses.
+        database: The adapter for Flask-SQLAlchemy, or ``None`` if the application does not use it.
+        intake: A function that returns the receiver of incoming webhooks, or ``None`` if the
+            application has no webhooks, jobs or effects.
+        auth: A function that identifies the user who is requesting Landed's dashboard.
     """
 
     def __init__(

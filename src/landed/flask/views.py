@@ -76,10 +76,14 @@ def install(app: flask.Flask) -> None:
 
 
 def find_exchange(once: OnceFunction) -> Exchange | None:
-    """Return the current request's idempotency state if the function is being called as its view.
+    """Return the current Flask request's idempotency state if ``once`` is running as the view.
+
+    Return ``None`` otherwise, for example outside a request.
 
     Raises:
-        ConfigurationError: The application lacks ``init_app``, or a retry would skip a decorator.
+        ConfigurationError: ``landed.init_app(app)`` was not called, or the view has another
+            decorator
+            below ``@landed.once``, which a retry would skip.
     """
     if not flask.has_request_context():
         return None
@@ -119,7 +123,7 @@ def check_innermost(function: Any) -> None:
 def is_routed(function: Callable[..., Any], places: Iterable[Any]) -> bool:
     """Return whether any Flask app or blueprint in ``places`` has ``function`` as a view.
 
-    A view that only wraps ``function``, such as a decorator, does not count.
+    Only ``function`` itself counts, not a wrapper that a decorator put around it.
     """
     for place in places:
         if issubclass(type(place), flask.Flask) and function in place.view_functions.values():
