@@ -29,10 +29,11 @@ class LogRejectedError(LandedError):
 
 
 class VersionConflictError(LogRejectedError):
-    """The aggregate is not at the expected version (code 2003, or 4002 for a delete).
+    """A write or delete was rejected because the aggregate is not at the expected version.
 
-    ``expected`` and ``actual`` are ``None`` if the node did not report them. ``others`` holds
-    ``(key, expected, actual)`` for each other aggregate in the request that has a conflict.
+    ``expected`` and ``actual`` are the two versions, or ``None`` if the server did not report them.
+    ``others`` holds ``(key, expected, actual)`` for each further conflicting aggregate. The
+    protocol's error code is 2003 for a write and 4002 for a delete.
     """
 
     retry_action = RetryAction.REDERIVE
@@ -219,7 +220,10 @@ class PoolExhaustedError(PoolUnavailableError):
 
 
 class CircuitOpenError(PoolUnavailableError):
-    """The circuit breaker is open because a recent connection attempt to the node failed."""
+    """A request was not sent, because a recent attempt to connect to the log server failed.
+
+    The client's circuit breaker suspends new connections for a short time. Retry later.
+    """
 
 
 class ConnectFailedError(NotSentError):
@@ -237,7 +241,10 @@ class IdentityRejectedError(ConnectFailedError):
 
 
 class LeaderNotFoundError(ConnectFailedError):
-    """No known node accepts writes. ``tried`` lists ``(address, error)`` for each attempt."""
+    """None of the known log servers accepted the write as the cluster's leader.
+
+    ``tried`` lists ``(address, error)`` for each attempt.
+    """
 
     def __init__(self, tried: list[tuple[str, LandedError]]) -> None:
         super().__init__("No leader was found. Tried: " + ", ".join(a for a, _ in tried))
@@ -276,9 +283,10 @@ class ConnectionLostError(ReadFailedError):
 
 
 class UndecodableEventError(LandedError):
-    """The application cannot decode a stored event. Loading stops instead of skipping the event.
+    """The application cannot decode a stored event, so its aggregate cannot be loaded.
 
-    ``version`` and ``type_major`` identify the event, and are 0 if unknown.
+    ``version`` is the aggregate version that contains the event, and ``type_major`` is the event's
+    numeric type. Each is 0 if unknown.
     """
 
     def __init__(self, message: str = "", *, version: int = 0, type_major: int = 0) -> None:

@@ -452,10 +452,10 @@ class AggregateStore:
         return loaded
 
     async def _read_after(self, aggregate_key: AggregateKey, start: _Loaded) -> list[Batch] | None:
-        """Read the event batches that were written since an aggregate was cached as ``start``.
+        """Read the event batches that were written after ``start``, an aggregate's cached state.
 
-        Return None if the cache no longer matches the log, for example after a restore from a
-        backup. The caller must then discard the cached state.
+        Return None if the cached state no longer matches the log, for example after a restore from
+        a backup. The caller must then discard the cached state.
         """
         if start.last_event is None:
             return await self._batches(aggregate_key, 1)

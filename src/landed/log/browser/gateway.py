@@ -90,7 +90,7 @@ class QueuedNumber(msgspec.Struct):
 
 
 class FromBrowser(msgspec.Struct):
-    """The base class for a browser's request bodies. It names the user, device and aggregate."""
+    """The fields that a browser's request bodies share: the user, device and aggregate name."""
 
     user: str
     device: UUID
@@ -131,7 +131,10 @@ class _File(NamedTuple):
 
 
 def serve_file(request: Request, name: str) -> Response:
-    """Respond with a JavaScript file of the browser client, or with 304 if it has not changed."""
+    """Serve one JavaScript file of Landed's browser client.
+
+    Respond with 304 if the browser's cached copy is current, or 404 if ``name`` is unknown.
+    """
     file = _files().get(name)
     if file is None:
         return PlainTextResponse("File not found.", 404)
@@ -232,7 +235,7 @@ class Gateway:
         self._fallback: ASGIApp | None = None
 
     def with_fallback(self, fallback: ASGIApp) -> Self:
-        """Forward all paths outside ``/offline`` to another application, and return this gateway."""
+        """Set the ASGI app that handles requests outside ``/offline``, and return ``self``."""
         self._fallback = fallback
         return self
 
@@ -452,9 +455,10 @@ class Gateway:
         )
 
     def _client_id(self, caller: Any, device: UUID) -> ClientId:
-        """Return the id under which a browser's events are written to the log.
+        """Return the client id that identifies one user's browser as a writer in the event log.
 
-        It is derived from the user and the device, so other users cannot write under it.
+        The id is derived from both the user and the device, so another user cannot impersonate that
+        browser.
         """
         return ClientId(self._id("browser", f"{_identity(caller)}\n{device}"))
 

@@ -223,9 +223,9 @@ class _StreamState:
         self._keys = {name: key for name, key, _ in wanted if key is not None}
 
     async def encode_changes(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
-        """Convert new changes in the log to server-sent events for this browser.
+        """Convert the event log changes in ``entries`` to server-sent events for one browser.
 
-        Pass None as ``entries`` if changes may have been missed, to read them from the log.
+        If ``entries`` is None, read the events that the browser lacks from the log instead.
         """
         if entries is None:
             for name in self._keys:

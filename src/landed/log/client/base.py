@@ -155,18 +155,16 @@ async def aggregates_of(
 async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> AsyncIterator[Batch]:
     """Yield each batch of events that matches a read request, exactly once.
 
-    No connection is held between pages, so the consumer can write while iterating, even with a pool
-    of one connection (rule P25).
-
-    See rule P24 in docs/rules.
+    No connection is held between pages, so the caller can write while iterating, even with a pool
+    of one connection. See rules P24 to P26 in docs/rules.
 
     Args:
-        read: The aggregate and filters. Version 0 is treated as 1.
-        fetch: Reads one page.
+        read: The aggregate to read and the filters to apply.
+        fetch: An async function that reads one page of events.
 
     Raises:
-        TrimmedError: Unread versions were trimmed. Batches already yielded remain valid.
-        RemoteProtocolError: The cursor does not advance (rule P26).
+        TrimmedError: Old events were removed from the log before they were read.
+        RemoteProtocolError: The server's next page does not start after the current one.
         LandedError: ``fetch`` failed. A lost connection is first retried ``RESUMES_MAX`` times.
     """
     read = from_the_start(read)
@@ -258,14 +256,12 @@ class Log(ABC):
     def watch(self, key: AggregateKey, *, after: int = 0) -> AsyncIterator[Batch]:
         """Yield an aggregate's event batches after version ``after``, then wait for new ones.
 
-        Each batch is yielded once and in order.
-
-        The iterator reconnects automatically, and waits if the aggregate does not exist yet. All
-        watchers of a log share one feed reader.
+        Each batch is yielded once and in order. The iterator reconnects automatically, and waits if
+        the aggregate does not exist yet.
 
         Raises:
-            TrimmedError, AggregateMissingError: Unread versions were trimmed, or the aggregate was
-                deleted. Rebuild your state.
+            TrimmedError, AggregateMissingError: Events were removed before you received them, or
+                the aggregate was deleted. Discard any state that you built from its events.
             NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError: The log was
                 unreadable for 15 seconds. Watch again from the last version you received.
         """
@@ -311,11 +307,10 @@ class Log(ABC):
         await self.ask(trim, Trimmed, timeout_s)
 
     async def delete(self, delete: Delete, *, timeout_s: float | None = None) -> None:
-        """Delete aggregates atomically.
+        """Delete one or more aggregates atomically.
 
-        The log does not detect a retry, so a retry is executed as a new request.
-
-        See rule D13 in docs/rules.
+        Unlike writes, deletes are not checked for duplicates: the log executes a retry as a new
+        request. See rule D13 in docs/rules.
         """
         check_shape(delete)
         await self.ask(delete, Deleted, timeout_s)

@@ -42,10 +42,10 @@ if TYPE_CHECKING:
 
 
 class Sharing(Enum):
-    """The type of a request, which determines the requests it may share a connection with.
+    """A request category that the pool uses to decide which requests may share a connection.
 
-    Responses arrive in request order, so a slow request delays later ones on its connection. Reads
-    and writes therefore prefer separate connections.
+    Responses arrive in request order, so a slow request delays later ones on its connection. The
+    pool therefore keeps reads and writes on separate connections where it can.
     """
 
     READ = "read"
@@ -381,7 +381,7 @@ def flush_all(connections: Sequence[PoolConnection]) -> None:
 class Dialler:
     """A factory that opens connections to one log server and performs the handshake.
 
-    ``on_settled`` is called when a connection can take more requests, and ``on_gone`` when it has
+    A connection calls ``on_settled`` when it can take more requests, and ``on_gone`` when it has
     closed.
     """
 

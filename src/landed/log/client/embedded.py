@@ -16,10 +16,10 @@ from landed.log.storage.listing import list_page
 
 
 class EmbeddedLog(Log):
-    """A ``Log`` backed by an in-process engine. Closing the log closes the engine.
+    """An event log client whose storage engine runs in this process, without a log server.
 
-    A submitted request always runs to completion (rule W20), so a write that is cancelled or times
-    out has an unknown outcome.
+    Closing the client closes the engine. A write keeps running after its caller is cancelled or
+    times out, so it may still be committed. See rule W20 in docs/rules.
     """
 
     def __init__(self, engine: Engine) -> None:

@@ -140,11 +140,11 @@ def assign(
 
     Args:
         waiting: The queued requests, in order of arrival.
-        connections: All of the node's connections, including closing ones.
-        dialling: Number of connection attempts in progress. Each holds a slot.
-        breaker: The state of the node's circuit breaker.
-        now: The loop time.
-        terms: The limits to enforce.
+        connections: All connections to the server, including those that are closing.
+        dialling: The number of connections being opened. They count toward the connection limit.
+        breaker: The state of the circuit breaker, which can suspend new connections.
+        now: The current time in seconds on the event loop's clock.
+        terms: The pool's limits on connections and on requests per connection.
     """
     closes = [
         connection
@@ -257,9 +257,9 @@ def _dials_left(connections: int, dialling: int, breaker: BreakerState, terms: P
 def _own_kind(
     kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
 ) -> _Candidate[C] | None:
-    """Return the busiest connection that has spare capacity and carries requests of ``kind``.
+    """Return the busiest connection that carries requests of this ``kind`` and has room for more.
 
-    Return None if there is none. Preferring busy connections sends more requests per system call.
+    Return None if there is none. Requests on the same connection can be sent in one system call.
     """
     best = None
     for candidate in candidates:
@@ -441,8 +441,8 @@ class Node:
     def abandon(self, exchange: PendingRequest) -> None:
         """Stop tracking a request whose caller was cancelled.
 
-        A queued request is removed from the queue. If it was already sent, its connection takes no
-        further requests.
+        An unsent request is removed from the queue. If the request was already sent, the connection
+        that carries it accepts no further requests.
         """
         if exchange in self._waiting:
             self._drop(exchange)
@@ -579,7 +579,8 @@ class Node:
     def _awaited(self, now: float) -> Iterator[PendingRequest]:
         """Yield the queued requests that are neither cancelled nor past their deadline.
 
-        An expired request is not sent, so its caller can be sure that it had no effect (rule P4).
+        Skipping an expired request guarantees that it never reaches the server. See rule P4 in
+        docs/rules.
         """
         return (
             exchange

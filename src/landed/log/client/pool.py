@@ -100,10 +100,10 @@ class AddressBook:
         self.leader = to
 
     def confirmed(self, address: Address, *, guess: Address) -> None:
-        """Record the server at ``address`` as the leader, because it accepted a write.
+        """Remember that the server at ``address`` accepted a write, and so is the cluster's leader.
 
-        ``guess`` is the presumed leader at the time that write began. If another request has since
-        changed the presumed leader, nothing is recorded.
+        ``guess`` is the address that was presumed to be the leader when that write began. Nothing
+        changes if another request has since chosen a different leader.
         """
         if self.leader == guess:
             self.leader = address
@@ -229,9 +229,9 @@ class Cluster:
         """Return a ``PoolCall`` that tracks the deadline and attempts of one new request.
 
         Raises:
-            PoolClosedError: The pool is closed.
-            PoolExhaustedError: The timeout is not positive.
-            ConfigurationError: Called from another event loop or a forked child (rule P17).
+            PoolClosedError: The connection pool is closed.
+            PoolExhaustedError: ``timeout_s`` is zero or negative.
+            ConfigurationError: The pool belongs to another event loop or process.
         """
         self._check_owner()
         if self.is_closed:
@@ -256,20 +256,20 @@ class Cluster:
         *,
         wait_s: float = 0.0,
     ) -> RequestEnd:
-        """Send a request to one node at most once, and return the result.
+        """Send a request to one log server, without retrying, and return the result.
 
         Args:
-            address: The node.
-            request: The request. It is given a new correlation ID.
-            kind: The class of requests that it can share a connection with.
-            call: The call that provides the deadline and counts the attempt.
-            wait_s: Extra time that the node may wait before it responds.
+            address: The server's address.
+            request: The request to send.
+            kind: The request's category, which decides what may share its connection.
+            call: The request's deadline and attempt counter. The counter is updated.
+            wait_s: Seconds to add to the response timeout, for a long-polling request.
 
         Raises:
             RequestTooLargeError, LocalProtocolError: The request cannot be encoded and was not
-            sent.
-            asyncio.CancelledError: If the request was sent, its outcome is unknown and its
-                connection is not reused.
+                sent.
+            asyncio.CancelledError: The caller was cancelled. If the request was already sent, the
+                server may still execute it.
         """
         self._stamped += 1
         correlation = self._prefix + self._stamped.to_bytes(8, "big")
@@ -316,9 +316,9 @@ class Cluster:
         return node
 
     def _forget_dropped(self) -> None:
-        """Discard the ``Node`` objects of idle servers that are no longer in the address book.
+        """Discard the state kept for idle servers whose addresses the pool no longer tracks.
 
-        Otherwise, every redirect to a new address would use more memory.
+        Otherwise, memory use would grow each time a server redirects to a new address.
         """
         known = self.book.known
         for address, node in list(self._nodes.items()):
@@ -337,9 +337,10 @@ class Cluster:
     # --- Shutdown ---
 
     async def close(self, grace_s: float) -> None:
-        """Reject new requests, wait ``grace_s`` for pending ones, then abort them.
+        """Close the pool's connections to all servers, and reject new requests.
 
-        See rule P16 in docs/rules.
+        Pending requests get ``grace_s`` seconds to finish, and are then aborted. See rule P16 in
+        docs/rules.
         """
         if self._loop is not None:
             self._check_owner()
@@ -686,19 +687,19 @@ def _read_error(broken: ResponseLost) -> LandedError:
 
 
 class Pool(Log):
-    """A ``Log`` backed by a pool of connections to one or more nodes.
+    """An event log client that uses a pool of connections to one or more log servers.
 
-    The pool is bound to the event loop and process that first use it. It never generates client
-    IDs, sequences or event IDs, and never resends a write that may have been received.
+    The pool is bound to the event loop and process that first use it. It never resends a write that
+    a server may have received.
 
-    A cancelled write has an unknown outcome. Prefer ``timeout_s`` to ``asyncio.timeout``, because
-    its error states whether the request was sent.
+    A cancelled write may or may not be committed. To limit a call's duration, pass ``timeout_s``
+    instead of using ``asyncio.timeout``: the error then states whether the request was sent.
 
     Args:
-        options: Node addresses, limits and timeouts.
-        jitter: Randomness for delays, connection ages and correlation IDs.
-        on_event: Receives ``pool.dialled``, ``pool.dial_failed``, ``pool.discarded``,
-            ``pool.redirected``, ``pool.unknown`` and ``pool.cut_off`` events.
+        options: Server addresses, limits and timeouts.
+        jitter: Source of randomness for retry delays, connection lifetimes and request IDs.
+        on_event: A monitoring callback. It receives ``pool.dialled``, ``pool.dial_failed``,
+            ``pool.discarded``, ``pool.redirected``, ``pool.unknown`` and ``pool.cut_off`` events.
     """
 
     def __init__(

@@ -361,10 +361,15 @@ async def find_request(
     since_ms: int,
     domain: Domain[Any],
 ) -> OwnEvent | None:
-    """Search an aggregate's recent events for one that this service wrote with ``event_id``.
+    """Search an aggregate's recent events for the one with the id ``event_id``.
 
-    This recognizes a retry after its cached result has expired. Return the event's version and
-    command hash, or None. ``since_ms`` is Unix time in milliseconds on the log server's clock.
+    This detects a retried request whose result is no longer cached. Only events written by
+    ``client_ids`` are searched, starting shortly before ``since_ms``, a Unix time in milliseconds
+    on the log server's clock.
+
+    Returns:
+        The aggregate's version after that event and the hash of the command that wrote it, or None
+        if there is no such event.
 
     Raises:
         LandedError: The read failed.

@@ -95,18 +95,19 @@ class SafeLoop(Generic[S]):
         self._own_writes = OwnWrites(identity.client_id, identity.own, self.policy.life_ms)
 
     async def execute(self, command: Command[S, R], /) -> CommandOutcome[R, S]:
-        """Execute a command and return its outcome.
+        """Run a command's business rules, write its events at most once, and return the outcome.
 
-        Within the retry window, you can execute the same command again on any replica. This is also
-        safe after a cancellation, and while another call with the command is running.
+        For ``RetryPolicy.window_s`` seconds, you can safely execute the same command again on any
+        instance of your service, even if the first call was cancelled or is still running.
 
         Returns:
-            The outcome. Its ``applied`` attribute is ``APPLIED``, ``NOT_APPLIED`` or ``UNKNOWN``.
+            The outcome. Its ``applied`` attribute states whether the events were committed:
+            ``APPLIED``, ``NOT_APPLIED`` or ``UNKNOWN``.
 
         Raises:
-            asyncio.CancelledError: Propagated immediately. The write may have been committed.
-                Shield the call from client disconnects if the result must be recorded.
-            Exception: Any exception raised by ``decide``, ``respond`` or the domain.
+            asyncio.CancelledError: The call was cancelled. The events may have been committed.
+            Exception: Any exception raised by the command's ``decide`` or ``respond`` function, or
+                by your code that builds the aggregate's state.
         """
         call = Execution(
             command,
@@ -186,10 +187,10 @@ class SafeLoop(Generic[S]):
         )
 
     async def _back_off(self, call: Execution[S, R], back_to: Step) -> bool:
-        """Sleep before the next attempt. Return False if no attempts or no time remain.
+        """Sleep before retrying a command. Return False if its attempts or its time have run out.
 
-        The call holds no connection or transaction while it sleeps. It keeps its aggregate locks,
-        because the next command would hit the same failure or cause another conflict.
+        The command keeps its aggregates locked while it sleeps, because other commands on those
+        aggregates would hit the same failure or cause another version conflict.
         """
         policy, reader = self.policy, call.reader
         left_s = reader.deadline_at - reader.now()

@@ -162,9 +162,11 @@ class Applied(StrEnum):
 class ResponseSource(StrEnum):
     """An enum that states whether a command's result is new, replayed or recomputed.
 
-    A retry normally gets the stored result (``ORIGINAL``). If that has expired, the result is
-    recomputed from the aggregate's current state (``REBUILT``). For a command on several
-    aggregates, ``REBUILT`` takes precedence over ``ORIGINAL``, and ``ORIGINAL`` over ``FRESH``.
+    The call that writes the events returns ``FRESH``. A retry gets the stored result (``ORIGINAL``)
+    or, once that has expired, one recomputed from the aggregate's current state (``REBUILT``).
+
+    A command on several aggregates is ``REBUILT`` if any of its results is, and otherwise
+    ``ORIGINAL`` if any of them is.
     """
 
     FRESH = "fresh"
@@ -436,18 +438,18 @@ class ServiceIdentity:
 
     @property
     def own(self) -> frozenset[ClientId]:
-        """All client ids that identify this service's writes in the log.
+        """All client ids under which this service has written to the event log.
 
-        These are ``client_id`` and ``other_client_ids``, which is used while changing to a new id.
+        These are the current ``client_id`` and, during a change of id, ``other_client_ids``.
         """
         return self.other_client_ids | {self.client_id}
 
     def event_id_of(self, key: str, *, scope: str = "") -> EventId:
-        """Return the event id for an idempotency key. It is the same on every replica.
+        """Derive an event id from an idempotency key. The same key always gives the same id.
 
-        Without a scope, a key that is a hyphenated UUID is used directly. Any other key is hashed
-        to a UUIDv5, independently of the client id. Pass the authenticated caller as ``scope`` so
-        that callers cannot read each other's results.
+        Pass the authenticated user as ``scope``, so that two users who send the same key get
+        different ids. If ``scope`` is empty and the key is a hyphenated UUID, that UUID is the id.
+        Otherwise the scope and key are hashed to a UUIDv5.
 
         Raises:
             ValueError: The key is empty or the nil UUID.
@@ -481,9 +483,10 @@ def _client_id(text: str | UUID) -> ClientId:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetryPolicy:
-    """Retry limits and timeouts for a ``SafeLoop``. Durations are in seconds.
+    """Retry limits and timeouts for executing commands with ``SafeLoop``, in seconds.
 
-    Use the same policy on all replicas. ``window_s`` in particular is part of your API's contract.
+    Use the same policy on all instances of your service. Your API's clients depend on ``window_s``,
+    which is how long a retried request gets the original result.
 
     Raises:
         ConfigurationError: A value is out of range, ``deadline_s + window_margin_s`` exceeds

@@ -457,12 +457,10 @@ async def send(call: Execution[S, R]) -> StepResult:
 
 
 async def record(call: Execution[S, R]) -> StepResult:
-    """Store a committed command's result and new states in the projection, atomically.
+    """Cache a committed command's result and the new states of its aggregates, atomically.
 
-    A projection failure does not affect the caller. The events are in the log, and are applied the
-    next time the aggregate is read.
-
-    See rule S14 in docs/rules.
+    If the cache cannot be written, the command still succeeds. Its events are in the log, and are
+    applied the next time the aggregate is read. See rule S14 in docs/rules.
     """
     assert call.write is not None
     expected = next_versions(call.attempt)
@@ -600,10 +598,10 @@ def _check_other_writer(call: Execution[S, R]) -> StepResult:
 
 
 async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
-    """Search the log's recent events for this request, in case its cached result has expired.
+    """Search the log for events from an earlier attempt of the current request.
 
-    The search covers ``horizon_s`` seconds before each aggregate's newest event. Return ``NO_HIT``
-    if the request is not there.
+    This detects a retry whose result is no longer cached. The search goes back ``horizon_s``
+    seconds from each aggregate's newest event. Return ``NO_HIT`` if nothing is found.
     """
     reader = call.reader
     views = list(call.views)
@@ -709,10 +707,10 @@ async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
-    """Cache the highest sequence number that the log reported when it rejected a duplicate.
+    """Cache the highest used sequence number after the log rejects a write as a duplicate.
 
     Later commands on the aggregate then choose higher numbers. The current command keeps its
-    number, because its own earlier attempt may be what the log has stored.
+    number, because the write that already used that number may be its own earlier attempt.
     """
     taken = call.taken
     if taken is None or taken.highest_seq is None:

@@ -291,8 +291,8 @@ def is_behind(view: View[Any], version: int) -> bool:
 def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
     """Return whether a version conflict could mean that the aggregate was deleted.
 
-    This is suspected if an aggregate was not found when read, but the log reports a nonzero version
-    on write. The caller must confirm it, because another writer may just have created the
+    The sign of a deletion is that reading an aggregate found nothing, yet the conflict reports a
+    version other than 0. This is not proof, because another writer may have just created the
     aggregate.
     """
     return error.actual != 0 and any(view.version == 0 for view in views)

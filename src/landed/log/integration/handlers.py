@@ -55,16 +55,18 @@ PAGE: Final = 200
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AggregateEvent(ReceivedEvent[T]):
-    """An event of an aggregate, as a handler of ``@landed.on`` receives it.
+    """An aggregate's event, as passed to a function that is decorated with ``@landed.on``.
 
     Attributes:
-        aggregate_id: The aggregate's id. A UUID is in lower case.
-        version: The aggregate's version after the write. Events of one request share it.
-        type: The stored names of the class and the event, such as ``Card.redeemed``.
-        id: A UUID string that is unique to the event, and suitable as the key of an effect.
-        data: The event method's arguments as typed attributes, such as ``event.data.cents``. With the
-            annotation ``AggregateEvent[Model]``, an instance of the model.
-        object: The arguments as a dict of JSON values.
+        aggregate_id: The aggregate's id. If it is a UUID, it is in lower case.
+        version: The aggregate's version after the write. All events that one request wrote to the
+            aggregate have the same version.
+        type: The aggregate's class name and the event's name as stored, such as ``Card.redeemed``.
+        id: A UUID string that is unique to the event. Use it as the idempotency key of external
+            calls that the handler makes.
+        data: The arguments of the ``@event`` method as attributes, such as ``event.data.cents``.
+            If the handler is annotated with ``AggregateEvent[Model]``, this is a ``Model``.
+        object: The same arguments as a dict of JSON values.
     """
 
     is_unique_occurrence: ClassVar[bool] = True
@@ -265,9 +267,10 @@ class AggregateHandlers:
         return bool(cursor.backfills) or cursor.after < info.position
 
     async def _open_cursor(self, log: Log) -> None:
-        """Store the log position at which ``@landed.on`` handlers start, unless one is stored.
+        """Make ``@landed.on`` handlers start at the log's current end, on first deployment.
 
-        Call this before the process writes any event, so that the handlers do not skip it.
+        A position that is already stored in the database is kept. Call this before the process
+        writes any event, or the handlers would skip that event.
         """
         runtime = self._runtime
         if runtime.borrowed is not None:

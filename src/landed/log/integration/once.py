@@ -75,7 +75,7 @@ class AggregateFunction(OnceFunction):
 
     @property
     def required_type(self) -> Any:
-        """The type to decode the stored response into when a retry is replayed.
+        """The type that a ``@landed.once`` function's stored response is decoded into on a retry.
 
         This is the function's return annotation, or None if the function returns an aggregate.
         """
@@ -91,9 +91,9 @@ class AggregateFunction(OnceFunction):
 
     @property
     def is_async(self) -> bool:
-        """Whether callers should use ``run_async``.
+        """Whether to call the ``@landed.once`` function through ``run_async``. Always True.
 
-        Always true, because functions that take aggregates run on the log's event loop.
+        A function that takes aggregates runs on the asyncio loop that owns the log's connection.
         """
         return True
 
@@ -341,7 +341,10 @@ def default_django_log_url(alias: str | None) -> str:
 
 
 def log_url_for(url: URL) -> str | None:
-    """Return the URL of the log for a database URL, or None if there is no default."""
+    """Derive the default event log URL from the URL of the application's database.
+
+    Return None unless the URL is for SQLite or names a PostgreSQL database.
+    """
     if url.get_backend_name() == "sqlite":
         path = url.database or ":memory:"
         return "memory:" if "memory" in path.partition(":")[2] else f"sqlite:///{quote(path)}-log"

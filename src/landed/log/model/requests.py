@@ -56,7 +56,10 @@ class GetDetails(NamedTuple):
 
 
 class FeedRead(NamedTuple):
-    """Request for the changes to all aggregates after a feed position, in a stable order."""
+    """A request for one page of the change feed, which lists the changes to all aggregates.
+
+    The page starts after the position ``after``. Every reader sees the changes in the same order.
+    """
 
     after: U64
     """Position of the last entry seen, or 0 to read from the start."""
@@ -67,7 +70,10 @@ class FeedRead(NamedTuple):
 
 
 def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
-    """Return whether a batch of events passes the client, user and server time filters."""
+    """Return whether a batch of events matches a read's filters on writer and commit time.
+
+    The writer is matched by client id and user id. Filters on individual events are not checked.
+    """
     if filters.include_client is not None and batch.client_id != filters.include_client:
         return False
     if filters.exclude_client is not None and batch.client_id == filters.exclude_client:

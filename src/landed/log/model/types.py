@@ -98,7 +98,7 @@ class FeedKind(IntEnum):
 
 
 class FeedEntry(NamedTuple):
-    """One change to one aggregate, with its position in the log."""
+    """A record of one write, trim or delete of an aggregate, with its position in the log."""
 
     position: int
     """Starts at 1 and increases, possibly with gaps. Never reused or reordered."""
@@ -176,7 +176,7 @@ def _differs(response: tuple[object, ...], other: object) -> bool:
 
 @_distinct_type
 class Appended(NamedTuple):
-    """Response to a write that is durable and readable."""
+    """The response to a successful write, whose events are now durably stored and readable."""
 
     versions: tuple[int, ...]
     """The new version of each part that has events, in order.
@@ -267,10 +267,11 @@ class ReservedType(NamedTuple):
 
 @_distinct_type
 class SequenceTaken(NamedTuple):
-    """Rejection of a possible duplicate write, detected by its sequence number.
+    """Rejection of a write as a possible duplicate, because its sequence number is too low.
 
-    The client has already committed this or a higher number to the aggregate. That earlier write
-    may have been a different request. See rule I12 in docs/rules.
+    The same client has already written this or a higher number to the aggregate. This does not
+    prove that the rejected events are stored, because a different request may have used the number.
+    See rule I12 in docs/rules.
     """
 
     key: AggregateKey | None

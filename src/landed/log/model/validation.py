@@ -44,7 +44,10 @@ class KnownState(Protocol):
     """
 
     def head(self, key: AggregateKey) -> Head:
-        """Return the aggregate's version and status, or ``NEVER`` if it was never written."""
+        """Return an aggregate's current version and whether it exists or was deleted.
+
+        Return the constant ``NEVER`` if the aggregate was never written.
+        """
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
         """Return the highest sequence number that the client committed to the aggregate, or 0."""
@@ -126,18 +129,19 @@ def check_version_and_sequence(
 ) -> Rejection | None:
     """Check a write to one aggregate for a version conflict or a duplicate sequence number.
 
-    Return the rejection, or ``None`` if the write is valid. The arguments are plain integers so
-    that single-event writes can call this directly. See rules W5 and W6 in docs/rules.
+    Return the rejection, or ``None`` if the write is valid. See rules W5 and W6 in docs/rules.
 
     Args:
-        key: The aggregate, reported in the rejection.
-        expected_version: The version the writer expects, or ``None`` for any.
-        version: The current version, or the version at deletion.
-        lowest: The lowest ``client_seq`` of the new events.
-        highest: The highest ``client_seq`` of the new events.
-        taken: The writer's highest committed number (0 if none). ``None`` skips the check.
-        in_flight: The writer's highest number that is accepted but not committed, if any.
-        seq_jump_max: See ``validate_write``.
+        key: The aggregate's key, to report in the rejection.
+        expected_version: The aggregate version that the client expects, or ``None`` for any.
+        version: The aggregate's current version, or its last one if it was deleted.
+        lowest: The lowest sequence number of the new events.
+        highest: The highest sequence number of the new events.
+        taken: The highest sequence number that the client has committed to the aggregate, or 0.
+            Pass ``None`` to skip the sequence number checks.
+        in_flight: The highest sequence number of the client's uncommitted writes, if any.
+        seq_jump_max: How far a sequence number may exceed the client's highest so far, or 0 for
+            no limit.
     """
     # Check the version first. A writer with a stale view must get a conflict, because handling a
     # duplicate-sequence error instead would apply the write twice (rules W3, I13).
@@ -295,9 +299,9 @@ _ID_BYTES: Final = 16
 def shard_of(key: AggregateKey, limits: Limits) -> int:
     """Return the number of the shard that stores an aggregate, starting at 0.
 
-    ``limits.routing_rule`` selects one of the key's three UUIDs, which is taken modulo the shard
-    count. It is not hashed, so clients can co-locate aggregates by choosing their IDs. See rule G2
-    in docs/rules.
+    An aggregate's key consists of three UUIDs: organization, type and instance. The shard is the
+    UUID that ``limits.routing_rule`` selects, modulo the number of shards. Aggregates that share
+    that UUID are therefore on the same shard. See rule G2 in docs/rules.
     """
     start = _ID_BYTES * ROUTING_RULES.index(limits.routing_rule)
     return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards

@@ -65,9 +65,9 @@ class SequenceOrderError(QueueError):
 
 
 class SendingFaultError(QueueError):
-    """The log returned a response that contradicts the protocol, which indicates a bug.
+    """Sending queued events stopped because the log's response violates the protocol.
 
-    Nothing was marked as synced.
+    This indicates a bug in the log server or in Landed. The events stay in the queue.
     """
 
     outcome = Outcome.REJECTED
@@ -158,12 +158,12 @@ class Run(NamedTuple):
 
     @property
     def first(self) -> int:
-        """The sequence number of the first queued event in this upload to the log."""
+        """The sequence number of the first event in this run of consecutive queued events."""
         return self.entries[0].client_seq
 
     @property
     def last(self) -> int:
-        """The sequence number of the last queued event in this upload to the log."""
+        """The sequence number of the last event in this run of consecutive queued events."""
         return self.entries[-1].client_seq
 
 
@@ -260,9 +260,9 @@ def plan_repair(
 
     - An event whose id is already in the log is marked as synced.
     - An event gets a new number if another event has its number, or if it was never sent and the
-      log is past its number. The events after it are renumbered too, to keep their order.
-    - An event that was sent, is missing from the log and has a number that the log is past needs
-      manual review. It may have been stored and later trimmed.
+      log has reached its number. Later events are renumbered too, to keep their order.
+    - An event needs manual review if it was sent and is not in the log, but the log has reached its
+      number. It may have been stored and later removed as old history.
 
     See rule Q18 in docs/rules.
 
@@ -270,8 +270,9 @@ def plan_repair(
         aggregate: The aggregate's row id in the queue file.
         key: The aggregate's key.
         entries: The queued events, in order.
-        owners: The event id for each sequence number that is visible in the log.
-        reported: The highest sequence number in the log's rejection, or 0 if it had none.
+        owners: A mapping of sequence number to event id, for this device's events in the log.
+        reported: The highest used sequence number that the log reported when it rejected a write
+            as a duplicate, or 0 if it reported none.
     """
     highest_seq = max(reported, *owners) if owners else reported
     there = set(owners.values())

@@ -101,15 +101,16 @@ class AsyncQueue:
     async def sync(self, log: Log, *, timeout_s: float | None = None) -> Synced:
         """Send the queued events to the log, and return how many were sent and how many remain.
 
-        An aggregate is skipped if the log has permanently rejected its next event.
+        If the log permanently rejects an event, that event and the later events of its aggregate
+        stay in the queue. This call is safe to cancel. Without ``timeout_s``, network failures are
+        retried indefinitely.
 
-        It is safe to cancel at any point. Without ``timeout_s``, network failures are retried
-        indefinitely. A queue that was restored from a backup or copied is repaired automatically,
-        and the result's ``recovered`` lists the changes.
+        If the queue file was copied or restored from a backup, it is repaired automatically. The
+        result's ``recovered`` attribute describes the repairs.
 
         Raises:
-            SendingFaultError: The log's response indicates a bug. Nothing was marked as synced.
-            PoolClosedError: The log was closed.
+            SendingFaultError: The log's response violates the protocol.
+            PoolClosedError: ``log`` was closed.
         """
         timeout = asyncio.timeout(timeout_s)
         drain = self._sender(log)
@@ -130,9 +131,9 @@ class AsyncQueue:
         )
 
     async def sync_forever(self, log: Log) -> None:
-        """Send the queued events to the log now and after every save, until cancelled.
+        """Send the queued events to the log now, and again whenever new ones are queued.
 
-        This raises the same errors as ``sync``.
+        This runs until it is cancelled, or until ``sync`` raises an error.
         """
         while True:
             self._has_work.clear()
@@ -158,7 +159,10 @@ class AsyncQueue:
         return await self._in_thread(self._store.status)
 
     async def abandon(self, client_seq: int, reason: str) -> None:
-        """Permanently skip a queued event. See ``DeviceQueue.abandon``."""
+        """Give up on the queued event numbered ``client_seq``, so that later events can be sent.
+
+        See ``DeviceQueue.abandon``.
+        """
         await self._in_thread(lambda: self._store.abandon(client_seq, reason))
         self._has_work.set()
 
@@ -260,15 +264,19 @@ class DeviceQueue:
     def enqueue(self, key: AggregateKey, type_major: int, value: bytes, **options: Any) -> Saved:
         """Durably add one event to the queue, and return its sequence number and event id.
 
-        The options are ``event_id``, ``type_minor``, ``event_ms`` and ``iv``. ``event_id`` defaults
-        to a random UUID, and saving the same id again has no effect. ``event_ms`` defaults to the
-        device's current time.
+        Args:
+            key: The aggregate that the event belongs to.
+            type_major: The event's numeric type.
+            value: The event's payload.
+            **options: The event's ``event_id``, ``type_minor``, ``event_ms`` and ``iv`` fields.
+                ``event_id`` defaults to a random UUID, and queuing the same event again has no
+                effect. ``event_ms`` is a Unix time in milliseconds, and defaults to now.
 
         Raises:
-            QueueFullError: The queue is at its limit, or the disk is full. Nothing was saved.
+            QueueFullError: The queue is at its size limit, or the disk is full. Nothing was saved.
             EventIdReusedError: The event id is already queued with different content.
             RequestTooLargeError, MalformedWriteError: The event is invalid. Nothing was saved.
-            StorageError: The file could not be written.
+            StorageError: The queue file could not be written.
         """
         return self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
 

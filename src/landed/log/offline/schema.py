@@ -316,7 +316,11 @@ class QueueFile(OwnedByProcess):
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """Run the block in a transaction that takes the write lock first, so its reads cannot become stale."""
+        """Run a ``with`` block in a SQLite transaction on the queue file.
+
+        The write lock is taken at the start, so no other writer can change the rows that the block
+        reads.
+        """
         self.raise_if_inherited("this queue")  # first, because the lock may be held across a fork
         with self._mutex:
             if self._is_closed:

@@ -163,11 +163,11 @@ async def owners_of(
 ) -> dict[int, EventId | None]:
     """Return a dict of sequence number to event id for one client's events on an aggregate.
 
-    Only the numbers from ``first`` to ``last`` are included. Events that were trimmed or deleted
-    are left out, so a missing number may still have been used.
+    Only the sequence numbers from ``first`` to ``last`` are included. Events that were removed from
+    the log are left out, so a missing number may still have been used.
 
     Raises:
-        TrimmedError: Older events were trimmed, and ``is_all_needed`` is true.
+        TrimmedError: The aggregate's oldest events were removed, and ``is_all_needed`` is true.
         LandedError: The read failed. Retry the call.
     """
     filters = ReadFilters(include_client=client_id, min_client_seq=first, max_client_seq=last)
@@ -207,7 +207,7 @@ class Committed(NamedTuple):
 
 
 class RunRejected(NamedTuple):
-    """The result of sending queued events when the log permanently rejects the first of them."""
+    """The result of an upload of queued events whose first event the log permanently rejected."""
 
     code: int
     """The protocol error code, or 0 if there is none."""
@@ -225,13 +225,13 @@ async def append_run(
 ) -> Committed | RunRejected | Regressed | NotVisible:
     """Append consecutive queued events to the log, without duplicating any that it already has.
 
-    If the log rejects the write, it is retried with the first half of the events. This repeats
+    If the log rejects the write, only the first half of the events is sent again. This repeats
     until a write succeeds or a single event is rejected.
 
     Raises:
-        SendingFaultError: The log's response contradicts the protocol, which indicates a bug.
+        SendingFaultError: The log's response violates the protocol.
         VersionConflictError: The aggregate is not at ``expected_version``.
-        LandedError: The failure is transient or the outcome is unknown. Resend the same events.
+        LandedError: The write failed temporarily, or may have been stored. Resend the same events.
     """
     write = Write.to(
         run.key,
@@ -334,7 +334,10 @@ class SendingPolicy:
             )
 
     def pause_s(self, failures: int, rng: Random) -> float:
-        """Return the delay in seconds after the given number of consecutive failures."""
+        """Return the seconds to wait before resending queued events, using exponential backoff.
+
+        ``failures`` is the number of consecutive failed attempts so far.
+        """
         most = min(self.backoff_max_s, self.backoff_first_s * 2.0 ** min(failures - 1, 30))
         return most * (0.5 + 0.5 * rng.random())
 

@@ -67,14 +67,15 @@ class DatabaseRow(Protocol):
 async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID) -> Sequence:
     """Choose the sequence number for an event by reading the aggregate's events from the log.
 
-    The log uses this number to detect duplicate writes. If the event is already there, return its
-    number. Otherwise return the client's next unused one.
+    The log uses this number to detect duplicate writes. If the event is already in the log, return
+    its number. Otherwise return the client's next unused number.
 
-    Use this with one writer at a time. A service with several replicas needs ``SafeLoop``, which
-    also checks the aggregate's version.
+    Only one process may write under ``client_id`` at a time. For concurrent writers, use
+    ``SafeLoop``.
 
     Raises:
-        TrimmedError: The event may be in the trimmed history. Use another source of sequences.
+        TrimmedError: Old events were removed from the log, and this event may be among them. Use
+            ``from_upstream`` or ``from_row`` instead.
         LandedError: The read failed.
     """
     owners = await owners_of(
@@ -171,13 +172,13 @@ class SequencedWriter:
         event_ms: int = 0,
         timeout_s: float | None = None,
     ) -> Written:
-        """Write one event, or confirm that it is already in the log.
+        """Write one event to the log, or confirm that an earlier call already wrote it.
 
         Raises:
-            SequenceOrderError: Another event used or skipped the sequence, because events were sent
-                out of order or by two workers. The event was not written.
-            SequenceInFlightError, OutcomeUnknownError, NotSentError, BusyError: Wait, then retry
-            with the same sequence.
+            SequenceOrderError: Another event already has this sequence number or a higher one,
+                because events were sent out of order or by two workers. Nothing was written.
+            SequenceInFlightError, OutcomeUnknownError, NotSentError, BusyError: The failure is
+                temporary. Wait, then retry with the same sequence number.
         """
         if not isinstance(sequence, Sequence):
             raise TypeError(
