@@ -340,12 +340,13 @@ class QueueStore(QueueFile):
     def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
         """Return the next queued events of one aggregate, or None if nothing can be sent.
 
-        The returned events are marked as possibly sent. Aggregates are served round-robin.
+        The queue records that the returned events may have been sent. Successive calls go through
+        the aggregates in rotation.
 
         Args:
             confirmed: Events from the previous request that the log has stored. They are marked as
                 synced in the same transaction.
-            after: The row id of the aggregate that was served last.
+            after: The SQLite row id of the aggregate whose events the previous call returned.
             events_max: The maximum number of events to return.
         """
         with self._transaction() as sql:
@@ -418,9 +419,9 @@ class QueueStore(QueueFile):
             self._prune(sql)
 
     def record_rejection(self, run: Run) -> None:
-        """Update the queue after the log rejected a request to store the events in ``run``.
+        """Record that the log rejected a request to store the queued events in ``run``.
 
-        Events that had never been sent before are marked as unsent again.
+        If this was the first attempt to send an event, the event is marked as never sent.
         """
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
@@ -505,10 +506,10 @@ class QueueStore(QueueFile):
             return apply_repair(sql, repair, block=self._block)
 
     def renew_identity(self) -> None:
-        """Give the queue a new client id if a copy of its file was found to use the same id.
+        """Give the queue a new client id if a copy of the queue file was found to use the same id.
 
-        Does nothing while events are still queued. The copy may send those events too, and the log
-        recognizes them as duplicates only if the client id is the same.
+        Does nothing while events are still queued. The copy may send the same events, and the log
+        detects duplicates only if both senders have the same client id.
         """
         own = ClientId(uuid4())
         with self._transaction() as sql:

@@ -51,10 +51,11 @@ pooler may give the session to another client.
 
 @contextmanager
 def transaction(connection: psycopg.Connection[Any]) -> Iterator[None]:
-    """Run a block in a transaction with JIT off, a fixed search path and an idle timeout.
+    """Run a ``with`` block in a READ COMMITTED transaction.
 
-    The isolation level is always READ COMMITTED, so that statements after a lock wait see the
-    previous holder's commit.
+    At this isolation level, a statement that follows a wait for a lock sees what the lock's
+    previous holder committed. The transaction also disables JIT compilation, sets a fixed
+    ``search_path``, and is aborted if it is idle for 60 seconds.
     """
     with connection.transaction():
         connection.execute(

@@ -37,11 +37,13 @@ class Domain(Protocol[S]):
         """
 
     def fingerprint_of(self, event: Event, key: AggregateKey, /) -> bytes | None:
-        """Return the fingerprint (a hash of the request) of the command that wrote an event.
+        """Return a hash of the command that wrote ``event``, computed from the event's content.
 
-        It must equal that command's ``fingerprint``, so that any replica can distinguish a retry
-        from a reused idempotency key. Return None if the event does not carry enough information.
-        If all events of a batch return None, the batch matches any command.
+        The hash must equal the command's ``fingerprint`` attribute. It is used to tell a retry from
+        a different command that reuses the idempotency key.
+
+        Return None if the event does not carry enough information. If the result is None for all of
+        a command's events, any command with the same idempotency key is treated as a retry.
         """
 
 
@@ -71,7 +73,11 @@ class RecordedResult(NamedTuple, Generic[S]):
 
 
 class View(NamedTuple, Generic[S]):
-    """An aggregate's cached state and version, with the saved result of a command being retried."""
+    """An aggregate's cached state and version.
+
+    If the caller looked up a command that has already run, ``recorded`` holds that command's
+    result.
+    """
 
     key: AggregateKey
     state: S
@@ -137,12 +143,13 @@ class Projection(Protocol[S]):
     async def advance(self, step: Advance[S], /) -> bool:
         """Store an aggregate's new state and version, with the command results in ``step.entries``.
 
-        The stored version never decreases. If a command already has a stored result, the result
-        with the higher aggregate version is used, with the later expiry time.
+        The stored version never decreases. If a command already has a stored result,
+        ``choose_result`` selects the one to keep, and the later of the two expiry times applies.
 
         Returns:
-            False if the stored version is below ``step.base``, for example after the aggregate was
-            evicted from the cache. Nothing is stored, and the caller must read the events again.
+            False if the stored version is older than ``step.base``, the version that the update
+            starts from. This can happen after a cache eviction. Nothing is stored, and the caller
+            must read the aggregate's events again.
         """
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
@@ -154,10 +161,10 @@ class Projection(Protocol[S]):
         """
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Raise the lower bound for the sequence numbers of this service's writes to an aggregate.
+        """Record that this service has used sequence numbers up to ``client_seq`` on an aggregate.
 
-        The log rejects a number that was already used, so later writes must start above
-        ``client_seq``.
+        Each client numbers its events so that the log can detect duplicates. The service's later
+        writes to the aggregate must use higher numbers.
         """
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
@@ -204,9 +211,10 @@ def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[
 
 
 def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> RecordedResult[S]:
-    """Choose which of two stored results to return when a command is retried.
+    """Choose which of two results of the same command to return when the command is retried.
 
-    A result written by this service wins. Otherwise, the higher aggregate version wins.
+    A result from this service's own write is preferred to one from another client's write.
+    Otherwise, the result with the higher aggregate version is chosen.
     """
     is_better = (fresh.other_writer is None, fresh.version) > (
         known.other_writer is None,
@@ -321,8 +329,9 @@ def fold_page(
 def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S]) -> View[S] | None:
     """Return the starting state for rebuilding an aggregate whose oldest events were deleted.
 
-    The first remaining event must be a snapshot, which holds the whole state. Otherwise, return
-    None. Results of the deleted commands cannot be rebuilt, so do not delete the events of a
+    Return None unless the first remaining event is a snapshot, an event that holds the whole state.
+
+    A command's result cannot be rebuilt once its events are deleted. Do not delete the events of a
     command that may still be retried.
     """
     if not batches or not batches[0].events or not isinstance(domain, SnapshotDomain):

@@ -126,10 +126,11 @@ class MemoryProjection(Generic[S]):
                 aggregate.move(step)
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Raise the lower bound for the sequence numbers of this service's writes to an aggregate.
+        """Record that this service has used sequence numbers up to ``client_seq`` on an aggregate.
 
-        The log rejects a number that was already used, so later writes must start above
-        ``client_seq``.
+        Each client numbers its events so that the log can detect duplicates. The service's later
+        writes to the aggregate must use higher numbers. Does nothing if the aggregate is not
+        cached.
         """
         aggregate = self._aggregates.get(key.packed)
         if aggregate is not None:

@@ -84,19 +84,22 @@ def cursor_table(metadata: MetaData) -> Table:
 
 
 class TableProjection:
-    """A consumer that applies a log's changes to your own tables.
+    """A consumer that applies an event log's changes to your own database tables.
 
-    Several processes can run it under the same name. Each page is applied by exactly one of them.
+    Changes are read in pages, and each page is applied in one transaction on a worker thread. If
+    several processes use the same ``name``, exactly one of them applies each page.
 
     Args:
         log: An open log.
-        engine: Your database. Each page is applied in one transaction, in a worker thread.
-        apply: Called for every change, in feed order. It must write through the given connection,
-            or a ``Session(bind=connection)``, and must not commit or have external side effects. An
-            exception rolls back the page and stops the run, so no change is skipped.
-        name: The name of the cursor.
+        engine: The SQLAlchemy engine of the database that holds your tables.
+        apply: Called with a connection and a change, for every change in log order. It must write
+            through that connection, or a ``Session(bind=connection)``, and must not commit or have
+            external side effects. An exception rolls back the page and propagates, so no change is
+            skipped.
+        name: The name under which this consumer's position in the log is saved.
         page: The maximum number of changes per transaction.
-        on_event: Receives log events, such as ``tables.moved`` after each commit.
+        on_event: A callback for monitoring. For example, it receives ``tables.moved`` after each
+            commit.
     """
 
     def __init__(

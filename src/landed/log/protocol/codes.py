@@ -155,8 +155,8 @@ JUMP_ALLOWED_BY: Final = (
 def number_of(fields: Fields, name: str) -> int | None:
     """Return an unsigned 64-bit field of an error response, or ``None`` if missing or invalid.
 
-    A missing field must not become 0, because a client would take that for a real version or
-    sequence number when it decides how to retry. See rule A3 in docs/rules.
+    Do not replace ``None`` with 0, which could be mistaken for a real aggregate version or sequence
+    number.
     """
     value = fields.get(name)
     if isinstance(value, int) and not isinstance(value, bool) and 0 <= value <= U64_MAX:
@@ -232,12 +232,14 @@ def _room(failure: Failure, body_max: int, *, has_correlation: bool) -> int:
 
 
 def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
-    """Return an error response's message: its fields as JSON, shortened to fit ``body_max``.
+    """Return the message text of an error response, shortened to fit a ``body_max``-byte body.
 
-    Long strings are truncated first, and then whole fields are dropped. If the failure has only
-    a plain message and no fields, that message is returned instead of JSON.
+    The text is ``failure.fields`` as JSON, or ``failure.text`` if that is set and there are no
+    fields. To shorten the JSON, long strings are truncated first, and then whole fields are
+    dropped.
 
-    The JSON has no whitespace, because the Rust client searches it for ``"leader_address":"``.
+    The JSON must stay free of added whitespace, because the protocol's Rust client searches for the
+    exact string ``"leader_address":"``.
     """
     room = _room(failure, body_max, has_correlation=has_correlation)
     fields = {name: _printable(value) for name, value in failure.fields.items()}
@@ -276,8 +278,8 @@ def _shorten(fields: dict[str, object], excess: int) -> None:
 def failure_from(code: int, text: str) -> Failure:
     """Build a ``Failure`` from the code and message text of an error response.
 
-    A JSON object is parsed into ``fields``, and any other message is kept in ``text``. See rule A4
-    in docs/rules.
+    If the text is a JSON object, it is parsed into ``Failure.fields``. Any other text is stored
+    unchanged in ``Failure.text``.
     """
     try:
         fields = msgspec.json.decode(text)

@@ -43,10 +43,11 @@ EXTENSIONS = frozenset({Operation.FEED, Operation.PROBE})
 
 
 class Identify(NamedTuple):
-    """The authentication request. If sent, it must be a connection's first message.
+    """A client's request to authenticate with the log server.
 
-    A server without API keys ignores ``api_key``. The RSA signature is ignored unless
-    ``public_key``, ``nonce`` and ``signature`` are all set.
+    If sent, it must be the connection's first message. It can carry an API key, an RSA signature,
+    or both. A server that has no API keys configured ignores ``api_key``. The signature is checked
+    only if ``public_key``, ``nonce`` and ``signature`` are all set.
     """
 
     public_key: str | None = None
@@ -134,7 +135,10 @@ class ListAggregates(NamedTuple):
 
 
 class ListedOrgs(NamedTuple):
-    """A page of organizations, which can repeat across pages. The last page has no cursor."""
+    """One page of the response to ``ListOrgs``, with the ids of organizations.
+
+    An organization can appear on several pages. ``next_cursor`` is ``None`` on the last page.
+    """
 
     rows: tuple[tuple[UUID], ...]
     next_cursor: int | None

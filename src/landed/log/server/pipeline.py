@@ -318,9 +318,9 @@ class RequestPipeline:
         return exchange
 
     def on_unknown_outcome(self) -> None:
-        """Handle a request that may or may not have been committed.
+        """Notify the server if the storage engine has stopped.
 
-        If the failure also stopped the storage engine, notify the server.
+        Called when the engine cannot tell whether a request was committed.
         """
         if self._shared.engine.is_stopped:
             self._shared.on_engine_stopped()
@@ -342,7 +342,7 @@ class RequestPipeline:
         return frames
 
     def end(self) -> None:
-        """Prepare to close the connection: respond now to requests that wait for new log entries."""
+        """Prepare to close the connection by ending any long poll for new log entries."""
         self._is_ending = True
         self._cut_feed()
 
@@ -434,10 +434,11 @@ class RequestPipeline:
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
     ) -> Callable[[WireResponse | Failure], None]:
-        """Return a callback that sets a request's response and records the time that it took.
+        """Return a callback that sets a request's response and records how long the request took.
 
-        The server uses these times to throttle busy callers. ``owed_s`` is the number of seconds
-        already recorded as an estimate, and is not counted again.
+        The time is used to throttle clients that keep the server busy, and is recorded only for
+        authenticated clients. ``owed_s`` is an estimate in seconds that was already recorded, so
+        only the time beyond it is added.
         """
         if self.caller is None:
             return exchange.done

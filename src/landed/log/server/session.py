@@ -271,9 +271,9 @@ class Session(asyncio.BufferedProtocol):
         self._schedule_flush()
 
     def connection_lost(self, _error: Exception | None) -> None:
-        """Discard further responses after the socket has closed.
+        """Discard further responses after the client's socket has closed.
 
-        Writes that were fully received are still executed. See rule W20 in docs/rules.
+        Writes that were fully received are still executed.
         """
         self._transport = None
         if self._phase is SessionPhase.GONE:
@@ -437,9 +437,10 @@ class Session(asyncio.BufferedProtocol):
             self._transport.pause_reading()
 
     def _charge(self) -> None:
-        """Add the estimated processing time of new requests to the caller's usage of server time.
+        """Add the estimated processing time of new requests to this client's total, for throttling.
 
-        If the requests were expensive, pause this connection so that others are served first.
+        If the requests were expensive and more are buffered, pause the connection so that other
+        clients are served first.
         """
         line = self._pipeline
         cost_s, line.owed_s = line.owed_s, 0.0

@@ -62,8 +62,10 @@ class Admission:
     """A limit on the memory used by incomplete and running requests across all connections.
 
     Above the limit, the server stops reading from sockets until completed requests free memory.
-    If no request is running, nothing would free memory, so one connection may finish reading its
-    request. The limit can therefore be exceeded by one request.
+
+    If all of the memory is held by partly received requests, none could ever complete. One
+    connection is then allowed to read the rest of its request, so the limit can be exceeded by the
+    size of one request.
     """
 
     held: int
@@ -122,10 +124,10 @@ class Admission:
         return True
 
     def leave(self, reader: PausedReader) -> None:
-        """Stop tracking a connection that has closed or has read its whole request.
+        """Stop making a connection wait for memory, because it closed or its request has arrived.
 
-        Only one connection at a time may exceed the memory limit. If this was that connection, a
-        paused one may now do so.
+        One connection at a time is allowed to exceed the server's memory limit. If ``reader`` had
+        that permission, it can now pass to a paused connection.
         """
         self._waiting.pop(reader, None)
         if reader is self._favoured:
@@ -212,7 +214,10 @@ class Shares:
         return share
 
     def largest(self) -> Share | None:
-        """Return the processing time budget that the most connections share, if any."""
+        """Return the processing time budget that has the most connections, if any exists.
+
+        Each budget belongs to one authenticated client or one organization.
+        """
         return max(self._shares.values(), key=lambda share: len(share.connections), default=None)
 
 
@@ -246,13 +251,20 @@ class Share:
         self.connections: dict[Throttled, None] = {}
 
     def join(self, connection: Throttled) -> None:
-        """Register a connection with a client's processing time budget and with its organization's."""
+        """Add a connection to those that share this budget of server processing time.
+
+        The connection is also added to the budget of the client's organization, if there is one.
+        """
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
     def leave(self, connection: Throttled) -> None:
-        """Remove a connection from a client's processing time budget and from its organization's."""
+        """Remove a connection from those that share this budget of server processing time.
+
+        The connection is also removed from the budget of the client's organization, if there is
+        one.
+        """
         self.connections.pop(connection, None)
         if self._above is not None:
             self._above.leave(connection)
@@ -444,9 +456,10 @@ class _Owner:
             self.resume()
 
     def resume(self) -> None:
-        """Pass queued changes to the subscriptions for about 5 ms, and schedule the rest for later.
+        """Deliver queued log changes to one client's subscriptions for about 5 ms.
 
-        The estimated time counts toward throttling the caller.
+        Any remaining changes are delivered later. The time spent counts toward the client's budget
+        of server processing time.
         """
         cost_s = 0.0
         notified: set[Watcher] = set()
@@ -462,7 +475,10 @@ class _Owner:
             self._share.wait(self)
 
     def finish(self) -> None:
-        """Discard this caller's undelivered changes, and mark its subscriptions to be disconnected."""
+        """Discard the log changes queued for one client's subscriptions.
+
+        The subscriptions have now missed changes, so they are marked to be disconnected.
+        """
         self._backlog.clear()
         for watcher in self.watchers:
             watcher.is_overrun = True
@@ -679,10 +695,11 @@ class Shared:
             self.on_empty()
 
     def make_room(self) -> bool:
-        """Close one connection to make room for a new one, and return whether that was possible.
+        """Try to close one client connection to make room for a new one. Return True on success.
 
-        The oldest connection that has not sent a request is chosen first. Otherwise, a caller that
-        holds more than half of the connection limit loses one.
+        The oldest connection that has not sent a request is closed. If there is none, and one
+        client or organization uses more than half of the allowed connections, its oldest connection
+        is closed.
         """
         if self.silent:
             silent = next(iter(self.silent))

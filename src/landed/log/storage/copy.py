@@ -68,9 +68,10 @@ class CopiedHead(NamedTuple):
 
 
 class CopiedSequence(NamedTuple):
-    """The highest sequence number that one client has used on one aggregate. It is never 0.
+    """The highest sequence number that one client has used in its writes to one aggregate.
 
-    Clients number their events so that the log can detect duplicates, so a copy must preserve this.
+    Clients number their events so that the log can detect duplicates. A copy of the log needs these
+    numbers to keep detecting them. ``highest_seq`` is never 0.
     """
 
     number: int
@@ -170,10 +171,10 @@ class CopyTarget(ReadableLog, Protocol):
         """Delete events that an interrupted copy stored and the source log has since removed."""
 
     def publish(self) -> LogIdentity:
-        """Mark the copy as complete, so that it can be opened as a log. This is atomic.
+        """Atomically mark the copy as complete, so that it can be opened as a log.
 
-        Return the log's id, which is the same as the source's, and its restore epoch. That counter
-        is incremented so that clients treat the copy like a restored backup.
+        Return the copy's identity. It has the source log's id and a higher ``restore_epoch``, so
+        clients treat the copy like a log that was restored from a backup.
         """
 
 

@@ -116,8 +116,9 @@ class Engine(Protocol):
     def is_stopped(self) -> bool:
         """Whether the engine has stopped because it cannot tell if its last commit succeeded.
 
-        It does not restart. All pending writes receive the response ``Unknown``, and a server
-        closes its connections instead of forwarding these responses. See rule C7 in docs/rules.
+        A stopped engine does not restart, and responds to all pending writes with ``Unknown``. A
+        log server does not send these responses to its clients. It closes their connections
+        instead.
         """
 
     @property
@@ -125,12 +126,14 @@ class Engine(Protocol):
         """A response that redirects clients to the cluster's leader, or None on the leader."""
 
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
-        """Submit a request. ``done`` is called exactly once, on the event loop, with the response.
+        """Submit a request to the log, and call ``done`` with the response.
 
-        Never raises or blocks. Changes are validated in submission order against the uncommitted
-        state. For a rejection, ``done`` may be called before ``submit`` returns. For an accepted
-        change, it is called once the change is durable. A submitted request completes even if the
-        caller stops waiting. See rule W20 in docs/rules.
+        This method never raises or blocks. ``done`` is called exactly once, on the event loop. The
+        request is executed even if the caller stops waiting for it.
+
+        Writes, trims and deletes are validated in submission order, taking earlier uncommitted
+        changes into account. If one is accepted, ``done`` is called once it is durable. If it is
+        rejected, ``done`` may be called before ``submit`` returns.
         """
 
     def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
@@ -229,13 +232,14 @@ class LogStore(Protocol):
         """
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Do the CPU-bound part of a commit in advance, without making anything visible.
+        """Do the CPU-bound work for a commit in advance, without changing what readers see.
 
-        This step is optional. Unless it raises, the caller must next call ``commit`` with the same
-        changes, possibly from another thread.
+        Calling this method is optional. If it returns, the caller must next call ``commit`` with
+        the same changes, possibly from another thread.
 
         Returns:
-            False if a lock was unavailable. ``commit`` then waits for the lock.
+            False if the work could not be done without waiting for a database lock. ``commit``
+            then waits for the lock.
 
         Raises:
             StorageError: The storage failed. Do not call ``commit``.
@@ -272,7 +276,7 @@ class LogStore(Protocol):
         """Free storage by removing some events that were already trimmed or deleted.
 
         Return the number of batches removed. A batch holds the events that one write appended to
-        one aggregate. See rule C13 in docs/rules.
+        one aggregate.
         """
 
     def close(self) -> None:
@@ -283,9 +287,9 @@ class LogStore(Protocol):
 
 
 def submit_request(engine: Engine, request: Request) -> asyncio.Future[LogResponse]:
-    """Submit a request immediately and return a future for its response.
+    """Submit a request to a storage engine immediately, and return a future for the response.
 
-    Cancelling the future does not cancel the request. See rule W20 in docs/rules.
+    Cancelling the future does not cancel the request.
     """
     future: asyncio.Future[LogResponse] = asyncio.get_running_loop().create_future()
 

@@ -301,20 +301,22 @@ StateRow = tuple[Any, ...]
 
 
 class PostgresProjection(Generic[S]):
-    """A ``Projection`` in PostgreSQL, shared by all replicas of a service.
+    """A PostgreSQL cache of aggregate states and command results, shared by a service's processes.
 
     Use it inside ``async with projection.running():``.
 
     Args:
         url: ``postgresql://user@host[,host2]/database``.
-        name: The projection's name, one per domain. If the domain's fold logic changes, use a new
-            name or rebuild the projection.
-        client_id: The service's client id. Data folded under another id is not used.
+        name: The name under which the states are stored. Use one name per ``Domain``. If you change
+            how events are applied to states, use a new name or rebuild the projection.
+        client_id: The id under which the service writes to the log. States that were cached under
+            another client id are ignored.
         state_type: The type of the states. msgspec must encode and decode it without loss.
-        config: Settings that all replicas must agree on. The first replica stores them.
+        config: Settings that must be equal in all of the service's processes. The first process
+            to start stores them in the database.
         overwrite_config: Whether to overwrite a stored ``config`` that differs.
-        size: The maximum number of connections in this process.
-        timeout_s: Timeout for each operation.
+        size: The maximum number of database connections in this process.
+        timeout_s: The timeout for each database operation, in seconds.
 
     Raises:
         ConfigurationError: The URL is invalid, or the ``postgres`` extra is not installed.
@@ -406,10 +408,10 @@ class PostgresProjection(Generic[S]):
         await self._execute(RECORD, self._steps(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Raise the lower bound for the sequence numbers of this service's writes to an aggregate.
+        """Record that this service has used sequence numbers up to ``client_seq`` on an aggregate.
 
-        The log rejects a number that was already used, so later writes must start above
-        ``client_seq``.
+        Each client numbers its events so that the log can detect duplicates. The service's later
+        writes to the aggregate must use higher numbers.
         """
         await self._execute(
             RAISE_FLOOR,
@@ -602,10 +604,10 @@ class PostgresProjection(Generic[S]):
 
 
 def connect(url: str, *, size: int = SIZE) -> Connections:
-    """Create the connection pool for a projection.
+    """Create the PostgreSQL connection pool for a projection.
 
-    ``?prepare=off`` disables prepared statements and session settings, for a pooler in transaction
-    mode. Only the client's timeouts apply then.
+    Add ``?prepare=off`` to the URL when using a pooler in transaction mode, such as PgBouncer. This
+    disables prepared statements and session settings, including the server-side timeouts.
     """
     dsn = parse_dsn(url, own=("prepare",))
     if dsn.options.get("prepare", "on") not in {"on", "off"}:

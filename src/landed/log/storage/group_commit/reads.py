@@ -63,15 +63,17 @@ class CacheLoader:
         clock: Clock,
         inline_ms: float,
     ) -> None:
-        """Create a loader.
+        """Create a loader that fills the writer's cache from the database.
 
         Args:
             store: The database to read from.
             uncommitted: The cache to fill.
-            executor: Runs slow lookups on a thread.
-            loaded: Called after each lookup with its error, if any, and the corrupt aggregates.
-            clock: Measures the duration of lookups.
-            inline_ms: Lookups run on the event loop while they take less than this.
+            executor: Runs slow database queries on a thread.
+            loaded: Called after each query with two arguments: the exception or None, and the
+                aggregates whose stored data was found to be corrupt.
+            clock: Measures the duration of queries.
+            inline_ms: Queries run directly on the event loop as long as recent ones took less than
+                this many milliseconds.
         """
         self._store = store
         self._uncommitted = uncommitted
@@ -180,9 +182,10 @@ _ENTRY_BYTES: Final = 256
 
 
 class RecentEntries:
-    """An in-memory buffer of the latest log entries, which saves feed reads a database query.
+    """An in-memory buffer of the newest log entries.
 
-    It holds only entries since the last trim or delete.
+    Clients that follow the log's changes are served from it without a database query. The buffer is
+    emptied whenever events are trimmed or deleted.
     """
 
     def __init__(self, position: int, *, response_bytes: int) -> None:
@@ -352,7 +355,8 @@ class LogReader:
     def reclaiming(self) -> None:
         """Record that trimmed or deleted events are about to be removed from storage.
 
-        Reads that are in progress are then checked again before their results are returned.
+        A read that is already running could miss some events as a result. Such reads are checked
+        for this before their results are returned.
         """
         self._reclaims += 1
 
@@ -485,8 +489,8 @@ class LogReader:
     def _up_to(self, visible: int, read: FeedRead, page: FeedPage) -> FeedPage:
         """Return ``page`` without the log entries after position ``visible``.
 
-        ``visible`` is the last position that readers could see when the query began. Later entries
-        could refer to events that the client cannot read yet.
+        ``visible`` is the newest log position that was available to readers when the query began.
+        Later entries are removed because a client might not be able to read their events yet.
         """
         if page.next_after <= visible:
             return page._replace(is_at_end=page.is_at_end and page.next_after >= self.position)

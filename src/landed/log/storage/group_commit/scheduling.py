@@ -108,9 +108,10 @@ def run_inline(work: Callable[..., _T], *arguments: object) -> asyncio.Future[_T
 
 
 class CommitTiming:
-    """A tracker of how long recent commits took. It keeps a maximum that decays over time.
+    """An estimate of how long a commit takes, used to decide if it may run on the event loop.
 
-    The committing thread updates it and the event loop reads it.
+    The estimate is the longest recent duration, and it shrinks with each faster commit. The
+    committing thread updates the estimate and the event loop reads it.
     """
 
     def __init__(self, limit_ms: float) -> None:
@@ -129,8 +130,8 @@ class CommitTiming:
     def is_fast_for(self, changes: int) -> bool:
         """Return whether recent commits were fast enough to run the next one on the event loop.
 
-        ``changes`` is the number of changes in the next commit. Larger commits are allowed more
-        time, up to 16 times the normal limit.
+        The time limit is proportional to ``changes``, the number of changes in the next commit. It
+        is at most 16 times the ``limit_ms`` given to the constructor.
         """
         return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
 
@@ -290,9 +291,10 @@ class Reclaimer:
         return self._running is None
 
     def expect(self) -> None:
-        """Schedule a cleanup step, because there may be trimmed or deleted events to remove.
+        """Schedule the removal of trimmed or deleted events from storage.
 
-        A step that is already running may have missed them, so another is scheduled after it.
+        If a removal is already running, another follows it, because the running one may miss the
+        events that were deleted last.
         """
         if self._running is not None:
             self._is_due = True
@@ -429,9 +431,9 @@ class WaitingChanges(Generic[_W]):
                 yield key.packed, arrival.change.client_id.int
 
     def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
-        """Postpone a request until the commit of the changes in ``group`` has succeeded or failed.
+        """Postpone a request whose result depends on the uncommitted changes in ``group``.
 
-        Use this when the request's result depends on those changes. It is then validated again.
+        The request is validated again once the commit of ``group`` has succeeded or failed.
         """
         group.deferred.append((change, done))
         self._count(change)

@@ -271,12 +271,14 @@ class CacheMiss(Exception):  # noqa: N818  # control flow, not an error
 class UncommittedState:
     """An in-memory cache that lets the writer validate writes while earlier ones are uncommitted.
 
-    It holds two versions of each aggregate. ``accepted`` includes uncommitted changes and is used
-    for validation. ``visible`` does not, and is used for reads. An aggregate has uncommitted
-    changes exactly when ``accepted is not visible``.
+    Each aggregate has an ``AggregateState`` entry with two views of its version and status.
+    ``accepted`` includes uncommitted changes and is used to validate writes. ``visible`` includes
+    only committed changes and is used for reads. If nothing is uncommitted, they are the same
+    object.
 
-    It also holds each client's highest sequence number, to detect duplicate writes. That number is
-    in the ``AggregateState`` for the last client that wrote, and in ``_sequences`` for the others.
+    To detect duplicate writes, the cache also holds each client's highest sequence number per
+    aggregate. The entry has room for the last client that wrote. The other clients' numbers are in
+    ``_sequences``.
     """
 
     def __init__(self, *, heads_max: int, sequences_max: int) -> None:
@@ -354,8 +356,8 @@ class UncommittedState:
     def depends_on_uncommitted(self, rejection: Rejection, change: Mutation) -> bool:
         """Return whether a request may have been rejected only because of an uncommitted change.
 
-        For example, a write may be rejected because of a delete whose commit could still fail.
-        Always False for a version conflict.
+        For example, a write is rejected because its aggregate was deleted, but the delete could
+        still fail to commit. If the rejection is a version conflict, the result is always False.
         """
         may_change = isinstance(rejection, AggregateClosed | AggregateMissing | TrimBeyondEnd)
         return may_change and any(map(self.has_pending, keys_of(change)))
@@ -451,9 +453,10 @@ class UncommittedState:
         return found
 
     def publish(self, group: Group) -> None:
-        """Make all changes of the oldest pending commit visible to readers at once.
+        """Make all changes in ``group``, the oldest pending commit, visible to readers at once.
 
-        Call this only after the commit is durable (rules C2 and M7 in docs/rules).
+        Call this only after the commit is durable, so that readers never see data that a crash
+        could lose.
         """
         self._pending.popleft()
         if self._published is not None:
@@ -471,10 +474,10 @@ class UncommittedState:
     def _update_other_client(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, seq: int
     ) -> None:
-        """Update a client's cached highest sequence number after its write has been committed.
+        """Cache a client's highest sequence number on an aggregate, after its write was committed.
 
-        This is for a client other than the one in the aggregate's cache entry, ``state``. If the
-        client's previous number is unknown, nothing is cached, because it could exceed ``seq``.
+        Used when the aggregate's cache entry, ``state``, currently tracks a different client.
+        Nothing is cached if the database could hold a number higher than ``seq`` for this client.
         """
         highest_seq = self._sequences.pop((key.packed, client_id.int), None)
         if highest_seq is None:
@@ -539,9 +542,9 @@ class UncommittedState:
         return key.packed in self._states
 
     def begin_lookup(self) -> None:
-        """Note that a database lookup has started, and record commits until it ends.
+        """Start recording the commits that finish while a query is loading data into the cache.
 
-        The lookup may not see those commits, so ``finish_lookup`` merges them into its results.
+        The query may not see those commits, so ``finish_lookup`` merges them into its results.
         """
         self._published = []
 

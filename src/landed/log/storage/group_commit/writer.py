@@ -171,9 +171,9 @@ class GroupCommitWriter:
 
     @property
     def is_stopped(self) -> bool:
-        """Whether the writer has stopped because the outcome of a commit is unknown.
+        """Whether the writer has stopped because it cannot tell if its last commit succeeded.
 
-        Every later request gets the response ``Unknown``. See rule C7 in docs/rules.
+        A stopped writer responds to every request with ``Unknown``.
         """
         return self._stopped is not None
 
@@ -231,19 +231,20 @@ class GroupCommitWriter:
             self._shut_down()
 
     async def reclaim(self) -> int:
-        """Free storage by removing some event batches that were already trimmed or deleted.
+        """Free storage by removing some events that were already trimmed or deleted.
 
-        Return the number of batches removed. See rule C13 in docs/rules.
+        Return the number of batches removed. A batch holds the events that one write appended to
+        one aggregate.
         """
         return await self._reclaimer.run()
 
     # --- validation
 
     def _cached_timestamp(self) -> int:
-        """Return the current time in milliseconds, for timestamping writes.
+        """Return the current Unix time in milliseconds, for timestamping writes.
 
-        While a commit is pending, the value is saved for reuse in this event loop iteration,
-        because reading the clock is costly.
+        While a commit is pending, the time is also saved until the next event loop iteration. Other
+        writes can then reuse it instead of reading the clock.
         """
         if not self._is_flushing:
             return self._time.stamp()  # probably a single write
@@ -322,10 +323,10 @@ class GroupCommitWriter:
             self._respond([(done, rejection)])
 
     def _acknowledge_noop_trim(self, trim: Trim, done: ResponseCallback) -> None:
-        """Respond to a trim request whose events an earlier trim has already removed.
+        """Respond to a request to trim (remove) old events that an earlier request already trimmed.
 
-        If the earlier trim is not committed yet, the request waits for that commit and is validated
-        again. See rules C5 and T3 in docs/rules.
+        If the earlier request is not committed yet, it could still fail. The new request then waits
+        for that commit and is validated again.
         """
         visible = self._uncommitted.visible(trim.key)
         if visible.lifecycle is Lifecycle.LIVE and trim.keep_from <= visible.first_version:
@@ -353,10 +354,7 @@ class GroupCommitWriter:
         self._check_drained()
 
     def _reject_damaged(self, damaged: Damaged) -> None:
-        """Fail the requests that need corrupt aggregates. A retry would not help.
-
-        See rule C12 in docs/rules.
-        """
+        """Fail the queued requests that involve an aggregate whose stored data is corrupt."""
         refused = self._arrivals.take_affecting(damaged)
         message = "; ".join(map(str, damaged.values()))
         self._on_event("writer.load_failed", {"error": message, "changes": len(refused)})
@@ -429,10 +427,9 @@ class GroupCommitWriter:
         return group
 
     def _begin_flushing(self) -> None:
-        """Schedule a commit of the accepted changes for the next event loop iteration.
+        """Schedule a commit of the validated changes for the next event loop iteration.
 
-        Writes that arrive together then share one commit, and a single write does not wait for a
-        timer. See rule C4 in docs/rules.
+        Writes that arrive in the same iteration share that commit.
         """
         self._is_flushing = True
         self._delay.begin()
@@ -462,9 +459,9 @@ class GroupCommitWriter:
         self._check_drained()
 
     def _publish(self) -> None:
-        """Make a commit visible to readers, send its responses and start the next commit.
+        """Make a finished commit visible to readers, and respond to the requests that it contained.
 
-        See rules C1 and C2 in docs/rules.
+        If more changes are waiting, start the next commit.
         """
         group = self._groups.popleft()
         self._uncommitted.publish(group)
@@ -489,10 +486,10 @@ class GroupCommitWriter:
                 self._begin_flushing()
 
     def _roll_back(self, error: StorageError) -> None:
-        """Send an error response for every change in a failed commit, and for all later changes.
+        """Discard all uncommitted changes after a failed commit, and respond with ``Unknown``.
 
-        The aggregate versions and client sequence numbers that those changes reserved become
-        available again (rule C6 in docs/rules).
+        This includes the changes that were waiting for a later commit. The aggregate versions and
+        client sequence numbers that the changes reserved can be used again.
         """
         groups = self._take_groups()
         self._uncommitted.roll_back()
@@ -506,8 +503,7 @@ class GroupCommitWriter:
     def _stop(self, error: BaseException) -> None:
         """Stop the writer permanently, because it cannot tell whether its last commit succeeded.
 
-        All pending writes and later requests get the response ``Unknown``. See rule C7 in
-        docs/rules.
+        All pending writes and later requests get the response ``Unknown``.
         """
         self._stopped = Unknown(
             f"The engine stopped because the outcome of its last commit is unknown: {error}"

@@ -27,14 +27,18 @@ CHANGE_BYTES: Final = 2_000
 async def open_jetstream(
     address: StreamAddress, *, limits: Limits, clock: Clock, on_event: EventCallback = ignore_event
 ) -> JetStreamEngine:
-    """Join or create the log in a stream and return this node's engine.
+    """Open the event log stored in a NATS JetStream stream, creating the log if necessary.
+
+    Return the storage engine for this process, which keeps a copy of the log in a local SQLite
+    file.
 
     Raises:
-        ConfigurationError: The servers are too old, or they or the stream can lose acknowledged
-            writes.
-        IncompatibleStorageError: The local file belongs to another log or is ahead of the stream.
-        StorageInUseError: Another process has the local file open.
-        StorageError: The servers did not respond.
+        ConfigurationError: The NATS servers are too old, or the server or stream settings could
+            lose acknowledged writes.
+        IncompatibleStorageError: The SQLite file belongs to another log, or has entries that the
+            stream lacks.
+        StorageInUseError: Another process has the SQLite file open.
+        StorageError: The NATS servers did not respond.
     """
     await asyncio.to_thread(check_flushing, address)
     servers = await asyncio.to_thread(Servers, address)

@@ -192,8 +192,9 @@ def _flushes(monitor: str) -> bool | None:
 def describe_data_loss(flushing: Mapping[str, bool | None]) -> str:
     """Return a warning if the NATS servers may lose writes on power failure, otherwise "".
 
-    ``flushing`` says whether each server flushes to disk before acknowledging. The warning is
-    returned if any server does not, or if none responded. See rule J9 in docs/rules.
+    ``flushing`` says whether each server flushes a write to disk before acknowledging it, with None
+    for a server that did not respond. A warning is returned if any server does not flush, or if no
+    server responded.
     """
     if lazy := [monitor for monitor, flushes in flushing.items() if flushes is False]:
         return (
@@ -211,10 +212,11 @@ def describe_data_loss(flushing: Mapping[str, bool | None]) -> str:
 def check_flushing(address: StreamAddress) -> None:
     """Check that the NATS servers flush writes to disk before acknowledging them.
 
-    The check is skipped if the ``accept_data_loss`` option is set.
+    The check is skipped if ``address.accepts_data_loss`` is true.
 
     Raises:
-        ConfigurationError: They do not, or none responded. The message includes the fix.
+        ConfigurationError: A server acknowledges writes before flushing them, or no server
+            reported its setting.
     """
     if not address.accepts_data_loss and (why := describe_data_loss(query_flushing(address))):
         raise ConfigurationError(f"{why}. To accept the risk, pass --accept-data-loss.")

@@ -278,10 +278,10 @@ class JetStreamEngine:
             self._writer.submit(request, partial(self._respond, done))
 
     def _respond(self, done: ResponseCallback, response: LogResponse) -> None:
-        """Pass a response to ``done``, or ``NotLeader`` if another node may have taken over.
+        """Call ``done`` with ``response``, or ``NotLeader`` if another node may now be leader.
 
-        This prevents a former leader from serving stale reads. Writes that were pending during a
-        takeover were not stored, and also get ``NotLeader``. See rules J4 and J2 in docs/rules.
+        This prevents a former leader from serving stale reads. A write that was not stored because
+        another node became the leader also gets ``NotLeader``.
         """
         if type(response) is not Appended:
             store = self._store
@@ -360,8 +360,8 @@ class JetStreamEngine:
     def _nodes_ahead(self) -> str:
         """Return the SQLite file path of a node that has more log entries than this node, or "".
 
-        Call this once the local file has all entries of the JetStream stream. A node with more
-        entries then shows that the stream has lost data.
+        Call this only after this node has copied the whole JetStream stream. If another node still
+        has more entries, the stream has lost data.
         """
         nodes = query_nodes(self._servers, self._address)
         return next((n["file"] for n in nodes if n["position"] > self._store.position), "")

@@ -94,12 +94,11 @@ _COMMITS: Final = (Appended, Trimmed, Deleted, Unknown)
 
 
 def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether the leader has been silent long enough for this node to try to take over.
-
-    See rule J3 in docs/rules.
+    """Return whether the cluster's leader has been silent long enough to be replaced.
 
     Args:
-        newest_since_s: When the node last saw a new message.
+        newest_since_s: The time, in seconds, at which this node last saw a new message in the
+            JetStream stream.
         now_s: The current time on the same clock.
         lease_s: The seconds of silence after which the leader may be replaced.
     """
@@ -107,16 +106,17 @@ def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
 
 
 def may_respond(response: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
-    """Return whether this node, which was last known to be the leader, may send ``response``.
+    """Return whether this node may send ``response``, given that it may no longer be the leader.
 
-    The result of a commit is always safe to send. Any other response could be stale if another node
-    has become the leader, so it is allowed only during the first 90% of the lease.
+    After each commit, the leader cannot be replaced for ``lease_s`` seconds. The result of a commit
+    is always safe to send. Any other response could be stale, so it is allowed only during the
+    first 90% of that period.
 
     Args:
         response: The response to send.
-        committed_s: When this node's last commit began, which starts the lease.
+        committed_s: The time, in seconds, at which this node's last commit began.
         now_s: The current time on the same clock.
-        lease_s: The length of the lease, during which no other node can take over.
+        lease_s: The number of seconds during which no other node can become the leader.
     """
     return isinstance(response, _COMMITS) or now_s - committed_s < RESPONSE_SHARE * lease_s
 
@@ -160,7 +160,10 @@ A snapshot copies the whole file, so larger logs take them less often.
 def is_snapshot_due(changed_bytes: int, file_bytes: int, since_s: float) -> bool:
     """Return whether enough data has changed to upload a new snapshot of the log's SQLite file.
 
-    ``since_s`` is the number of seconds since the previous snapshot (rule J10 in docs/rules).
+    Args:
+        changed_bytes: The amount of data written since the previous snapshot.
+        file_bytes: The size of the SQLite file.
+        since_s: The number of seconds since the previous snapshot.
     """
     return any(
         since_s >= after_s and changed_bytes >= max(file_bytes // share, least)
