@@ -442,11 +442,9 @@ class Effect(Task[Result], Generic[P]):
         Args:
             function: A ``def`` or an ``async def``.
             final_after: The longest time that the provider may need, after a request has timed out,
-                to
-                execute the request and show it in lookups. Once this time has passed,
-                ``NotFound()``
-                allows a retry. If omitted, ``NotFound()`` allows a retry only under the guarantees
-                declared in ``Contract(lookup=...)``.
+                to execute the request and show it in lookups. Once this time has passed,
+                ``NotFound()`` allows a retry. If omitted, ``NotFound()`` allows a retry only under
+                the guarantees declared in ``Contract(lookup=...)``.
         """
         given: object = final_after
         if given is not None and not (isinstance(given, timedelta) and given >= timedelta(0)):

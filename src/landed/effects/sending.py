@@ -224,8 +224,7 @@ class Attempts:
 
         Raises:
             StorageError: A transaction failed, or may not have committed. Nothing is sent unless
-                the
-                attempt was recorded. A worker later marks a recorded attempt with no outcome as
+                the attempt was recorded. A worker later marks a recorded attempt with no outcome as
                 unknown.
         """
         started_ms = self._worker_context.database.monotonic_ms()
@@ -265,8 +264,7 @@ class Attempts:
             effect_type: The effect's ``@landed.effect`` definition.
             started_ms: The monotonic clock's time just before the attempt started, in milliseconds.
             is_resend: Whether this is a retry after an unknown outcome. If the outcome stays
-                unknown,
-                the attempt is also recorded as an inconclusive status check.
+                unknown, the attempt is also recorded as an inconclusive status check.
         """
         effect = begun.effect
         with span(
