@@ -13,10 +13,10 @@ from fastapi.responses import StreamingResponse
 
 from demo.accounts import reading
 from demo.accounts.changes import Changes
+from demo.accounts.commands import Commands, OpenLog
 from demo.accounts.history import history_of
 from demo.accounts.problems import ProblemError, problem_error, problem_of
 from demo.accounts.settings import Settings
-from demo.accounts_commands import Commands, OpenLog
 from landed._internal.clock import Clock
 from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
