@@ -141,8 +141,8 @@ _COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "r
 class RunKind(StrEnum):
     """The kind of replay, which determines which webhook events are processed.
 
-    ``backfill`` reads events from a file. ``reprocess`` takes events that were quarantined
-    (quarantined). ``rerun`` takes events that were already handled.
+    ``backfill`` reads events from a file. ``reprocess`` takes quarantined events. ``rerun`` takes
+    events that were already handled.
     """
 
     BACKFILL = "backfill"
