@@ -100,13 +100,20 @@ async def test_a_missing_destination_is_an_outage(broker, name):
     await check_broker_outage(reader(url, **options), sink(url, **options))
 
 
-async def test_a_broker_that_dies_under_an_idle_connection_is_noticed(broker, name):
+@pytest.mark.parametrize("is_acknowledging", [False, True])
+async def test_a_broker_that_dies_under_an_idle_connection_is_noticed(
+    broker, name, is_acknowledging
+):
     async with peer_of(broker) as peer:
         await peer.create(name)
     url = broker.url(name)
     async with aclosing(reader(url).read("g")) as batches, aclosing_sink(sink(url)) as opened:
         await anext(batches)
         assert isinstance(await opened.send(outgoing()), Delivered)
+        while not (await anext(batches)).messages:
+            pass
+        if not is_acknowledging:
+            await anext(batches)  # acknowledges the message
         broker.kill()
         try:
             sending = asyncio.create_task(opened.send(outgoing()))

@@ -29,6 +29,8 @@ _RESERVED: Final = (
     *("key_deserializer", "value_deserializer", "key_serializer", "value_serializer"),
     *("acks", "transactional_id"),
 )
+_JOIN_S: Final = 120.0
+"""The longest wait for a consumer group rebalance. A longer one is reported as an outage."""
 _MESSAGE_ERRORS: Final = (
     errors.MessageSizeTooLargeError,
     errors.RecordListTooLargeError,
@@ -59,10 +61,13 @@ class KafkaReader:
         consumer = AIOKafkaConsumer(self._topic, group_id=self._group or group, **self._options)
         loop = asyncio.get_running_loop()
         try:
-            await consumer.start()
+            # aiokafka retries joins and commits without a limit, which would hide an outage.
+            async with asyncio.timeout(_JOIN_S):
+                await consumer.start()
             lag, measured_at = None, -math.inf
             while True:
-                found = await consumer.getmany(timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE)
+                async with asyncio.timeout(_JOIN_S):
+                    found = await consumer.getmany(timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE)
                 if loop.time() - measured_at >= LAG_EVERY_S:
                     lag = None
                     # One partition without a leader must not stop the others.
@@ -73,9 +78,10 @@ class KafkaReader:
                 if found:
                     # After a rebalance, the partition's new owner receives these messages again.
                     with suppress(errors.CommitFailedError, errors.IllegalStateError):
-                        await consumer.commit(
-                            {at: each[-1].offset + 1 for at, each in found.items()}
-                        )
+                        async with asyncio.timeout(REQUEST_S):
+                            await consumer.commit(
+                                {at: each[-1].offset + 1 for at, each in found.items()}
+                            )
         finally:
             await close_quietly(consumer.stop())
             await close_quietly(_abort(consumer._client, consumer._coordinator, consumer._fetcher))
