@@ -81,7 +81,7 @@ async def test_a_name_is_registered_once(ledger_db: LedgerDb):
         lambda: landed.outbox("bus", LogSink()),
     ):
         register()
-        with pytest.raises(ConfigurationError, match=r"another name|Rename"):
+        with pytest.raises(ConfigurationError, match=r"another name|a different name=|Rename"):
             register()
     source = landed.webhooks(cloudevents(), name="other")
     for _ in range(2):

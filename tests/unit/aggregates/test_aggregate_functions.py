@@ -109,7 +109,7 @@ def test_an_invalid_function_is_rejected_at_registration(landed):
 
     with pytest.raises(ConfigurationError, match="a session and an aggregate"):
         landed.once(both)
-    with pytest.raises(ConfigurationError, match="pass your database too"):
+    with pytest.raises(ConfigurationError, match="Pass your database too"):
         landed.once(neither)
     somewhere = sessionmaker(create_engine("postgresql+psycopg://", creator=lambda: None))
     with pytest.raises(ConfigurationError, match="log="):
