@@ -103,6 +103,7 @@ receipts: Final = Table(
     string("disposition_reason", nullable=True),
     string("origin", default="live"),
     string("sequence", nullable=True),
+    string("tenant", nullable=True),
     time("settled_at", nullable=True),
     number("settled_ingest_us", nullable=True),
     number("erased_level", default=0),
@@ -325,6 +326,7 @@ outbox: Final = Table(
     string("error_location", nullable=True),
     time("done_at", nullable=True),
     string("proof", nullable=True),
+    string("tenant", nullable=True),
     UniqueConstraint("destination", "message_id", name=PREFIX + "outbox_message"),
     CheckConstraint(
         "kind IN ('handle','event','settled','alert','job')", name=PREFIX + "outbox_kind"
@@ -397,6 +399,7 @@ effects: Final = Table(
     number("retry_budget_start", default=0),
     uuid("supersedes", nullable=True),
     uuid("superseded_by", nullable=True),
+    string("tenant", nullable=True),
     string("origin", default="live"),
     time("created_at"),
     time("settled_at", nullable=True),
@@ -475,6 +478,7 @@ forbid_column_updates(
         "payload_form",
         "fingerprint",
         "idempotency_key",
+        "tenant",
         "created_at",
     ],
     erasable=["payload", "effect_key"],
