@@ -93,6 +93,16 @@ check: setup ## Format, lint, types and the direction of imports
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
 
+$(VENV)/.docs: $(VENV)/.ready
+	$(INSTALL) -e '.[all,dev,docs]'
+	@touch $@
+
+.PHONY: docs
+docs: $(VENV)/.docs ## Build the documentation in build/docs; any warning or broken link is an error
+	rm -rf build/docs
+	$(BIN)/python -m sphinx -q -W --keep-going -E -d build/doctrees docs build/docs
+	@echo "Open file://$(abspath build/docs/index.html)"
+
 $(VENV)/.measures: $(VENV)/.ready
 	$(INSTALL) -e '.[all,dev,bench]'
 	@touch $@

@@ -1,4 +1,4 @@
-"""Generate docs/reference/moves.md from the transition table of ``SafeLoop``.
+"""Generate docs/development/moves.md from the transition table of ``SafeLoop``.
 
 python -m tools.moves          print the page
 python -m tools.moves --write  update the file
@@ -11,13 +11,13 @@ from pathlib import Path
 
 from landed.log.commands.transitions import TRANSITIONS, End, Step, Transition
 
-PAGE = Path(__file__).parent.parent / "docs" / "reference" / "moves.md"
+PAGE = Path(__file__).parent.parent / "docs" / "development" / "moves.md"
 
 HEAD = """\
 # Transitions of the safe write loop
 
 Generated from the `TRANSITIONS` table by `python -m tools.moves --write`. Do not edit. `SafeLoop` follows
-this table and makes no decisions of its own. The rules are in docs/rules/commands.md.
+this table and makes no decisions of its own. The rules are in docs/development/rules/commands.md.
 
 **After a conflict, derive a new sequence. After an unknown outcome, reuse the sequence and refresh the version.**
 
@@ -30,7 +30,6 @@ plus one, `hold` reuses the sequence, and `-` leaves the choice unchanged.
 `Unavailable` if the log was unreachable, and `Conflicted` otherwise.
 
 | step | result | sequence | next | if no retries remain |
-| --- | --- | --- | --- | --- |
 | --- | --- | --- | --- | --- |
 """
 

@@ -1,4 +1,4 @@
-"""The account service over HTTP: routes become commands. Contract: docs/reference/http.md."""
+"""The account service over HTTP: routes become commands. Contract: docs/development/demo-api.md."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable

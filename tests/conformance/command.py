@@ -34,7 +34,7 @@ def conform(
         str, typer.Option("--only", metavar="WORDS", help="Requirements with these words in them.")
     ] = "",
     as_markdown: Annotated[
-        bool, typer.Option("--markdown", help="Print the page docs/reference/requirements.md.")
+        bool, typer.Option("--markdown", help="Print the page docs/development/conformance.md.")
     ] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:

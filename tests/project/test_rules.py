@@ -1,4 +1,4 @@
-"""Rules, their sentences and the tests that prove them stay together (docs/rules)."""
+"""Rules, their sentences and the tests that prove them stay together (docs/development/rules)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ STANDARDS = ("UTF-8", "UTF-16", "SHA-256", "CRC-32", "ISO-8601")
 
 def rows() -> list[tuple[str, str, list[str]]]:
     """Number, sentence and tests of each rule."""
-    pages = sorted((ROOT / "docs/rules").glob("*.md"))
+    pages = sorted((ROOT / "docs/development/rules").glob("*.md"))
     return [
         (number, sentence, re.findall(r"`(\w+)`", tests))
         for page in pages

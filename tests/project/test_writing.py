@@ -29,7 +29,7 @@ STANDARD_TERMS = {
 PAGES = [
     *ROOT.glob("*.md"),
     *(ROOT / "docs/guides").glob("*.md"),
-    *(ROOT / "docs/rules").glob("*.md"),
+    *(ROOT / "docs/development/rules").glob("*.md"),
 ]
 SOURCES = [*(ROOT / "src").rglob("*.py"), *(ROOT / "examples").rglob("*.py")]
 

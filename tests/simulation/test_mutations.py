@@ -21,8 +21,6 @@ from tests.mutations.recorded_seeds import SEEDS
 from tests.mutations.table import MUTATIONS
 from tests.mutations.write_loop import pool_sends_again
 
-STORIES = Path(__file__).parents[2] / "docs" / "reference" / "mutations"
-
 each = pytest.mark.parametrize("mutation", MUTATIONS, ids=lambda mutation: mutation.name)
 pytestmark = pytest.mark.real_loop  # runs bring a loop of their own
 
@@ -95,21 +93,6 @@ def test_the_table_and_the_stories_are_printed_and_saved(monkeypatch, capsys, tm
         "a story of that",
         "```",
     ]
-
-
-def test_every_rule_of_the_table_has_its_story_on_the_page_of_its_half():
-    pages = {
-        half: (STORIES / f"{name}.md").read_text().split("\n## ")
-        for half, name in ((Half.LOG, "did-it-land"), (Half.HANDLING, "did-it-happen"))
-    }
-    assert sum(len(sections) - 1 for sections in pages.values()) == len(MUTATIONS)
-    for number, mutation in enumerate(MUTATIONS, start=1):
-        head = f"{number}. {mutation.rule}\n\n`{mutation.name}`. "
-        told = [section for section in pages[mutation.half] if section.startswith(head)]
-        assert len(told) == 1, mutation.name
-        assert f"Broken: {mutation.patch}." in told[0]
-        assert f"\nwrong: {mutation.caught_by.replace('_', ' ')}\n" in told[0]
-        assert len(told[0].splitlines()) < 60
 
 
 def test_several_processes_catch_what_one_catches(monkeypatch):

@@ -50,7 +50,7 @@ class WorkerContext:
     def crash_point(self, point: str) -> None:
         """Report reaching a named point, such as ``"crash-14"``, where tests can inject a crash.
 
-        The points are listed in docs/reference/crash-points.md.
+        The points are listed in docs/development/crash-points.md.
         """
         self.on_event("crash_point", {"point": point})
 

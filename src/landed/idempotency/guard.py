@@ -292,7 +292,7 @@ class Guard:
         """Store the response under the idempotency key, in the transaction of the request's writes.
 
         If the request has a fence (a version number for the resource that it changes), also record
-        that version as the highest applied. See rule K6 in docs/rules.
+        that version as the highest applied. See rule K6 in docs/development/rules.
 
         Args:
             conn: the connection that ``acquire`` was called with.

@@ -204,7 +204,7 @@ class BodyDigest:
     """An incremental digest of a request body.
 
     A JSON body with other whitespace or member order has the same digest, and so does a multipart
-    body with another boundary. Only JSON is kept in memory. See rule K2 in docs/rules.
+    body with another boundary. Only JSON is kept in memory. See rule K2 in docs/development/rules.
     """
 
     def __init__(self, content_type: str) -> None:
@@ -248,7 +248,7 @@ def request_fingerprint(
     """Return a 32-byte hash of a request's method, host, path, query and body.
 
     It is used to detect an idempotency key that is reused for a different request. See rule K2 in
-    docs/rules.
+    docs/development/rules.
     """
     digest = BodyDigest(content_type)
     digest.update(body)

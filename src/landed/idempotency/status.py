@@ -90,7 +90,7 @@ def tombstone(
     """Block an unused idempotency key, so that after your commit no request with it can run.
 
     If a request with the key runs concurrently, exactly one of the two succeeds. Repeating the call
-    is safe. See rule K10 in docs/rules.
+    is safe. See rule K10 in docs/development/rules.
 
     Returns:
         ``TOMBSTONED``, or ``COMPLETED`` with the stored response if a request already completed.
@@ -125,7 +125,7 @@ def key_status(
 
     The state is completed, in progress, tombstoned (permanently blocked) or absent. It is never
     ``ABSENT`` while a request with the key is running. Call this in a separate, short transaction,
-    because requests with the key wait until that transaction ends. See rule K11 in docs/rules.
+    because requests with the key wait until that transaction ends. See rule K11 in docs/development/rules.
     """
 
     def _status(sync: Connection) -> KeyStatus:
@@ -141,7 +141,7 @@ def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 
     """Erase old response bodies and headers.
 
     The keys remain, so a retry is still not executed. It receives the stored status without a body.
-    See rule K13 in docs/rules.
+    See rule K13 in docs/development/rules.
 
     Args:
         conn: A connection in a transaction that you commit.
@@ -202,7 +202,7 @@ def find_responses(
 def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:
     """Erase the response bodies and headers stored under these key hashes, and return the count.
 
-    The idempotency keys remain, so a retry is still not executed. See rule K13 in docs/rules.
+    The idempotency keys remain, so a retry is still not executed. See rule K13 in docs/development/rules.
     """
     return sum(
         conn.execute(
@@ -289,7 +289,7 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
     """Convert the document that ``describe`` produces to a ``Contract`` for calling that service.
 
     A contract tells the client how the service handles idempotency keys and what its status codes
-    mean. See rule K14 in docs/rules.
+    mean. See rule K14 in docs/development/rules.
 
     Args:
         document: The parsed response of ``/.well-known/landed-recipient``.

@@ -61,7 +61,7 @@ def read_provider_events(
     """Parse a webhook request whose signature is valid, and return the events that it contains.
 
     A part that cannot be parsed is returned too, with ``parse_error`` set, so that it can be stored
-    for review. See rule H45 in docs/rules.
+    for review. See rule H45 in docs/development/rules.
     """
     content_type = next(map(storable, headers.get("content-type", ())), None)
 
@@ -200,7 +200,7 @@ class DeliveryVerifier:
         """Check the signature and size of a webhook request to the source named ``namespace``.
 
         Returns the parsed events, ready to be stored, or the rejection to send back. See rule H2 in
-        docs/rules.
+        docs/development/rules.
         """
         proof = self._authenticate(delivery, namespace)
         if isinstance(proof, UnadmittedDelivery):

@@ -144,7 +144,7 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
     """Decide whether a verified event is accepted, ignored or quarantined for review.
 
     It is quarantined if it cannot be parsed, fails validation, or has a type that is neither
-    handled nor ignored. See rules H17, H28 in docs/rules.
+    handled nor ignored. See rules H17, H28 in docs/development/rules.
     """
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
@@ -179,7 +179,7 @@ def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
     """Return whether an event occurred before ``floor_us``, in microseconds since 1970.
 
     Such an event is too old to be checked for duplicates. Returns ``False`` if the event has no
-    time or ``floor_us`` is ``None``. See rule H40 in docs/rules.
+    time or ``floor_us`` is ``None``. See rule H40 in docs/development/rules.
     """
     return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
 

@@ -187,7 +187,7 @@ class StoredReceipt(NamedTuple):
 class DuplicateReceipt(NamedTuple):
     """The result of receiving an event that is already stored with the same id and payload.
 
-    The event is not stored again. See rule H10 in docs/rules.
+    The event is not stored again. See rule H10 in docs/development/rules.
     """
 
     receipt_id: UUID
@@ -506,7 +506,7 @@ def close_quarantine(
     """Mark a quarantined event as ``released`` or ``rejected``, and close its incident.
 
     This also removes the queue row that made later events with the same ordering key wait. Returns
-    ``False`` if the event was already resolved. See rule H19 in docs/rules.
+    ``False`` if the event was already resolved. See rule H19 in docs/development/rules.
     """
     decided = db.conn.execute(
         update(quarantine)
@@ -584,7 +584,7 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
 def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> bool:
     """Enqueue a redelivered event that was quarantined or ignored, if a handler accepts it now.
 
-    Returns whether it was enqueued. See rule H51 in docs/rules.
+    Returns whether it was enqueued. See rule H51 in docs/development/rules.
     """
     id = known.receipt_id
     if not isinstance(arrival.disposition, AcceptedEvent):

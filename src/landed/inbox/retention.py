@@ -406,7 +406,7 @@ def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) ->
 def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
     """Store an audit report of an erasure: the retention policy, row counts and a hash of the ids.
 
-    See rule H41 in docs/rules.
+    See rule H41 in docs/development/rules.
     """
     db.conn.execute(
         insert(erasure_reports).values(
@@ -638,7 +638,7 @@ def policy_of(registry: Registry) -> RetentionPolicy:
 def check_retention(registry: Registry) -> None:
     """Check that no retention limit erases a record while a duplicate can still arrive.
 
-    See rule H36 in docs/rules.
+    See rule H36 in docs/development/rules.
 
     Raises:
         ConfigurationError: A limit is too short. The message lists all such limits.

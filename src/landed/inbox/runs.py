@@ -119,7 +119,7 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
 def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) -> None:
     """Approve a draft replay, if its plan still has the reviewed hash, ``plan_digest``.
 
-    See rule H29 in docs/rules.
+    See rule H29 in docs/development/rules.
 
     Raises:
         ApprovalMissingError: The hash differs, or the replay is marked as sensitive and the

@@ -42,7 +42,7 @@ class AggregateKey:
 
     Any 128-bit value is valid in each part, including zero. The key is stored as 48 bytes, because
     it is hashed, compared and serialized far more often than its parts are read. See rule G1 in
-    docs/rules.
+    docs/development/rules.
     """
 
     __slots__ = ("packed",)

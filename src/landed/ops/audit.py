@@ -177,7 +177,7 @@ def release_previewed(
     """Pass the quarantined (held back) events that an operator previewed to their handlers.
 
     Either all of the events are released or none is. ``digest`` is the hash of the event ids in the
-    preview. It ensures that no event is released unseen. See rule H43 in docs/rules.
+    preview. It ensures that no event is released unseen. See rule H43 in docs/development/rules.
 
     Raises:
         ActionRejectedError: The quarantined events differ from those in the preview, or one of

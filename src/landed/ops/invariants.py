@@ -1,7 +1,7 @@
 """Consistency checks for ``landed doctor``, and the rebuilding of the queue.
 
 The invariants must hold after every commit, even after a crash. Each violation names its rule in
-docs/rules/effects.md or docs/rules/webhooks.md.
+docs/development/rules/effects.md or docs/development/rules/webhooks.md.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ _TERMINAL = [state.value for state in TERMINAL]
 class BrokenInvariant(NamedTuple):
     """A database consistency check that failed.
 
-    ``rule`` is the rule's number in docs/rules, and ``subject`` is the id of the affected record.
+    ``rule`` is the rule's number in docs/development/rules, and ``subject`` is the id of the affected record.
     """
 
     rule: str

@@ -559,7 +559,7 @@ def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None
     """Return why a replay must pause after this batch, or ``None`` if it can continue.
 
     It pauses if an event is already stored with a different payload, or if a backfill has
-    quarantined too many events. See rule H34 in docs/rules.
+    quarantined too many events. See rule H34 in docs/development/rules.
     """
     conflicts = sum(isinstance(item, ConflictingReceipt) for item in taken)
     if conflicts:
@@ -597,7 +597,7 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
 def _is_live_late(db: AppConnection) -> bool:
     """Return whether new (not replayed) events are waiting too long for their handlers.
 
-    Replays wait while this is true. See rule H32 in docs/rules.
+    Replays wait while this is true. See rule H32 in docs/development/rules.
     """
     waiting = db.conn.execute(
         select(queue.c.subject_id)

@@ -40,7 +40,7 @@ from landed.testing.app_harness import is_time_passing, settle
 from landed.testing.checks import is_database_port, watch_network
 from landed.worker.failures import LoadedTask
 
-# --- Named crash points (see docs/reference/crash-points.md)
+# --- Named crash points (see docs/development/crash-points.md)
 
 
 class Crash(BaseException):  # simulates the end of the process

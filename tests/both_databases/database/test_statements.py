@@ -39,7 +39,7 @@ from landed.worker import tasks as outbox
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
-TABLE = Path(__file__).parents[3] / "docs/reference/statements.md"
+TABLE = Path(__file__).parents[3] / "docs/development/statements.md"
 
 
 def budgets(is_postgres: bool) -> dict[str, tuple[int, int]]:

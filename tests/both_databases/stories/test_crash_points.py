@@ -1,4 +1,4 @@
-"""Crash points that need more than one invoice and one life; see docs/reference/crash-points.md."""
+"""Crash points that need more than one invoice and one life; see docs/development/crash-points.md."""
 
 from __future__ import annotations
 
@@ -175,7 +175,7 @@ async def test_a_full_disk_is_no_acknowledgement_and_leaves_no_half_rows(
 
 
 def test_every_crash_point_is_in_the_table_with_a_test_that_exists():
-    table = (ROOT / "docs/reference/crash-points.md").read_text()
+    table = (ROOT / "docs/development/crash-points.md").read_text()
     rows = re.findall(r"^\| (crash-\d+) \|.*\| (.+?) \|$", table, re.MULTILINE)
     assert [point for point, _ in rows] == [f"crash-{n}" for n in range(1, 34)]
     named = {name for _, tests in rows for name in re.findall(r"`(test_\w+)`", tests)}

@@ -34,7 +34,7 @@ on_postgres = pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 
 NEVER_S = 3600.0
 """A poll interval with which only a wake-up can start a task."""
-DOCUMENTED = (Path(__file__).parents[3] / "docs/reference/statements.md").read_text()
+DOCUMENTED = (Path(__file__).parents[3] / "docs/development/statements.md").read_text()
 
 
 def documented(path: str) -> int:

@@ -12,7 +12,7 @@ from tests.conformance.command import MEMORY, POSTGRES, SQLITE, page
 from tests.conformance.suite import all_requirements, registry
 from tests.conformance.suite.running import Result
 
-PAGE = Path(__file__).parents[3] / "docs/reference/requirements.md"
+PAGE = Path(__file__).parents[3] / "docs/development/conformance.md"
 
 
 def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:

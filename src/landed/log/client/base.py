@@ -156,7 +156,7 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
     """Yield each batch of events that matches a read request, exactly once.
 
     No connection is held between pages, so the caller can write while iterating, even with a pool
-    of one connection. See rules P24 to P26 in docs/rules.
+    of one connection. See rules P24 to P26 in docs/development/rules.
 
     Args:
         read: The aggregate to read and the filters to apply.
@@ -310,7 +310,7 @@ class Log(ABC):
         """Delete one or more aggregates atomically.
 
         Unlike writes, deletes are not checked for duplicates: the log executes a retry as a new
-        request. See rule D13 in docs/rules.
+        request. See rule D13 in docs/development/rules.
         """
         check_shape(delete)
         await self.ask(delete, Deleted, timeout_s)

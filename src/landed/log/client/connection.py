@@ -204,7 +204,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         """Buffer a request, to be written to the socket by the next ``flush``.
 
         If the connection fails after this call, assume that the server may have received the
-        request. See rule P1 in docs/rules.
+        request. See rule P1 in docs/development/rules.
         """
         assert self.is_open
         exchange.sent_over = self

@@ -310,7 +310,7 @@ class Breaker:
 
     Only failed connection attempts open it. Broken connections and cancelled calls do not.
 
-    See rule P15 in docs/rules.
+    See rule P15 in docs/development/rules.
     """
 
     def __init__(self, cooldown_s: float) -> None:
@@ -580,7 +580,7 @@ class Node:
         """Yield the queued requests that are neither cancelled nor past their deadline.
 
         Skipping an expired request guarantees that it never reaches the server. See rule P4 in
-        docs/rules.
+        docs/development/rules.
         """
         return (
             exchange

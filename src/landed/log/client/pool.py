@@ -340,7 +340,7 @@ class Cluster:
         """Close the pool's connections to all servers, and reject new requests.
 
         Pending requests get ``grace_s`` seconds to finish, and are then aborted. See rule P16 in
-        docs/rules.
+        docs/development/rules.
         """
         if self._loop is not None:
             self._check_owner()
@@ -460,7 +460,7 @@ async def _try_nodes(
     ``ended`` is the result from the first server, which was already tried. Return the success
     response, or ``None`` if no server accepted the request.
 
-    See rule P18 in docs/rules.
+    See rule P18 in docs/development/rules.
     """
     address: Address | None = search.first
     while address is not None:
@@ -580,7 +580,7 @@ async def send_read(
 
     Follows redirects, and waits up to ``leader_search_timeout_s`` for a leader.
 
-    See rules P22, P23 in docs/rules.
+    See rules P22, P23 in docs/development/rules.
 
     Raises:
         ReadTimeoutError: The response timed out. The read is not tried on another node.

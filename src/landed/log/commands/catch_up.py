@@ -199,7 +199,7 @@ async def _restart(
     If the first remaining event is a snapshot of the whole state, return an initial state and the
     first page to apply to it. Otherwise return ``CannotFold``, because the state cannot be rebuilt.
 
-    See rule S11 in docs/rules.
+    See rule S11 in docs/development/rules.
     """
     lost = CannotFold(
         FaultKind.TRIMMED,
@@ -228,7 +228,7 @@ async def _when_missing(
 
     Return ``view`` unchanged if the aggregate is new, or ``CannotFold`` if it was deleted or lost.
     Raise ``ReadFailedError`` if it does exist, so that the read is retried. See rule S12 in
-    docs/rules.
+    docs/development/rules.
     """
     if view.version == 0 and not verify_missing:
         return view
@@ -254,7 +254,7 @@ def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -
     The commands are compared by fingerprint, a hash of their operation and arguments. A stored
     fingerprint of None matches any command.
 
-    See rule S2 in docs/rules.
+    See rule S2 in docs/development/rules.
     """
     return stored_fingerprint is not None and stored_fingerprint != fingerprint
 

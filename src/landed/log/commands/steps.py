@@ -460,7 +460,7 @@ async def record(call: Execution[S, R]) -> StepResult:
     """Cache a committed command's result and the new states of its aggregates, atomically.
 
     If the cache cannot be written, the command still succeeds. Its events are in the log, and are
-    applied the next time the aggregate is read. See rule S14 in docs/rules.
+    applied the next time the aggregate is read. See rule S14 in docs/development/rules.
     """
     assert call.write is not None
     expected = next_versions(call.attempt)
@@ -501,7 +501,7 @@ async def verify(call: Execution[S, R]) -> StepResult:
     The log detects duplicates by the client's sequence number. Return ``OWN_EVENT`` if this
     request's own event has that number, or ``OTHER_REQUEST`` if another request used it.
 
-    See rule S20 in docs/rules.
+    See rule S20 in docs/development/rules.
     """
     result = await _find_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
     if result is StepResult.UNWRITTEN:

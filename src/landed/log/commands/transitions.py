@@ -1,6 +1,6 @@
 """The transition table of the safe write loop.
 
-``SafeLoop`` only follows ``TRANSITIONS``, and ``docs/reference/moves.md`` is generated from it. The
+``SafeLoop`` only follows ``TRANSITIONS``, and ``docs/development/moves.md`` is generated from it. The
 functions here classify responses into step results. Outside the log itself, only they compare
 versions and sequences.
 """
@@ -200,7 +200,7 @@ TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
 def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) -> End:
     """Return the final state of a command that has run out of attempts or time.
 
-    See rule S18 in docs/rules.
+    See rule S18 in docs/development/rules.
 
     Args:
         last_failure: The result of the last failed read or write.

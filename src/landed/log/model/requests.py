@@ -96,7 +96,7 @@ def has_event_conditions(filters: ReadFilters) -> bool:
 def selects_event(filters: ReadFilters, event: Event) -> bool:
     """Return whether an event passes the type, time and sequence number filters.
 
-    See rule R6 in docs/rules.
+    See rule R6 in docs/development/rules.
     """
     if filters.include_types and event.type_major not in filters.include_types:
         return False
@@ -125,7 +125,7 @@ def build_details(key: AggregateKey, head: Head) -> Details | AggregateMissing:
     """Build an aggregate's metadata (``Details``) from ``head``, its current version and status.
 
     Return ``AggregateMissing`` if the aggregate was never written. See rules N1 and N3 in
-    docs/rules.
+    docs/development/rules.
     """
     if head.lifecycle is Lifecycle.NEVER:
         return AggregateMissing(key)
@@ -177,7 +177,7 @@ class Part(NamedTuple):
 class Write(NamedTuple):
     """A request to append events to one or more aggregates atomically.
 
-    See rule M1 in docs/rules.
+    See rule M1 in docs/development/rules.
     """
 
     client_id: ClientId

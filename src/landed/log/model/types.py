@@ -271,7 +271,7 @@ class SequenceTaken(NamedTuple):
 
     The same client has already written this or a higher number to the aggregate. This does not
     prove that the rejected events are stored, because a different request may have used the number.
-    See rule I12 in docs/rules.
+    See rule I12 in docs/development/rules.
     """
 
     key: AggregateKey | None
@@ -284,7 +284,7 @@ class SequenceInFlight(NamedTuple):
     """Rejection of a write that may duplicate one that is still being committed.
 
     The pending write is from the same client and has the same or a higher sequence number. See rule
-    I9 in docs/rules.
+    I9 in docs/development/rules.
     """
 
     key: AggregateKey | None

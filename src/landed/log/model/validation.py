@@ -78,7 +78,7 @@ def validate_write(
     """Check a write, and return the new state of each aggregate or the first rejection.
 
     Nothing is stored. If the write is invalid for one aggregate, all of it is rejected. See rules
-    M1 and M3 in docs/rules.
+    M1 and M3 in docs/development/rules.
 
     Args:
         write: One or more parts, each for a different aggregate.
@@ -129,7 +129,7 @@ def check_version_and_sequence(
 ) -> Rejection | None:
     """Check a write to one aggregate for a version conflict or a duplicate sequence number.
 
-    Return the rejection, or ``None`` if the write is valid. See rules W5 and W6 in docs/rules.
+    Return the rejection, or ``None`` if the write is valid. See rules W5 and W6 in docs/development/rules.
 
     Args:
         key: The aggregate's key, to report in the rejection.
@@ -167,7 +167,7 @@ def validate_delete(
     """Check a delete request, and return the new state of each aggregate or a rejection.
 
     If one aggregate is missing and another has a version conflict, the missing one is reported. See
-    rule D2 in docs/rules.
+    rule D2 in docs/development/rules.
     """
     for part in delete.parts:
         if state.head(part.key).lifecycle is not Lifecycle.LIVE:
@@ -195,7 +195,7 @@ def validate_delete(
 def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
     """Check a request to remove old versions. Return the aggregate's new state or a rejection.
 
-    The result is empty if those versions were already removed. See rules T1 and T3 in docs/rules.
+    The result is empty if those versions were already removed. See rules T1 and T3 in docs/development/rules.
     """
     head = state.head(trim.key)
     if head.lifecycle is not Lifecycle.LIVE:
@@ -235,7 +235,7 @@ def _with_others(
 def _check_form(write: Write) -> Rejection | None:
     """Return a rejection if a write lacks events or uses the reserved event type 0.
 
-    See rule W2 in docs/rules.
+    See rule W2 in docs/development/rules.
     """
     is_empty = True
     for part in write.parts:
@@ -252,7 +252,7 @@ def _check_form(write: Write) -> Rejection | None:
 def _check_existence(part: Part, head: Head) -> Rejection | None:
     """Reject a write to a missing or deleted aggregate unless it may be created.
 
-    See rule W4 in docs/rules.
+    See rule W4 in docs/development/rules.
     """
     if head.lifecycle is Lifecycle.LIVE:
         return None
@@ -267,7 +267,7 @@ def _check_existence(part: Part, head: Head) -> Rejection | None:
 def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
     """Return the lowest and highest ``client_seq`` of the events, or ``(0, 0)`` if there are none.
 
-    See rule I6 in docs/rules.
+    See rule I6 in docs/development/rules.
     """
     if len(events) == 1:  # fast path for most writes, saves 2 microseconds
         return events[0].client_seq, events[0].client_seq
@@ -278,7 +278,7 @@ def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
 def _appended(head: Head, part: Part, write: Write, now_ms: int) -> Head:
     """Return an aggregate's version and status after one batch of events is appended.
 
-    See rule W10 in docs/rules.
+    See rule W10 in docs/development/rules.
     """
     version, event_seq = head.version + 1, head.event_seq + len(part.events)
     generation, first_version = head.generation, head.first_version
@@ -301,7 +301,7 @@ def shard_of(key: AggregateKey, limits: Limits) -> int:
 
     An aggregate's key consists of three UUIDs: organization, type and instance. The shard is the
     UUID that ``limits.routing_rule`` selects, modulo the number of shards. Aggregates that share
-    that UUID are therefore on the same shard. See rule G2 in docs/rules.
+    that UUID are therefore on the same shard. See rule G2 in docs/development/rules.
     """
     start = _ID_BYTES * ROUTING_RULES.index(limits.routing_rule)
     return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards
@@ -355,7 +355,7 @@ def check_epoch_guard(write: Write, log_id: UUID, restore_epoch: int) -> Write |
 
     A client opts in by adding the result of ``build_epoch_guard`` to its write. Return a
     ``VersionConflict`` if the check fails, and otherwise the write with that guard removed. See
-    rule W23 in docs/rules.
+    rule W23 in docs/development/rules.
     """
     if len(write.parts) < 2 or (key := write.parts[-1].key).type != _GUARD_TYPE:
         return write

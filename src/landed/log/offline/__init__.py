@@ -1,6 +1,6 @@
 """A durable on-device queue that saves events offline and syncs them in order, exactly once.
 
-Use ``DeviceQueue`` or ``AsyncQueue``. The guarantees are listed in docs/rules/offline.md.
+Use ``DeviceQueue`` or ``AsyncQueue``. The guarantees are listed in docs/development/rules/offline.md.
 """
 
 from landed.log.offline.models import Blocked, QueuedEvent, QueueLimits, Recovered, Saved, Status

@@ -264,7 +264,7 @@ def plan_repair(
     - An event needs manual review if it was sent and is not in the log, but the log has reached its
       number. It may have been stored and later removed as old history.
 
-    See rule Q18 in docs/rules.
+    See rule Q18 in docs/development/rules.
 
     Args:
         aggregate: The aggregate's row id in the queue file.

@@ -89,7 +89,7 @@ _TABLES: Final = (
 def connect_file(path: Path) -> sqlite3.Connection:
     """Open or create a queue file for writing, with every commit flushed to disk.
 
-    See rule Q1 in docs/rules.
+    See rule Q1 in docs/development/rules.
 
     Raises:
         ConfigurationError: The file cannot be created or opened.

@@ -66,7 +66,7 @@ class SendAction(StrEnum):
 def choose_action(error: LandedError) -> SendAction:
     """Return the action to take when sending queued events to the log raises this error.
 
-    A write that may or may not have been stored is retried. See rule Q11 in docs/rules.
+    A write that may or may not have been stored is retried. See rule Q11 in docs/development/rules.
     """
     match error:
         case SequenceTakenError():
@@ -125,7 +125,7 @@ def classify_taken(
 ) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
     """Determine which events the log has stored, after it rejected a request as a duplicate.
 
-    See rules Q13 and Q15 in docs/rules.
+    See rules Q13 and Q15 in docs/development/rules.
 
     Args:
         run: The events that were sent.

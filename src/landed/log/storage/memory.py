@@ -83,7 +83,7 @@ class MemoryStore:
     def check_settings(self, limits: Limits) -> None:
         """Check that the sharding settings match those the log was created with.
 
-        See rule G3 in docs/rules.
+        See rule G3 in docs/development/rules.
 
         Raises:
             IncompatibleStorageError: The shard count or routing rule differs.
@@ -176,7 +176,7 @@ class MemoryStore:
         """Return the error response for a read whose events were removed while it was running.
 
         The response is ``AggregateMissing`` after a delete, and ``BelowFirstVersion`` after a trim.
-        If neither happened, raise ``StorageDamagedError``. See rule R11 in docs/rules.
+        If neither happened, raise ``StorageDamagedError``. See rule R11 in docs/development/rules.
         """
         now = self._heads[read.key]
         if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
@@ -254,7 +254,7 @@ class MemoryStore:
 def _may_select(filters: ReadFilters, batch: Batch) -> bool:
     """Return whether a batch of events may contain an event that matches the read filters.
 
-    False means that the whole batch can be skipped. See rule R7 in docs/rules.
+    False means that the whole batch can be skipped. See rule R7 in docs/development/rules.
     """
     if not selects_batch(filters, batch):
         return False

@@ -16,7 +16,7 @@ def test_every_line_of_the_table_is_documented(code):
     row = TABLE[code]
     outcome = "" if row.outcome is None else row.outcome.value
     retryable = "yes" if row.is_retryable else "no"
-    lines = (DOCS / "reference" / "http.md").read_text().splitlines()
+    lines = (DOCS / "development" / "demo-api.md").read_text().splitlines()
     (line,) = [
         line for line in lines if line.startswith(f"| {row.status} | `{code}` | `{row.type}` |")
     ]

@@ -289,7 +289,7 @@ class GroupCommitWriter:
     def _validate(self, change: Mutation, done: ResponseCallback, *, is_revalidation: bool) -> None:
         """Validate a write, trim or delete, and either add it to the next commit or reject it.
 
-        Raises ``CacheMiss`` if the state that it needs is not cached. See rule W16 in docs/rules.
+        Raises ``CacheMiss`` if the state that it needs is not cached. See rule W16 in docs/development/rules.
         """
         now_ms, self._now_ms = self._time.stamp(), 0  # keeps timestamps monotonic
         result: AdmittedChanges | Rejection

@@ -190,7 +190,7 @@ class AheadOfStreamError(IncompatibleStorageError):
 def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
     """Return the sequence number of the last JetStream message applied to a node's SQLite file.
 
-    The node resumes replication after that message. See rule J7 in docs/rules.
+    The node resumes replication after that message. See rule J7 in docs/development/rules.
 
     Args:
         stream: The log's stream.
@@ -574,7 +574,7 @@ class JetStreamStore:
     ) -> None:
         """Publish one message, retrying until its outcome is known.
 
-        See rule J1 in docs/rules.
+        See rule J1 in docs/development/rules.
 
         Raises:
             DeposedError: Another node is the leader. The message was not stored.

@@ -225,7 +225,7 @@ class PostgresEngine:
     async def reclaim(self) -> int:
         """Free storage by deleting some event batches that were already trimmed or deleted.
 
-        Return the number of batches removed. See rule C13 in docs/rules.
+        Return the number of batches removed. See rule C13 in docs/development/rules.
         """
         return await self._reclaimer.run()
 
@@ -266,7 +266,7 @@ class PostgresEngine:
         """Schedule a commit of the queued changes for the end of this event loop iteration.
 
         Changes that arrive together share a commit, and a single write is not delayed. See rule C4
-        in docs/rules.
+        in docs/development/rules.
         """
         if not self._is_running:
             self._is_running = True

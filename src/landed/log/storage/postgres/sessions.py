@@ -274,7 +274,7 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
 
     The current server is compared with the one recorded in the ``landed_log`` row, which is
     created if it is missing. A restore increments the counter. After a restore or a failover,
-    new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/rules.
+    new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/development/rules.
 
     Raises:
         IncompatibleStorageError: The sharding settings differ, the log is an incomplete copy, or

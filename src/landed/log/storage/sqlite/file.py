@@ -351,7 +351,7 @@ def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
 
     A killed process may have written a commit without flushing it. Clients must not see that commit
     until it is durable. The checkpoint is skipped if the disk is full, so that reads still work.
-    See rule C10 in docs/rules.
+    See rule C10 in docs/development/rules.
 
     Raises:
         StorageError: The flush failed.
@@ -377,7 +377,7 @@ def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
 def check_sharding(settings: dict[str, str], limits: Limits, path: Path) -> None:
     """Check that the sharding settings match those the log was created with.
 
-    See rule G3 in docs/rules.
+    See rule G3 in docs/development/rules.
 
     Raises:
         IncompatibleStorageError: The shard count or routing rule differs.

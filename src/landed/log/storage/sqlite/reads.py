@@ -344,7 +344,7 @@ def _reject_stale_read(
     """Return the error response for a read whose events were removed while it was running.
 
     The response is ``AggregateMissing`` after a delete, and ``BelowFirstVersion`` after a trim. If
-    neither happened, raise ``StorageDamagedError``. See rule R11 in docs/rules.
+    neither happened, raise ``StorageDamagedError``. See rule R11 in docs/development/rules.
     """
     now = stored.head
     if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
@@ -363,7 +363,7 @@ def _has_batch_conditions(filters: ReadFilters) -> bool:
 def _may_select(filters: ReadFilters, entry: PackedEntry) -> bool:
     """Return whether a batch of events may contain an event that matches the read filters.
 
-    False means that the batch can be skipped without decoding it. See rule R7 in docs/rules.
+    False means that the batch can be skipped without decoding it. See rule R7 in docs/development/rules.
     """
     first_event_seq = entry.event_seq - entry.event_count + 1
     return (

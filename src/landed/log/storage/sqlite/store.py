@@ -102,7 +102,7 @@ class SqliteStore(OwnedByProcess):
         """Open the log, creating it if it does not exist.
 
         Complete commits that a killed process left in the write-ahead log are flushed before they
-        become readable. See rule C10 in docs/rules.
+        become readable. See rule C10 in docs/development/rules.
 
         Returns:
             The highest position ever used and the last server time, or (0, 0) for an empty log.
@@ -153,7 +153,7 @@ class SqliteStore(OwnedByProcess):
         """Return the versions of aggregates and the highest sequence numbers of clients.
 
         The writer uses them to detect version conflicts and duplicate writes. Only index lookups
-        are needed. See rule I17 in docs/rules.
+        are needed. See rule I17 in docs/development/rules.
 
         Raises:
             StorageDamagedError: A row is corrupt.
