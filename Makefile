@@ -32,7 +32,7 @@ $(VENV)/.runs: pyproject.toml constraints.txt | $(VENV)/.made
 
 # Of all this the tests import a part, and compile that.
 $(VENV)/.ready: pyproject.toml constraints.txt | $(VENV)/.made
-	$(INSTALL) --no-compile -e '.[all,dev]'
+	$(INSTALL) --no-compile -e '.[all]' --group dev
 	@touch $(VENV)/.runs $@
 
 setup: $(VENV)/.ready ## Create .venv with everything in it
@@ -104,7 +104,7 @@ docs: $(VENV)/.docs ## Build the documentation in build/docs; any warning or bro
 	@echo "Open file://$(abspath build/docs/index.html)"
 
 $(VENV)/.measures: $(VENV)/.ready
-	$(INSTALL) -e '.[all,dev,bench]'
+	$(INSTALL) --group bench
 	@touch $@
 
 bench: $(VENV)/.measures ## Compare with other job queues and hand-written code; options: ARGS=--help

@@ -48,10 +48,9 @@ def demo(
 
 
 def _check_extras() -> None:
-    """Fail early if a dependency is missing. Otherwise each child process would fail separately."""
-    for module in ("fastapi", "uvicorn", "sqlalchemy", "httpx", "cryptography"):
-        if find_spec(module) is None:
-            raise ModuleNotFoundError(name=module)
+    """Fail early if FastAPI is missing. Otherwise each child process would fail separately."""
+    if find_spec("fastapi") is None:
+        raise ModuleNotFoundError(name="fastapi")
 
 
 async def _demo(port: int, *, is_verbose: bool) -> None:

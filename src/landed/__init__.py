@@ -17,7 +17,6 @@ from landed._internal.errors import (
     Outcome,
     OutcomeUnknownError,
     Rejected,
-    missing_extra_error,
 )
 
 if TYPE_CHECKING:
@@ -32,7 +31,7 @@ if TYPE_CHECKING:
     from landed.log.integration.handlers import AggregateEvent
     from landed.worker.registry import ReceivedEvent
 
-__version__ = "0.1.0"
+__version__ = "0.1.0rc1"
 
 __all__ = [
     "Aggregate",
@@ -84,10 +83,7 @@ _LAZY_IMPORTS = {
 
 
 def __getattr__(name: str) -> Any:
-    """Import public names on first use, so that ``import landed`` needs no extra."""
+    """Import public names on first use, so that ``import landed`` is fast."""
     if name not in _LAZY_IMPORTS:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    try:
-        return getattr(import_module(_LAZY_IMPORTS[name]), name)
-    except ModuleNotFoundError as e:
-        raise missing_extra_error(e) from None
+    return getattr(import_module(_LAZY_IMPORTS[name]), name)

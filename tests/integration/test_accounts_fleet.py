@@ -213,5 +213,6 @@ def test_a_missing_extra_is_one_sentence():
     )
     assert ended.returncode == 2
     assert ended.stderr == (
-        'landed: fastapi is required but not installed. Run: pip install "landed[fastapi]"\n'
+        "landed: fastapi is required but not installed. Install Landed with the fastapi extra, or run: "
+        'pip install "fastapi"\n'
     )

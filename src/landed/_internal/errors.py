@@ -226,38 +226,35 @@ def is_final(status: int) -> bool:
 
 # --- Optional dependencies and the extras that install them.
 
-_FASTAPI: Final = "fastapi"
 EXTRA_OF: Final = {
-    "aio_pika": "rabbitmq",
-    "aiokafka": "kafka",
-    "cronsim": _FASTAPI,
-    "cryptography": _FASTAPI,
-    "django": "django",
-    "fastapi": _FASTAPI,
-    "flask": "flask",
-    "httpx": _FASTAPI,
-    "sqlalchemy": _FASTAPI,
-    "starlette": _FASTAPI,
-    "uvicorn": _FASTAPI,
-    "nats": "nats",
-    "prometheus_client": "metrics",
-    "psycopg": "postgres",
-    "uvloop": "speed",
-    "zstandard": "celeriant",
+    "aio_pika": ("rabbitmq", "aio-pika"),
+    "aiokafka": ("kafka", "aiokafka[lz4,snappy,zstd]"),
+    "django": ("django", "django"),
+    "fastapi": ("fastapi", "fastapi"),
+    "flask": ("flask", "flask"),
+    "flask_sqlalchemy": ("flask", "flask-sqlalchemy"),
+    "nats": ("nats", "nats-py"),
+    "prometheus_client": ("metrics", "prometheus-client"),
+    "psycopg": ("postgres", "psycopg[binary]"),
+    "uvloop": ("speed", "uvloop"),
+    "zstandard": ("celeriant", "zstandard"),
 }
-"""The extra for each optional package, by import name."""
+"""``(extra, requirement)`` for each optional package, by import name."""
 
 
 def install_hint(module: str) -> str:
-    """Return installation instructions for a module, or "" if no extra provides it."""
+    """Return installation instructions for a module, or "" if no extra provides it.
+
+    The command names the package itself, so it works however Landed was installed.
+    """
     package = module.partition(".")[0]
     if package not in EXTRA_OF:
         return ""
-    extra = EXTRA_OF[package]
-    hint = f'{package} is required but not installed. Run: pip install "landed[{extra}]"'
-    if extra == _FASTAPI and package not in ("fastapi", "uvicorn"):
-        hint += ' (with Django, "landed[django]"; with Flask, "landed[flask]")'
-    return hint
+    extra, requirement = EXTRA_OF[package]
+    return (
+        f"{package} is required but not installed. Install Landed with the {extra} extra, or run: "
+        f'pip install "{requirement}"'
+    )
 
 
 def import_optional(module: str) -> Any:
@@ -266,8 +263,3 @@ def import_optional(module: str) -> Any:
         return import_module(module)
     except ModuleNotFoundError:
         return None
-
-
-def missing_extra_error(error: ModuleNotFoundError) -> ImportError:
-    """Return an ``ImportError`` that names the extra to install."""
-    return ImportError(install_hint(error.name or "") or str(error), name=error.name)

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from landed._internal.errors import ConfigurationError, missing_extra_error
+from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
@@ -96,7 +96,6 @@ class PayloadKeys:
 
     Raises:
         ConfigurationError: A key is malformed.
-        ImportError: ``cryptography`` is not installed.
     """
 
     def __init__(self, keys: Sequence[str] = ()) -> None:
@@ -189,10 +188,8 @@ def key_named(beginning: bytes | str) -> str:
 
 
 def _cipher(key: str) -> tuple[bytes, Fernet]:
-    try:
-        from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
-    except ModuleNotFoundError as e:
-        raise missing_extra_error(e) from None
+    from cryptography.fernet import Fernet  # noqa: PLC0415  # slow to import
+
     try:
         secret = base64.b64decode(key.strip(), altchars=_ALTCHARS[bool({*"-_"} & {*key})])
     except (binascii.Error, ValueError):

@@ -18,6 +18,7 @@ from functools import cache, partial
 from logging.handlers import QueueHandler, QueueListener
 from pathlib import Path
 from queue import Full, Queue
+from types import ModuleType
 from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, TextIO
 
 import typer
@@ -91,21 +92,12 @@ AppArgument = Annotated[
 ]
 
 
-def load_app(target: str) -> Landed:
-    """Import and return the ``Landed`` object that ``target`` names.
-
-    This opens no database connection and needs no secret.
-
-    Args:
-        target: An import path of the form ``package.module:attribute``. The attribute is a
-            ``Landed`` object, a function that returns one, or a web application whose module
-            defines one. The current directory is searched first.
+def import_target(target: str) -> tuple[ModuleType, object]:
+    """Import ``package.module:attribute``, and return the module and the attribute's value.
 
     Raises:
-        ConfigurationError: The target does not exist, or does not lead to a ``Landed`` object.
+        ConfigurationError: The module, one of its imports or the attribute does not exist.
     """
-    from landed.app import Landed
-
     module_name, colon, name = target.partition(":")
     if not colon or not module_name or not name:
         raise ConfigurationError(
@@ -131,6 +123,26 @@ def load_app(target: str) -> Landed:
             f"{module_name} has no attribute {name}. After the colon, name the variable that "
             "holds your Landed object."
         )
+    return module, found
+
+
+def load_app(target: str) -> Landed:
+    """Import and return the ``Landed`` object that ``target`` names.
+
+    This opens no database connection and needs no secret.
+
+    Args:
+        target: An import path of the form ``package.module:attribute``. The attribute is a
+            ``Landed`` object, a function that returns one, or a web application whose module
+            defines one. The current directory is searched first.
+
+    Raises:
+        ConfigurationError: The target does not exist, or does not lead to a ``Landed`` object.
+    """
+    from landed.app import Landed
+
+    module, found = import_target(target)
+    module_name = module.__name__
     if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(found).__mro__):
         beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
         if len(beside) != 1:

@@ -6,17 +6,22 @@ import asyncio
 import json
 import os
 import signal
-import sys
 import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
 from landed._internal.errors import ConfigurationError, LandedError
-from landed.cli.options import AppArgument, ListenAddress, LogFormat, load_app, parse_address
+from landed.cli.options import (
+    AppArgument,
+    ListenAddress,
+    LogFormat,
+    import_target,
+    load_app,
+    parse_address,
+)
 
 if TYPE_CHECKING:
     from landed._internal.instrumentation import EventCallback
@@ -423,7 +428,7 @@ def dev(
     import uvicorn
 
     os.environ["LANDED_DEV"] = "1"
-    sys.path.insert(0, str(Path.cwd()))
+    import_target(app)  # after a failed import, the reloader would wait for a file to change
     typer.echo(f"application: http://127.0.0.1:{port}   events: http://127.0.0.1:{port}/landed/dev")
     uvicorn.run(app, host="127.0.0.1", port=port, reload=reload, log_level="warning")
 

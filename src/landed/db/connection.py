@@ -40,7 +40,7 @@ from sqlalchemy.pool import ConnectionPoolEntry
 
 from landed._internal.clock import Clock, NonDecreasingClock, SystemClock
 from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.errors import ConfigurationError, StorageError, install_hint
 from landed._internal.fingerprint import keyed_digest
 from landed._internal.process import OwnedByProcess, keep_open
 from landed._internal.task_errors import RetryTransactionError
@@ -306,11 +306,8 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
             "The database URL is invalid. Use sqlite:///PATH or "
             "postgresql://user@host:port/database."
         ) from None
-    except ImportError as e:
-        raise ConfigurationError(
-            f"The driver for {url.partition(':')[0]} is not installed ({e}). Run: pip "
-            "install 'landed[postgres]'"
-        ) from None
+    except ImportError:
+        raise ConfigurationError(install_hint("psycopg")) from None
     if engine.dialect.name == "sqlite":
         configure_sqlite(engine)
     discard_read_only_connections(engine)

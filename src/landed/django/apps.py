@@ -12,16 +12,12 @@ from django.db.models.signals import post_migrate
 from django.urls import NoReverseMatch, reverse
 from django.utils.module_loading import autodiscover_modules
 
-from landed._internal.errors import ConfigurationError, missing_extra_error
-
-try:
-    from landed.django import tables
-    from landed.django.connection import check_database, is_in_memory
-    from landed.django.runtime import applications
-    from landed.inbox.broker import Inbox
-    from landed.worker.registry import Registry
-except ModuleNotFoundError as e:
-    raise missing_extra_error(e) from None
+from landed._internal.errors import ConfigurationError
+from landed.django import tables
+from landed.django.connection import check_database, is_in_memory
+from landed.django.runtime import applications
+from landed.inbox.broker import Inbox
+from landed.worker.registry import Registry
 
 
 class LandedConfig(AppConfig):  # type: ignore[misc]

@@ -3,13 +3,6 @@
 ``guard`` is the low-level API. ``Landed.once`` is built on it.
 """
 
-from landed._internal.errors import missing_extra_error
-
-try:
-    import sqlalchemy as _  # noqa: F401  # so that a missing extra gives one clear error
-except ModuleNotFoundError as error:
-    raise missing_extra_error(error) from None
-
 from landed.effects.contracts import FenceText
 from landed.idempotency.guard import Guard, GuardedOperation, StoredResponse, guard
 from landed.idempotency.models import (

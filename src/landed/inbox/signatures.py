@@ -335,18 +335,10 @@ def _hex(text: str) -> bytes | None:
 
 
 @functools.cache
-def find_ed25519_check() -> Ed25519Check | None:
-    """Return a function that verifies Ed25519 signatures.
-
-    Returns ``None`` if the ``cryptography`` package is not installed.
-    """
-    try:
-        from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # an extra
-        from cryptography.hazmat.primitives.asymmetric.ed25519 import (  # noqa: PLC0415
-            Ed25519PublicKey,
-        )
-    except ImportError:
-        return None
+def find_ed25519_check() -> Ed25519Check:
+    """Return a function that verifies Ed25519 signatures."""
+    from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # slow to import
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey  # noqa: PLC0415
 
     def check(public: bytes, signature: bytes, message: bytes) -> bool:
         try:

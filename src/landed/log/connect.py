@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl, quote, unquote
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError, missing_extra_error
+from landed._internal.errors import ConfigurationError, install_hint
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import Limits, with_settings
 
@@ -175,7 +175,7 @@ async def _on_jetstream(
     try:
         from landed.log.storage.jetstream import open_jetstream
     except ModuleNotFoundError as error:
-        raise ConfigurationError(str(missing_extra_error(error))) from None
+        raise ConfigurationError(install_hint(error.name or "") or str(error)) from None
     from landed.log.storage.jetstream.address import parse_address
 
     return await open_jetstream(

@@ -7,7 +7,6 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from landed._internal.errors import ConfigurationError
 from landed._internal.keys import SigningKey
 from landed.inbox import events as cloudevents
 from landed.inbox import signatures
@@ -61,10 +60,6 @@ class StandardWebhooks(Provider):
         )
         if any(key.public for key in keys):
             self._check_ed25519 = signatures.find_ed25519_check()
-            if self._check_ed25519 is None:
-                raise ConfigurationError(
-                    f"{self.name}: a whpk_ key needs the package cryptography. Install it."
-                )
         return signatures.StandardScheme(keys=keys)
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:

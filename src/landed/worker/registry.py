@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
-from landed._internal.errors import ConfigurationError, missing_extra_error
+from cronsim import CronSim, CronSimError
+
+from landed._internal.errors import ConfigurationError
 from landed._internal.retention_periods import InstallationDelays, RetentionLimits
 from landed.worker.functions import Limits
 from landed.worker.tasks import Subscription
@@ -53,10 +55,6 @@ class CronSchedule:
                 )
             return None
         try:
-            from cronsim import CronSim, CronSimError  # noqa: PLC0415  # optional dependency
-        except ModuleNotFoundError as e:
-            raise missing_extra_error(e) from None
-        try:
             # Parsers disagree on whether a sixth field is the first or the last.
             if not isinstance(expression, str) or len(expression.split()) != _FIELDS:  # type: ignore[redundant-expr]
                 raise CronSimError("Wrong number of fields")  # noqa: TRY301
@@ -70,8 +68,6 @@ class CronSchedule:
 
     def ticks_after(self, moment: datetime) -> Iterator[datetime]:
         """Yield the cron schedule's run times after a timezone-aware datetime, in UTC and in order."""
-        from cronsim import CronSim  # noqa: PLC0415  # optional dependency
-
         for local in CronSim(self.expression, moment.astimezone(self.timezone)):
             # From within a repeated hour, the parser also yields the first occurrence of a time.
             if (tick := local.astimezone(UTC)) > moment:

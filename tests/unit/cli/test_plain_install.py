@@ -5,8 +5,6 @@ import subprocess
 import sys
 import tomllib
 
-import pytest
-
 from landed._internal.errors import EXTRA_OF
 from tests.unit.cli.plain_install import PROJECT, brought
 
@@ -17,7 +15,7 @@ def run(*arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_without_extras_every_command_works_or_names_the_extra_in_one_sentence():
+def test_without_extras_every_command_works():
     """A missing package is the first thing that a newcomer meets: it must not be a traceback."""
     ran = run("-m", "tests.unit.cli.plain_install")
     assert ran.returncode == 0, ran.stderr
@@ -28,14 +26,8 @@ def test_without_extras_every_command_works_or_names_the_extra_in_one_sentence()
         assert code in (0, 2) or name in ("log serve", "log list", "log watch"), (name, code)
         if code:
             assert said.splitlines()[-1].startswith(("landed: ", "Error: ")), (name, said)
-    needing = {name for name, (_, said) in ended.items() if "pip install" in said}
-    assert {"worker", "doctor"} <= needing
-    assert not needing & {
-        "log copy",
-        "log serve",
-        "version",
-        "log queue status",
-    }
+    needing = [name for name, (_, said) in ended.items() if "pip install" in said]
+    assert needing == ["log projection rebuild"]  # its example uses PostgreSQL
 
 
 def test_readme_examples_run_with_the_readme_install():
@@ -46,26 +38,12 @@ def test_readme_examples_run_with_the_readme_install():
 
 
 def test_the_flask_extra_runs_an_application_without_fastapi():
-    assert not {"fastapi", "uvicorn", "pydantic"} & brought("flask")
+    assert not {"fastapi", "pydantic"} & brought("flask")
     ran = run("-m", "tests.unit.cli.plain_install", "flask", "tests.unit.cli.flask_only")
     assert ran.returncode == 0, ran.stderr
 
 
-@pytest.mark.parametrize("package", ["idempotency", "inbox"])
-def test_a_package_that_needs_an_extra_names_it(package):
-    hidden = "; ".join(f"sys.modules[{name!r}] = None" for name in EXTRA_OF)
-    ran = run("-c", f"import sys; {hidden}; import landed.{package}")
-    last = ran.stderr.splitlines()[-1]
-    assert last.startswith("ImportError: ")
-    assert " is required but not installed" in last
-    assert 'pip install "landed[fastapi]" (with Django, "landed[django]"' in last
-    assert ran.stderr.count("Traceback") == 1
-
-
-def test_the_table_of_extras_is_that_of_the_package():
-    """The sentence must name an extra that exists and brings the package."""
+def test_each_install_hint_names_a_requirement_of_its_extra():
     extras = tomllib.loads(PROJECT.read_text())["project"]["optional-dependencies"]
-    for module, extra in EXTRA_OF.items():
-        if module == "starlette":  # comes with fastapi
-            continue
-        assert any(text.replace("-", "_").startswith(module) for text in extras[extra]), module
+    for extra, requirement in EXTRA_OF.values():
+        assert any(text.startswith(requirement + ">=") for text in extras[extra]), requirement

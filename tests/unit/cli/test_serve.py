@@ -318,4 +318,4 @@ def test_the_admin_port_names_the_extra_that_it_needs():
     command = [sys.executable, "-c", program, "log", "serve", *options]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert (ended.returncode, ended.stdout) == (2, "")
-    assert ended.stderr.endswith('pip install "landed[metrics]"\n')
+    assert ended.stderr.endswith('pip install "prometheus-client"\n')

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import base64
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from sqlalchemy import Connection, create_engine
 
 from landed._internal import keys as payload_keys
 from landed._internal.errors import ConfigurationError
@@ -20,7 +18,6 @@ from landed._internal.keys import (
     UnreadablePayload,
     set_encryption_keys,
 )
-from landed.idempotency.models import check_tables, create_tables
 
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (251, 2))
 
@@ -73,20 +70,6 @@ def test_a_file_without_a_key_is_refused_when_the_program_starts(
     monkeypatch.setenv(f"{payload_keys.ENVIRONMENT}_FILE", str(tmp_path / "keys"))
     with pytest.raises(ConfigurationError, match="_FILE"):
         set_encryption_keys(None)
-
-
-@pytest.mark.parametrize("prepare", [create_tables, check_tables])
-def test_a_service_without_cryptography_says_so_when_it_starts(
-    prepare: Callable[[Connection], None], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Guards against a recipient that finds out at its first request that it cannot encrypt."""
-    monkeypatch.setenv(payload_keys.ENVIRONMENT, ONE)
-    monkeypatch.setitem(sys.modules, "cryptography.fernet", None)
-    with (
-        create_engine("sqlite://").connect() as conn,
-        pytest.raises(ImportError, match="pip install"),
-    ):
-        prepare(conn)
 
 
 def test_what_is_no_key_is_refused_with_how_to_make_one(

@@ -144,7 +144,7 @@ def serve(
             "--admin",
             envvar="LANDED_ADMIN",
             metavar="HOST:PORT",
-            help="Serve /metrics, /healthz and /readyz on this address. Needs landed[metrics].",
+            help="Serve /metrics, /healthz and /readyz on this address. Needs the metrics extra.",
         ),
     ] = None,
     insecure: Annotated[
@@ -235,8 +235,7 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
                 from landed._internal.errors import ConfigurationError
 
                 raise ConfigurationError(
-                    "uvloop is not installed. Run pip install 'landed[speed]', or use "
-                    "--loop asyncio."
+                    "uvloop is not installed. Run pip install uvloop, or use --loop asyncio."
                 ) from None
         else:
             factory = uvloop.new_event_loop

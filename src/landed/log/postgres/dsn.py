@@ -18,10 +18,9 @@ from typing import Final
 from urllib.parse import unquote
 
 from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, install_hint
 
 SCHEME: Final = "postgresql://"
-EXTRA: Final = "PostgreSQL support is not installed. Run: pip install 'landed[postgres]'"
 HOW: Final = "postgresql://user@host[:port][,host2[:port]]/database?option=value"
 
 _SECRETS: Final = frozenset(
@@ -70,8 +69,8 @@ def require_driver() -> None:
     """
     try:
         import psycopg  # noqa: F401, PLC0415  # optional: the extra "postgres"
-    except ImportError as e:
-        raise ConfigurationError(f"{EXTRA} ({e})") from None
+    except ImportError:
+        raise ConfigurationError(install_hint("psycopg")) from None
 
 
 def without_password(url: str) -> tuple[str, str | None]:

@@ -8,12 +8,7 @@ from hashlib import sha256
 from typing import Any, Final
 from uuid import UUID
 
-from landed._internal.errors import (
-    ConfigurationError,
-    import_optional,
-    install_hint,
-    missing_extra_error,
-)
+from landed._internal.errors import ConfigurationError
 from landed.log.ids import ClientId
 from landed.log.protocol.messages import Failure, Identify
 
@@ -36,15 +31,12 @@ class KeyPair:
 
     Raises:
         ConfigurationError: The key is not an RSA key of at most 2048 bits.
-        ImportError: ``cryptography`` is not installed.
     """
 
     def __init__(self, pem: bytes) -> None:
-        try:
-            from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
-            from cryptography.hazmat.primitives.asymmetric import rsa  # noqa: PLC0415
-        except ModuleNotFoundError as error:
-            raise missing_extra_error(error) from None
+        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # slow to import
+        from cryptography.hazmat.primitives.asymmetric import rsa  # noqa: PLC0415
+
         self._private: Any = None
         try:
             if b"PRIVATE" in pem:
@@ -94,8 +86,6 @@ def verify_proof(identify: Identify, now_ms: int) -> bytes | Failure:
     Return the client's DER-encoded public key, or an error response if the signature is invalid or
     the timestamp is too far from ``now_ms``.
     """
-    if import_optional("cryptography") is None:
-        return Failure(WRONG_SIGNATURE, {"detail": install_hint("cryptography")})
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415
     from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
     from cryptography.hazmat.primitives.asymmetric import padding, rsa  # noqa: PLC0415

@@ -78,5 +78,5 @@ def test_without_the_driver_the_extra_is_named() -> None:
     ran = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, timeout=120, check=False
     )
-    assert "pip install 'landed[postgres]'" in ran.stdout
+    assert 'pip install "psycopg[binary]"' in ran.stdout
     assert ran.stderr == ""
