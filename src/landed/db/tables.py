@@ -135,6 +135,14 @@ Index(PREFIX + "receipts_evidence", receipts.c.namespace, receipts.c.type, recei
 
 Index(PREFIX + "receipts_event", receipts.c.event_id)
 Index(PREFIX + "receipts_subject", receipts.c.subject, **only("subject IS NOT NULL"))
+UNHANDLED_RECEIPTS: Final = "disposition IN ('ignored','quarantined','rejected')"
+"""Events without handler tasks. The dashboard lists the other events by their tasks."""
+Index(
+    PREFIX + "receipts_activity",
+    receipts.c.disposition,
+    receipts.c.receipt_id,
+    **only(UNHANDLED_RECEIPTS),
+)
 
 payloads: Final = Table(
     PREFIX + "payloads",
@@ -355,6 +363,8 @@ ERASABLE_MESSAGES: Final = (
 )
 """Finished rows whose body is not erased together with a receipt or an effect."""
 Index(PREFIX + "outbox_erasable", outbox.c.done_at, **only(ERASABLE_MESSAGES))
+# Serves every filter of the dashboard, which merges the newest rows of each function and state.
+Index(PREFIX + "outbox_activity", *outbox.c["destination", "state", "done_at", "outbox_id"])
 store(outbox, "fillfactor = 85")
 
 effects: Final = Table(
@@ -469,6 +479,7 @@ Index(
     effects.c.settled_at,
     **only("settled_at IS NOT NULL AND erased_level = 1"),
 )
+Index(PREFIX + "effects_activity", *effects.c["effect_type", "state", "settled_at", "effect_id"])
 forbid_column_updates(
     effects,
     [
