@@ -8,7 +8,6 @@ from uuid import UUID
 
 from sqlalchemy import Connection, RowMapping, insert, select, update
 
-from landed._internal.fingerprint import digest_parts
 from landed._internal.task_errors import ActionRejectedError, TooOldError
 from landed.db.connection import AppConnection
 from landed.db.database import ingest_us
@@ -41,8 +40,6 @@ from landed.inbox.retention import replay_floor
 # --- Quarantined events
 
 PARSED: Final = "parsed later, and stored as new events"
-BULK_MAX: Final = 1000
-"""The maximum number of events in a bulk release, which is one transaction."""
 
 
 class Released(NamedTuple):
@@ -83,20 +80,6 @@ def open_events(
     if reason is not None:
         statement = statement.where(quarantine.c.reason == reason)
     return list(conn.execute(statement).mappings())
-
-
-class Preview(NamedTuple):
-    """The ids of the quarantined events selected for a bulk release, and a hash of that set."""
-
-    receipt_ids: tuple[UUID, ...]
-    digest: bytes
-
-
-def preview(conn: Connection, namespace: str, *, reason: str | None = None) -> Preview:
-    """Select up to ``BULK_MAX`` of a source's oldest quarantined events for a bulk release."""
-    rows = open_events(conn, namespace=namespace, reason=reason, limit=BULK_MAX)
-    ids = tuple(row["receipt_id"] for row in rows)
-    return Preview(ids, digest_parts(*(str(receipt_id).encode() for receipt_id in sorted(ids))))
 
 
 def find(conn: Connection, receipt_id: UUID) -> RowMapping | None:

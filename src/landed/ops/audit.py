@@ -165,47 +165,6 @@ def release_quarantine(
     return perform(db, action, "quarantine.release", f"receipt/{receipt_id}", work)
 
 
-def release_previewed(
-    db: AppConnection,
-    action: Action,
-    *,
-    source_config: SourceConfig,
-    reason: str | None,
-    digest: bytes,
-    routes: Routes,
-) -> ActionResult:
-    """Pass the quarantined (held back) events that an operator previewed to their handlers.
-
-    Either all of the events are released or none is. ``digest`` is the hash of the event ids in the
-    preview. It ensures that no event is released unseen. See rule H43 in docs/development/rules.
-
-    Raises:
-        ActionRejectedError: The quarantined events differ from those in the preview, or one of
-            them cannot be released.
-    """
-
-    def work() -> tuple[Details, Details]:
-        found = quarantined_events.preview(db.conn, source_config.namespace, reason=reason)
-        if found.digest != digest:
-            raise ActionRejectedError(
-                "The set of quarantined events has changed since the preview and has "
-                f"{len(found.receipt_ids)} events now. Review it again."
-            )
-        for receipt_id in found.receipt_ids:
-            quarantined_events.release(
-                db,
-                receipt_id,
-                by=action.actor,
-                why=action.reason,
-                source_config=source_config,
-                routes=routes,
-            )
-        return {"open": len(found.receipt_ids)}, {"released": len(found.receipt_ids)}
-
-    subject = f"quarantine/{source_config.namespace}/{digest.hex()[:16]}"
-    return perform(db, action, "quarantine.release_all", subject, work)
-
-
 def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> ActionResult:
     """Permanently reject a quarantined event (received but held for review).
 
