@@ -68,8 +68,10 @@ __all__ = [
     "reconciliations",
     "rejections",
     "replays",
+    "stats",
     "stopped_queues",
     "subscriptions",
+    "workers",
 ]
 
 
@@ -334,6 +336,7 @@ outbox: Final = Table(
     string("error_location", nullable=True),
     time("done_at", nullable=True),
     string("proof", nullable=True),
+    string("traceparent", nullable=True),
     string("tenant", nullable=True),
     UniqueConstraint("destination", "message_id", name=PREFIX + "outbox_message"),
     CheckConstraint(
@@ -409,6 +412,7 @@ effects: Final = Table(
     number("retry_budget_start", default=0),
     uuid("supersedes", nullable=True),
     uuid("superseded_by", nullable=True),
+    string("traceparent", nullable=True),
     string("tenant", nullable=True),
     string("origin", default="live"),
     time("created_at"),
@@ -704,6 +708,35 @@ brokers: Final = Table(
     time("lease_until", nullable=True),
 )
 """The status of each inbox's and outbox's broker. Deleting a row loses no message."""
+
+stats: Final = Table(
+    PREFIX + "stats",
+    metadata,
+    number("period_s"),
+    string("function"),
+    time("start_at"),
+    string("kind"),
+    string("outcome"),
+    number("bucket_ms"),
+    number("count"),
+    number("duration_us"),
+    PrimaryKeyConstraint("period_s", "function", "start_at", "kind", "outcome", "bucket_ms"),
+)
+"""Counts per minute, per hour and in total (``period_s = 0``). An empty ``function`` means all."""
+Index(PREFIX + "stats_oldest", stats.c.period_s, stats.c.start_at)
+
+workers: Final = Table(
+    PREFIX + "workers",
+    metadata,
+    uuid("worker_id", primary_key=True),
+    string("host"),
+    number("pid"),
+    string("version"),
+    time("started_at"),
+    time("seen_at"),
+    string("queues"),
+)
+"""The heartbeat of each running worker. It is only displayed, and no decision depends on it."""
 
 stopped_queues: Final = Table(
     PREFIX + "stopped_queues",

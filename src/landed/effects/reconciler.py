@@ -502,20 +502,22 @@ class AttemptRecovery(ConditionalLoop):
     async def _recover(self, effect_id: UUID) -> bool:
         worker_context = self._worker_context
 
-        def _work(db: AppConnection) -> bool:
+        def _work(db: AppConnection) -> EffectView | None:
             effect = view(db.conn, effect_id)
             if effect is None or effect.send_deadline is None:
-                return False
+                return None
             if effect.send_deadline + attempts.GRACE_US >= db.now_us():
                 # A newer attempt has started since the query.
-                return False
+                return None
             contract = worker_context.contract(db.conn, effect)
             if contract is None:
-                return False
-            return attempts.abandon(db, effect, contract, delays=worker_context.delays(effect))
+                return None
+            delays = worker_context.delays(effect)
+            return effect if attempts.abandon(db, effect, contract, delays=delays) else None
 
-        is_recovered = await worker_context.transact(_work)
+        recovered = await worker_context.transact(_work)
         worker_context.crash_point("crash-25")
-        if is_recovered:
-            worker_context.on_event("attempt.recovered", {"effect_id": str(effect_id)})
-        return is_recovered
+        if recovered is not None:
+            fields = {"effect_id": str(effect_id), "type": recovered.effect_type}
+            worker_context.on_event("attempt.recovered", fields)
+        return recovered is not None

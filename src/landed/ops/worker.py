@@ -5,15 +5,16 @@ Workers need no leader. Any number of them may serve any queue.
 
 from __future__ import annotations
 
+import asyncio
 import os
 import socket
-from collections.abc import Iterable, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import ExitStack, suppress
 from typing import Final
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
-from landed.db.connection import is_postgres
+from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import WorkerDatabase
 from landed.db.notifications import listen
 from landed.effects.context import WorkerContext
@@ -27,6 +28,7 @@ from landed.inbox.retention import check_retention
 from landed.inbox.tasks import load_events
 from landed.ops.housekeeping import Housekeeper
 from landed.ops.replay import ReplayAgent
+from landed.ops.stats import HEARTBEAT_S, Heartbeat, count_attempts
 from landed.outbox.publisher import publishers
 from landed.worker.dispatcher import Dispatcher
 from landed.worker.failures import HandlingSettings
@@ -35,6 +37,7 @@ from landed.worker.loops import GRACE_S, POLL_S, Loop, Wakeup, WorkerRun
 from landed.worker.runtime import Runtime
 from landed.worker.scheduler import Scheduler
 
+_DEREGISTER_S: Final = 2.0
 LOADERS: Final = {"handle": load_events, "settled": load_results}
 """The loaders of the ``handle`` queue, by kind of task."""
 
@@ -59,7 +62,7 @@ def create_worker(
         app_context=runtime.app_context,
         registry=runtime.registry,
         worker=f"{socket.gethostname()}/{os.getpid()}",
-        on_event=runtime.on_event,
+        on_event=count_attempts(runtime),
         rng=runtime.rng,
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
@@ -207,6 +210,7 @@ class Worker:
             on_event=self._on_event,
             notify_remote=wakeup.notify_remote,
         )
+        heartbeat = asyncio.create_task(self._send_heartbeats(), name="landed heartbeat")
         try:
             with ExitStack() as stack:
                 stack.enter_context(
@@ -215,8 +219,36 @@ class Worker:
                 self._listen(stack)
                 await dispatcher.run()
         finally:
+            heartbeat.cancel()
+            await asyncio.wait([heartbeat])
             await self._close()
         self._on_event("worker.stopped", {})
+
+    async def _send_heartbeats(self) -> None:
+        """Keep this worker in the list of workers until the task is cancelled."""
+        database = self._database
+        if database.runs_inline:
+            return
+        heartbeat = Heartbeat(database.context.new_id(), [loop.name for loop in self.agents])
+
+        async def write(work: Callable[[AppConnection], None]) -> None:
+            with suppress(Exception):  # the dispatcher reports a failing database
+                if is_postgres(database.engine.dialect):
+                    await database.query(work)
+                else:
+                    await database.transact(work, is_durable=False)
+
+        writing = asyncio.ensure_future(write(heartbeat.write))
+        try:
+            while True:
+                await asyncio.shield(writing)
+                await asyncio.sleep(HEARTBEAT_S)
+                writing = asyncio.ensure_future(write(heartbeat.write))
+        finally:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_DEREGISTER_S):
+                    await writing  # otherwise it could insert the row again
+                    await write(heartbeat.delete)
 
     def _listen(self, stack: ExitStack) -> None:
         runtime, engine = self._runtime, self._database.engine

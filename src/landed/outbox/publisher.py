@@ -71,6 +71,8 @@ class _Sent(NamedTuple):
     claim: task_queue.Claim
     row: tasks.OutboxRow
     result: SendResult
+    seconds: float | None = None
+    """The duration, or ``None`` if nothing was sent."""
 
 
 _Batch = Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]
@@ -181,6 +183,7 @@ class Publisher(QueueRunner[_Batch]):
                 return _Sent(claim, row, self._outage)
             self._on_event("crash_point", {"point": "crash-9"})
             self._check_dedup_window(claim, row)
+            started_ms = self.database.monotonic_ms()
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
                     result = await self._sink.send(self._outgoing(row))
@@ -194,7 +197,7 @@ class Publisher(QueueRunner[_Batch]):
             elif isinstance(result, Delivered):
                 self._outage = None
             self._on_event("crash_point", {"point": "crash-10"})
-            return _Sent(claim, row, result)
+            return _Sent(claim, row, result, (self.database.monotonic_ms() - started_ms) / 1000)
 
     def _outgoing(self, row: tasks.OutboxRow) -> OutgoingMessage:
         headers = cast("dict[str, str]", json.loads(row.headers))
@@ -235,6 +238,7 @@ class Publisher(QueueRunner[_Batch]):
                     "queue": self.queue,
                     "outcome": type(one.result).__name__,
                     "attempts": one.row.attempts,
+                    "seconds": one.seconds,
                 },
             )
             if isinstance(one.result, NotDelivered) and one.result.retry_after_s is not None:
@@ -244,13 +248,13 @@ class Publisher(QueueRunner[_Batch]):
     def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:
         delivered = {
             claim: (row.outbox_id, json.dumps(result.proof))
-            for claim, row, result in sent
+            for claim, row, result, _ in sent
             if isinstance(result, Delivered)
         }
         tasks.mark_delivered(db, dict(delivered.values()))
         task_queue.finish(db.conn, list(delivered))
         failed = [
-            row for claim, row, _ in sent if claim in delivered and row.last_error is not None
+            row for claim, row, *_ in sent if claim in delivered and row.last_error is not None
         ]
         incidents.close_subjects(db, [row.outbox_id for row in failed])
         outage = next(
@@ -258,11 +262,11 @@ class Publisher(QueueRunner[_Batch]):
         )
         has_recovered = any(
             row.last_error is not None and isinstance(result, Delivered | Undeliverable)
-            for _, row, result in sent
+            for _, row, result, _ in sent
         )
         if has_recovered or outage is not None:
             brokers.record(db, self.queue, brokers.Status(error=None if delivered else outage))
-        for claim, row, result in sent:
+        for claim, row, result, _ in sent:
             match result:
                 case Delivered():
                     pass

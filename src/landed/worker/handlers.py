@@ -646,8 +646,10 @@ class HandlerRunner(QueueRunner[LoadedTask]):
                 return
             outcome = await self._attempt(item)
         seconds = (self.database.monotonic_ms() - started_ms) / 1000
+        kind = "job" if item.row.kind == "job" else "handler"
         self._on_event(
-            "handling.ended", {"handler": item.handler.name, "outcome": outcome, "seconds": seconds}
+            "handling.ended",
+            {"handler": item.handler.name, "kind": kind, "outcome": outcome, "seconds": seconds},
         )
 
     async def _attempt(self, task: LoadedTask) -> str:

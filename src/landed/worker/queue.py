@@ -290,7 +290,7 @@ def _next_due_s(heads: Sequence[Any]) -> float | None:
     return min((head.wait_us / 1_000_000 for head in heads if head.wait_us), default=None)
 
 
-def _distinct_names() -> Any:
+def distinct_names() -> Any:
     """Build a query for the distinct ``(queue, task name)`` pairs that avoids a table scan."""
     entry = queue_rows.alias("entry")
 
@@ -328,7 +328,7 @@ def _is_due(parts: StatementParts) -> ColumnElement[bool]:
 
 
 def _build_heads(parts: StatementParts) -> Select[Any]:
-    query = _distinct_names()
+    query = distinct_names()
     queue, task_name = query.selected_columns
     has_name = queue_rows.c.queue == queue, queue_rows.c.task_name == task_name
     next_us = select(func.min(queue_rows.c.ready_at)).where(
@@ -341,7 +341,7 @@ def _build_heads(parts: StatementParts) -> Select[Any]:
     return heads
 
 
-_NAMES: Final = Prepared(lambda _: _distinct_names())
+_NAMES: Final = Prepared(lambda _: distinct_names())
 _HEADS: Final = Prepared(_build_heads)
 _DUE: Final = Prepared(
     lambda parts: (

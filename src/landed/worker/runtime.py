@@ -48,6 +48,7 @@ from landed.db.engines import (
 from landed.db.migrations import migrate
 from landed.db.notifications import Notifier
 from landed.db.sessions import within
+from landed.worker.counters import Counters
 from landed.worker.functions import FunctionSpec
 from landed.worker.loops import Wakeup
 from landed.worker.registry import Registry
@@ -108,6 +109,7 @@ class Runtime:
         self.rng = random.Random()  # noqa: S311  # only for jitter
         self.on_event: EventCallback = _log_event
         self.wakeup = Wakeup(self._notify_remote)
+        self.counters = Counters(lambda: self.engine)
         self.declarations: list[Callable[[Registry], object]] = []
         """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
         self.secrets: dict[object, Secrets] = {}
@@ -283,6 +285,7 @@ class Runtime:
 
         A connection in use is closed when returned to the pool.
         """
+        self.counters.close()
         if "notifier" in vars(self):
             self.notifier.close()
         if "engine" in vars(self):
@@ -304,12 +307,14 @@ class Runtime:
         """
         self._reset()
         self.borrowed, self.app_context = database, database.context
+        self.counters.is_enabled = False  # its thread would write outside the test's transaction
         try:
             self.registry.freeze()
             yield
         finally:
             self._reset()
             self.borrowed = self.run_queue = None
+            self.counters.is_enabled = True
 
     def _reset(self) -> None:
         self._is_open = self._is_prepared = False
