@@ -1,6 +1,6 @@
-"""An Alembic plugin that keeps autogenerate from dropping Landed's tables.
+"""Alembic support: ``upgrade`` creates Landed's tables, and a plugin keeps autogenerate from dropping them.
 
-Alembic 1.18 and later load it automatically. With an older version, pass ``include_name`` to
+Alembic 1.18 and later load the plugin automatically. With an older version, pass ``include_name`` to
 ``context.configure`` in your ``env.py``.
 """
 
@@ -9,19 +9,49 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator, Mapping
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, Literal
 
-from landed.db import migrations, tables
+from sqlalchemy import text
+
+from landed.db import migrations, scripts, tables
 from landed.db.types import SCHEMA
 from landed.idempotency.models import metadata as key_metadata
 
-__all__ = ["include_name", "setup"]
+__all__ = ["include_name", "setup", "upgrade"]
 
 _LANDED_TABLES: Final = frozenset(
     table.name
     for metadata in (tables.metadata, key_metadata, migrations.applied.metadata)
     for table in metadata.tables.values()
 ) | {"landed_cursors"}  # of table projections
+
+
+def upgrade(
+    version: int, *, role: str | None = None, tables: Literal["application", "log"] = "application"
+) -> None:
+    """Bring Landed's tables from the previous version to ``version``. Call it in a revision's ``upgrade``.
+
+    The SQL of a version never changes, so an old revision keeps its meaning after you upgrade Landed.
+    It needs no connection, so ``alembic upgrade --sql`` works too.
+
+    Args:
+        version: The schema version, as a literal. Version 1 creates the tables. Each later version needs
+            its own call.
+        role: The PostgreSQL role of your application, which is granted the privileges that it needs.
+            Omit it if the application connects as the owner, and on SQLite.
+        tables: ``"log"`` for the tables of the event log on PostgreSQL, which store aggregates.
+
+    Raises:
+        ConfigurationError: This release has no such version, or an argument does not apply to the database.
+    """
+    from alembic import op  # noqa: PLC0415  # an optional dependency
+
+    dialect = op.get_context().dialect.name
+    statements = scripts.changes(dialect, tables, version)
+    if role is not None:
+        statements += scripts.grants(dialect, tables, version, role)
+    for statement in statements:
+        op.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
 
 
 def include_name(name: str | None, type_: str, parent_names: Mapping[str, Any]) -> bool:

@@ -644,6 +644,8 @@ class Landed(Registrations):
             stack.callback(setattr, self, "_is_running", False)
             if self._log is not None or isinstance(self._database, str):
                 await stack.enter_async_context(self._aggregates().host_on_current_loop())
+            if not self._auto_migrate and any(not one.writes_events for one in self._once.values()):
+                await self._key_store.check_tables()
             if self._has_runtime and self.runtime.borrowed is None:
                 await self.start()
                 stack.push_async_callback(self._close_runtime)

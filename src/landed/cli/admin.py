@@ -1,8 +1,7 @@
-"""The maintenance commands: ``landed admin``, ``landed migrate`` and ``landed retention``."""
+"""The maintenance commands: ``landed admin`` and ``landed retention``."""
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from dataclasses import replace
 from functools import partial
@@ -20,7 +19,6 @@ from landed.cli.operator import (
     command,
     connected,
     done,
-    target_of,
     when,
 )
 from landed.cli.options import AppArgument, load_app
@@ -29,7 +27,6 @@ if TYPE_CHECKING:
     from sqlalchemy import Engine
 
     from landed._internal.retention_periods import InstallationDelays, RetentionPeriod
-    from landed.app import Landed
     from landed.db.migrations import TableSet
     from landed.ops.audit import Action
 
@@ -236,78 +233,6 @@ def _existing_tables(engine: Engine) -> list[TableSet]:
         for tables in (migrations.CORE, TABLES)
         if read(engine, partial(migrations.version, tables=tables))
     ]
-
-
-# --- ``landed migrate``
-
-
-def migrate(
-    app: AppOption = None,
-    database: DatabaseOption = None,
-    is_check: Annotated[
-        bool,
-        typer.Option("--check", help="Only list missing migrations. Exit with 1 if there are any."),
-    ] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
-) -> None:
-    """Create or update Landed's tables.
-
-    On PostgreSQL, this includes the event log's tables. It is safe to run repeatedly, and from
-    several replicas at once.
-
-    Example: landed migrate --app shop:landed
-    """
-    from landed.db import migrations
-    from landed.db.connection import ping
-    from landed.idempotency.models import TABLES, create_tables
-
-    with connected(database, app) as (engine, loaded):
-        ping(engine)
-        if is_check:
-            with engine.connect() as conn:
-                before = migrations.version(conn) if migrations.version(conn, TABLES) else 0
-        else:
-            before = migrations.migrate(engine)
-            with engine.begin() as conn:
-                create_tables(conn)
-            log = target_of(database, app)[0] if loaded is None else _log_of(loaded)
-            if log is not None and log.startswith("postgres"):
-                _migrate_log(log)
-    newest = migrations.CORE.newest
-    steps = list(range(before + 1, newest + 1))
-    if as_json:
-        typer.echo(
-            json.dumps(
-                {
-                    "schema": before if is_check else newest,
-                    "applied": [] if is_check else steps,
-                    "missing": steps if is_check else [],
-                }
-            )
-        )
-    elif steps:
-        typer.echo(f"schema {before}, {'needs' if is_check else 'now'} {newest}")
-    else:
-        typer.echo(f"up to date: schema {before}")
-    if is_check and steps:
-        raise typer.Exit(1)
-
-
-def _log_of(app: Landed) -> str | None:
-    """Return the URL of the application's event log, or ``None`` if it has no event log."""
-    return None if app._log is None else app._log._resolve_url()
-
-
-def _migrate_log(database: str) -> None:
-    from landed.log.postgres.connections import open_connection
-    from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
-    from landed.log.postgres.migrations import migrate as apply
-    from landed.log.storage.postgres.schema import PART, STEPS
-    from landed.log.storage.postgres.sessions import OPTIONS
-
-    url, password = without_password(SCHEME + database.partition("://")[2])
-    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
-        apply(connection, PART, STEPS)
 
 
 # --- ``landed retention``

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 from contextvars import ContextVar
 from importlib import import_module
@@ -34,7 +35,7 @@ COMMANDS: Final = {
         "dev": ("worker", "Run your application locally, without accounts or secrets."),
         "receive": ("worker", "Receive webhooks and store each event once."),
         "worker": ("worker", "Run handlers, jobs and effects."),
-        "migrate": ("admin", "Create or update the tables in a database."),
+        "migrate": ("migrate", "Create or update the tables in a database."),
     },
     "Operate": {
         "incidents": ("incidents", "List, show and resolve incidents."),
@@ -155,8 +156,23 @@ def _shown(message: str, arguments: list[str]) -> str:
     return redacted_in(message, [*arguments, *given])
 
 
+def adapt_hints(text: str) -> str:
+    """Rewrite suggested ``landed`` commands for ``manage.py landed`` and ``flask landed``.
+
+    Those commands know the application, so its path is left out.
+    """
+    program = PROGRAM.get()
+    if program == "landed":
+        return text
+    # A command with --database URL is meant for another role than the application's.
+    start = rf"(?:(?<=`)|(?<=: ))landed ((?:{'|'.join(_BY_NAME)})\b(?![^`\n]*--database)[^`\n]*)"
+    return re.sub(
+        start, lambda hint: f"{program} {re.sub(' (--app )?MODULE:APP', '', hint[1])}", text
+    )
+
+
 def _failed(reason: str, code: int) -> int:
-    line = " ".join(reason.split())
+    line = adapt_hints(" ".join(reason.split()))
     print(f"landed: {line}", file=sys.stderr)  # noqa: T201
     return code
 

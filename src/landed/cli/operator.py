@@ -17,6 +17,7 @@ from uuid import UUID, uuid4
 import typer
 
 from landed._internal.errors import ConfigurationError
+from landed.cli.app import adapt_hints
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
@@ -133,7 +134,7 @@ def with_options(
         if as_json:
             typer.echo(json.dumps(result.document, default=plain, ensure_ascii=False))
         elif result.lines:
-            typer.echo("\n".join(result.lines))
+            typer.echo(adapt_hints("\n".join(result.lines)))
         if not result.is_success:
             raise typer.Exit(1)
 
@@ -288,20 +289,16 @@ def check_database_exists(engine: Engine) -> None:
 
 
 def _name_of(engine: Engine) -> str:
-    from landed._internal.errors import StorageError
+    from landed._internal.errors import IncompatibleStorageError
     from landed.db import migrations
-    from landed.db.connection import ping, transact
+    from landed.db.connection import ping, read
 
     ping(engine)
     try:
-        transact(engine, migrations.check_version, is_durable=False)
-        name = transact(
-            engine, lambda conn: migrations.read(conn, migrations.APP_NAME), is_durable=False
-        )
-    except StorageError as e:
-        raise ConfigurationError(
-            f"This database does not have the tables of this version of Landed: {e}"
-        ) from None
+        read(engine, lambda conn: migrations.check_version(conn, is_writing=False))
+    except IncompatibleStorageError as e:
+        raise ConfigurationError(str(e)) from None
+    name = read(engine, lambda conn: migrations.read(conn, migrations.APP_NAME))
     if name is None:
         raise ConfigurationError(
             "No application has started on this database yet. Start your application once, or "

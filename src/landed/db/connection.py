@@ -132,10 +132,9 @@ KEEPALIVES: Final = {
 _RETRYABLE_STATES: Final = frozenset({"40001", "40P01"})
 _LOCK_NOT_AVAILABLE: Final = "55P03"
 _READ_ONLY: Final = "25006"
-_NO_PRIVILEGE: Final = "42501"
+NO_PRIVILEGE: Final = "42501"
 _GRANT_HINT: Final = (
-    "Grant the database role USAGE on the schema landed, and SELECT, INSERT, UPDATE and "
-    "DELETE on its tables (GRANT)"
+    "`landed migrate --sql --role ROLE` prints the GRANT statements that Landed's tables need"
 )
 
 
@@ -619,7 +618,7 @@ def _is_commit_outcome_unknown(error: DBAPIError) -> bool:
 
 def _first_line(error: DBAPIError) -> str:
     line = str(error.orig).strip().partition("\n")[0]
-    if sqlstate_of(error.orig) == _NO_PRIVILEGE:
+    if sqlstate_of(error.orig) == NO_PRIVILEGE:
         line += f". {_GRANT_HINT}"
     return line
 

@@ -1,7 +1,8 @@
 """Schema creation and upgrades, and the metadata that is checked at startup.
 
 A new database gets the tables as they are currently defined. An existing one runs the numbered
-steps that it lacks. After a release, every change to a table needs such a step.
+steps that it lacks. After a release, every change to a table needs such a step, and the same change
+as SQL (``landed.db.scripts``).
 """
 
 from __future__ import annotations
@@ -25,16 +26,20 @@ from sqlalchemy import (
     insert,
     inspect,
     select,
+    text,
 )
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.schema import CreateTable
 
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed.db.connection import (
+    NO_PRIVILEGE,
     AppConnection,
     AppContext,
     check_durability,
     insert_into,
     is_postgres,
+    sqlstate_of,
     transact,
 )
 from landed.db.tables import (
@@ -47,7 +52,7 @@ from landed.db.tables import (
     outbox,
     receipts,
 )
-from landed.db.types import PREFIX, SCHEMA, begin_migration, schema_on
+from landed.db.types import PREFIX, SCHEMA, begin_migration, privileges_of, schema_on, withhold
 
 # --- Migrations
 
@@ -59,6 +64,10 @@ applied: Final = Table(
     Column("applied_at", DateTime(timezone=True), server_default=func.current_timestamp()),
 )
 """The versions that were applied to this database, for each set of tables."""
+withhold(applied, "INSERT", "UPDATE", "DELETE")
+
+MIGRATE_COMMAND: Final = "landed_migrate_command"
+"""The execution option with which a framework names its own command for migrations."""
 
 
 class TableSet(NamedTuple):
@@ -85,7 +94,9 @@ def migrate(engine: Engine, tables: TableSet = CORE) -> int:
     from several processes at once.
 
     Raises:
-        IncompatibleStorageError: A newer release of Landed created the tables.
+        ConfigurationError: The database role lacks a privilege on existing tables.
+        IncompatibleStorageError: A newer release of Landed created the tables, or the role may not
+            create them.
         StorageError: The database failed.
     """
     return transact(engine, lambda conn: migrate_within(conn, tables))
@@ -96,8 +107,26 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
 
     Return the previous schema version, or 0 if the tables did not exist.
     """
-    if is_postgres(conn.dialect) and version(conn, tables) == tables.newest:
+    if not is_postgres(conn.dialect):
+        return _apply_missing(conn, tables)
+    check_privileges(conn, tables)
+    if version(conn, tables) >= tables.newest:
+        check_version(conn, tables)
         return tables.newest  # this path needs no CREATE privilege
+    role = conn.execute(text("SELECT current_user")).scalar_one()
+    try:
+        return _apply_missing(conn, tables)
+    except DBAPIError as e:
+        if sqlstate_of(e.orig) != NO_PRIVILEGE:
+            raise
+        raise IncompatibleStorageError(
+            f"Landed's {tables.name} tables are missing or outdated, and the database role "
+            f"{role!r} may not create or alter them. Run `{_migrate_command(conn)}` as the owner of "
+            f"the database, or have the owner apply the output of `landed migrate --sql --role {role}`."
+        ) from e
+
+
+def _apply_missing(conn: Connection, tables: TableSet) -> int:
     begin_migration(conn)
     conn.execute(CreateTable(applied, if_not_exists=True))
     # Deletes nothing, but acquires SQLite's write lock.
@@ -124,12 +153,16 @@ def version(conn: Connection, tables: TableSet = CORE) -> int:
     return conn.execute(newest).scalar() or 0
 
 
-def check_version(conn: Connection, tables: TableSet = CORE) -> None:
-    """Check that the tables have the version that this release needs.
+def check_version(conn: Connection, tables: TableSet = CORE, *, is_writing: bool = True) -> None:
+    """Check that the tables have the version that this release needs, and that the role can use them.
+
+    With ``is_writing=False``, the privilege to read them is enough.
 
     Raises:
-        IncompatibleStorageError: The tables are older or newer.
+        ConfigurationError: The database role lacks a privilege.
+        IncompatibleStorageError: The tables are missing, older or newer.
     """
+    check_privileges(conn, tables, is_writing=is_writing)
     found, newest = version(conn, tables), tables.newest
     if found > newest:
         raise IncompatibleStorageError(
@@ -137,10 +170,65 @@ def check_version(conn: Connection, tables: TableSet = CORE) -> None:
             f"release supports version {newest}. Upgrade Landed."
         )
     if found < newest:
+        problem = f"have version {found}, but this release needs {newest}"
         raise IncompatibleStorageError(
-            f"The {tables.name} tables have version {found}, but this release needs "
-            f"{newest}. Run 'landed migrate --database URL'."
+            f"Landed's {tables.name} tables {problem if found else 'do not exist in this database'}. "
+            f"Run `{_migrate_command(conn)}`."
         )
+
+
+def _migrate_command(conn: Connection) -> str:
+    return str(conn.get_execution_options().get(MIGRATE_COMMAND, "landed migrate --database URL"))
+
+
+# By oid, because a role without USAGE on the schema cannot resolve the names.
+_MISSING_PRIVILEGES: Final = text(f"""
+SELECT pg_catalog.quote_ident(current_user), 'USAGE', 'SCHEMA {SCHEMA}'
+FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid
+WHERE n.nspname = '{SCHEMA}' AND c.relname = '{applied.name}'
+  AND NOT pg_catalog.has_schema_privilege(n.oid, 'USAGE')
+UNION ALL
+SELECT pg_catalog.quote_ident(current_user), needed.privilege, '{SCHEMA}.' || c.relname
+FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid
+JOIN (
+  SELECT pg_catalog.split_part(pair, ' ', 1) AS name, pg_catalog.split_part(pair, ' ', 2) AS privilege
+  FROM pg_catalog.unnest(pg_catalog.string_to_array(:needed, ',')) AS pair
+) needed ON needed.name = c.relname
+WHERE n.nspname = '{SCHEMA}' AND NOT pg_catalog.has_table_privilege(c.oid, needed.privilege)
+UNION ALL
+SELECT pg_catalog.quote_ident(current_user), 'EXECUTE', 'FUNCTION {SCHEMA}.' || p.proname
+FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_proc p ON p.pronamespace = n.oid
+WHERE n.nspname = '{SCHEMA}' AND p.proname = :function
+  AND NOT pg_catalog.has_function_privilege(p.oid, 'EXECUTE')
+""")  # noqa: S608  # Landed's own names
+_GRANTS_SHOWN: Final = 3
+
+
+def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = True) -> None:
+    """Check the role's privileges on those of the tables that exist. Do nothing on SQLite.
+
+    Raises:
+        ConfigurationError: A privilege is missing. The message shows how to grant it.
+    """
+    if not is_postgres(conn.dialect):
+        return
+    needed = ",".join(
+        f"{table.name} {privilege}"
+        for table in (applied, *tables.metadata.tables.values())
+        for privilege in (privileges_of(table) if is_writing else ["SELECT"])
+    )
+    function = PREFIX + "claim" if is_writing and tables is CORE else ""
+    missing = conn.execute(_MISSING_PRIVILEGES, {"needed": needed, "function": function}).all()
+    if not missing:
+        return
+    role = missing[0][0]
+    grants = [f"GRANT {privilege} ON {name} TO {role};" for _, privilege, name in missing]
+    fix = " ".join(grants)
+    if len(grants) > _GRANTS_SHOWN:
+        fix = f"`landed migrate --database URL --role {role}`"
+    raise ConfigurationError(
+        f"The database role {role} lacks privileges on Landed's tables. As their owner, run: {fix}"
+    )
 
 
 # --- Metadata

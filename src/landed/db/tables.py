@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import secrets
-from typing import Any, Final
+from typing import Final
 
 from sqlalchemy import (
     CheckConstraint,
     Column,
-    Connection,
     Index,
     Integer,
     LargeBinary,
@@ -16,8 +14,6 @@ from sqlalchemy import (
     Table,
     Text,
     UniqueConstraint,
-    event,
-    insert,
     text,
 )
 
@@ -30,6 +26,7 @@ from landed.db.types import (
     forbid_changes,
     forbid_column_updates,
     forbid_deletes,
+    insert_random,
     metadata,
     number,
     only,
@@ -303,13 +300,7 @@ INSTALLATION: Final = "installation"
 """A random id for this database. It is part of every idempotency key that is sent."""
 DIGEST_KEY: Final = "digest_key"
 """The secret key for digests, unless the application supplies its own."""
-
-
-@event.listens_for(meta, "after_create")
-def _draw_once(_table: object, conn: Connection, **_: Any) -> None:
-    """Insert a random database id and a random hashing secret into the new metadata table."""
-    for name in (INSTALLATION, DIGEST_KEY):
-        conn.execute(insert(meta).values(name=name, value=secrets.token_hex(32)))
+insert_random(meta, INSTALLATION, DIGEST_KEY)
 
 
 outbox: Final = Table(

@@ -169,7 +169,7 @@ SQLiteIdentifierPreparer._with_schema_translate = _with_schema_translate  # type
 # --- Triggers and storage parameters
 
 _REJECT_FUNCTION = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_reject() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN RAISE EXCEPTION '%%', TG_ARGV[0] USING ERRCODE = 'integrity_constraint_violation'; END
+BEGIN RAISE USING MESSAGE = TG_ARGV[0], ERRCODE = 'integrity_constraint_violation'; END
 $$"""
 
 
@@ -191,9 +191,36 @@ def store(table: Table, settings: str) -> None:
     _add_ddl(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
 
 
+def insert_random(table: Table, *names: str) -> None:
+    """Fill a new table of ``(name, value)`` with 64 random hexadecimal digits for each name.
+
+    The database generates them, so that printed SQL contains no secret.
+    """
+    uuids = " || ".join(["uuid_send(gen_random_uuid())"] * 3)  # 122 random bits each
+    for dialect, value in (
+        ("postgresql", f"encode(sha256({uuids}), 'hex')"),
+        ("sqlite", "lower(hex(randomblob(32)))"),
+    ):
+        for name in names:
+            statement = f"INSERT INTO %(fullname)s (name, value) VALUES ('{name}', {value})"  # noqa: S608
+            _add_ddl(table, "after_create", dialect, statement)
+
+
+def privileges_of(table: Table) -> tuple[str, ...]:
+    """Return the privileges that an application needs on a table, such as ``SELECT``."""
+    withheld = table.info.get("withheld", ())
+    return tuple(one for one in ("SELECT", "INSERT", "UPDATE", "DELETE") if one not in withheld)
+
+
+def withhold(table: Table, *privileges: str) -> None:
+    """Record that an application does not need these privileges on a table."""
+    table.info["withheld"] = (*table.info.get("withheld", ()), *privileges)
+
+
 def forbid_deletes(table: Table) -> None:
     """Add a trigger that rejects deleting a row."""
     _add_trigger(table, "no_delete", "DELETE", "", "rows are never deleted")
+    withhold(table, "DELETE")
 
 
 def forbid_column_updates(
@@ -240,6 +267,7 @@ def forbid_changes(table: Table) -> None:
     """Add triggers that reject updating or deleting a row."""
     forbid_deletes(table)
     _add_trigger(table, "immutable", "UPDATE", "", "rows are immutable")
+    withhold(table, "UPDATE")
 
 
 def _add_trigger(table: Table, name: str, act: str, condition: str, reason: str) -> None:

@@ -28,6 +28,7 @@ from landed.db.connection import (
     reconnect_after_fork,
 )
 from landed.db.drivers import CancellableConnection, CancellableCursor, running_loop
+from landed.db.migrations import MIGRATE_COMMAND
 
 Wrapper = Any
 """Django's ``DatabaseWrapper``: what ``connections[alias]`` returns."""
@@ -185,7 +186,8 @@ def _driver_of(wrapper: Wrapper) -> str:
 def _create_engine(url: URL, **options: Any) -> Engine:
     if url.get_backend_name() == "postgresql":
         options["use_native_hstore"] = False
-    engine = create_engine(url, **options)
+    commands = {MIGRATE_COMMAND: "manage.py migrate"}
+    engine = create_engine(url, execution_options=commands, **options)
     # Django has set the connection up. The dialect would replace its FLOOR and REGEXP functions on
     # SQLite, and add a notice handler at every checkout on PostgreSQL.
     for listener in list(engine.pool.dispatch.connect):

@@ -147,8 +147,7 @@ class DjangoRuntime(Runtime):
 
         That transaction may roll back, so the setup only counts as done once it commits.
         """
-        if migrations.version(conn) < migrations.CORE.newest:
-            raise ConfigurationError("Landed's tables are out of date. Run `manage.py migrate`.")
+        migrations.check_version(conn)
         self.registry.freeze()
         key = load_digest_key(None) or migrations.read_digest_key(conn)
         self.app_context = AppContext(self.name, key, self.clock)

@@ -6,12 +6,14 @@ import asyncio
 import re
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
 from sqlalchemy import Connection, Engine, inspect
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_sessionmaker
 from sqlalchemy.orm import InstanceState, Session, scoped_session, sessionmaker
 
@@ -207,6 +209,24 @@ class KeyStore:
             return None
         # A test's connection may hold SQLite's write lock already.
         return runtime if isinstance(self.sessions.kw.get("bind"), Engine | AsyncEngine) else None
+
+    async def check_tables(self) -> None:
+        """Check that the idempotency key tables exist, and that the application's role can use them.
+
+        An unreachable database is not an error here, because the first request checks again.
+        """
+        engine = None if self.sessions is None else self.sessions.kw.get("bind")
+
+        def check_on(engine: Engine) -> None:
+            with engine.connect() as conn:
+                check_tables(conn)
+
+        with suppress(DBAPIError, OSError):
+            if isinstance(engine, AsyncEngine):
+                async with engine.connect() as conn:
+                    await conn.run_sync(check_tables)
+            elif isinstance(engine, Engine):
+                await asyncio.to_thread(check_on, engine)
 
     async def purge_responses(self, older_than: timedelta) -> int:
         """Erase the stored responses that are older than ``older_than``, and return the count.

@@ -315,7 +315,7 @@ TABLES: Final = TableSet("idempotency", metadata)
 def create_tables(conn: Connection) -> None:
     """Create or upgrade the idempotency key tables in your transaction.
 
-    Concurrent calls are safe. In an Alembic migration, call ``create_tables(op.get_bind())``.
+    Concurrent calls are safe. In an Alembic revision, use ``landed.alembic.upgrade`` instead.
 
     Raises:
         IncompatibleStorageError: A newer version of Landed created the tables.

@@ -242,6 +242,8 @@ class Runtime:
         with self._closing_on_error():
             if auto_migrate:
                 migrate(engine)
+            else:  # before app_context reads from the tables
+                transact(engine, migrations.check_version, is_durable=False)
             migrations.prepare(engine, self.app_context, auto_migrate=False)
             transact(engine, partial(self._run_callbacks, self.on_open))
             behind_us = transact(engine, lambda conn: migrations.resume(self.app_context.on(conn)))

@@ -74,7 +74,7 @@ def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
     if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
         calls.append(partial(shop.run_sync, add, key="2", card="x", cents=5))
     for call in calls:
-        with pytest.raises(IncompatibleStorageError, match="Run 'landed migrate --database URL'"):
+        with pytest.raises(IncompatibleStorageError, match="Run `landed migrate --database URL`"):
             call()
     assert run(["migrate", "--database", url]) == 0
     capsys.readouterr()

@@ -164,7 +164,7 @@ def test_a_missing_privilege_is_reported_with_its_table_and_the_grant(ledger_db)
         conn.exec_driver_sql("SET LOCAL ROLE may_only_read")
         conn.execute(update(quarantine).values(decision="rejected"))
 
-    with pytest.raises(StorageError, match=r"table landed_quarantine\. .*UPDATE.*GRANT"):
+    with pytest.raises(StorageError, match=r"table landed_quarantine\. .*--role ROLE.*GRANT"):
         ledger_db.transact(change)
     with ledger_db.engine.begin() as conn:
         conn.exec_driver_sql("DROP OWNED BY may_only_read")

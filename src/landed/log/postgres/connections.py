@@ -125,8 +125,8 @@ BY_STATE: Final = {
     "42501": Failure(
         FailureKind.REJECTED,
         "the role lacks a privilege",
-        "it needs CREATE on the database for the first start, then USAGE on schema landed and "
-        "SELECT, INSERT, UPDATE, DELETE on its tables",
+        "it needs CREATE on the database for the first start, or have the owner run "
+        "`landed migrate --database URL --role ROLE`",
     ),
     "28P01": Failure(FailureKind.REJECTED, "the password is wrong"),
     "28000": Failure(FailureKind.REJECTED, "the role is not allowed to connect from this host"),

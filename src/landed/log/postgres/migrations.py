@@ -61,7 +61,7 @@ def migrate(
             return ()
         if not is_allowed:
             raise IncompatibleStorageError(
-                f"The {part} tables are missing or outdated. Run 'landed migrate --database URL'."
+                f"The {part} tables are missing or outdated. Run `landed migrate --database URL`."
             )
         with transaction(connection):
             connection.execute(f"SET LOCAL lock_timeout = '{LOCK_WAIT}'")
@@ -85,6 +85,20 @@ def migrate(
     except psycopg.Error as e:
         raise storage_error(e, phase, doing=f"migrating the {part} tables") from e
     return tuple(step.number for step in missing)
+
+
+def grant(connection: psycopg.Connection[Any], statements: Sequence[str]) -> None:
+    """Run GRANT statements in one transaction.
+
+    Raises:
+        StorageError: The database failed.
+    """
+    try:
+        with transaction(connection):
+            for statement in statements:
+                connection.execute(statement.encode())
+    except psycopg.Error as e:
+        raise storage_error(e, TransactionPhase.WORKING, doing="granting privileges") from e
 
 
 def _is_current(connection: psycopg.Connection[Any], part: str, newest: int) -> bool:

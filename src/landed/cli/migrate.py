@@ -1,0 +1,225 @@
+"""``landed migrate``: create or upgrade the tables, or print the SQL that does."""
+
+from __future__ import annotations
+
+import json
+from enum import StrEnum
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from landed import __version__
+from landed._internal.errors import ConfigurationError
+from landed.cli.operator import AppOption, DatabaseOption, connected, target_of
+
+if TYPE_CHECKING:
+    from sqlalchemy import Connection, Engine
+
+    from landed.app import Landed
+
+
+class Dialect(StrEnum):
+    """A kind of database."""
+
+    POSTGRESQL = "postgresql"
+    SQLITE = "sqlite"
+
+
+class Group(StrEnum):
+    """A group of tables."""
+
+    APPLICATION = "application"
+    LOG = "log"
+
+
+def migrate(
+    app: AppOption = None,
+    database: DatabaseOption = None,
+    role: Annotated[
+        str | None,
+        typer.Option(help="Grant this PostgreSQL role the privileges that the application needs."),
+    ] = None,
+    is_check: Annotated[
+        bool,
+        typer.Option("--check", help="Only list missing migrations. Exit with 1 if there are any."),
+    ] = False,
+    as_sql: Annotated[
+        bool, typer.Option("--sql", help="Print the SQL instead. This opens no connection.")
+    ] = False,
+    dialect: Annotated[
+        Dialect | None, typer.Option(help="With --sql, instead of --app or --database.")
+    ] = None,
+    start: Annotated[
+        int | None,
+        typer.Option("--from", min=0, help="With --sql: the version that the database has now."),
+    ] = None,
+    group: Annotated[
+        Group | None, typer.Option("--tables", help="With --sql: only this group of tables.")
+    ] = None,
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
+) -> None:
+    """Create or update Landed's tables.
+
+    On PostgreSQL, this includes the event log's tables, unless the application has no event log. It
+    is safe to run repeatedly, and from several replicas at once.
+
+    Example: landed migrate --sql --dialect postgresql --role shop
+    """
+    if (as_sql and (is_check or as_json)) or (is_check and role is not None):
+        raise ConfigurationError(
+            "--sql cannot be combined with --check or --json, nor --check with --role."
+        )
+    if not as_sql:
+        if (dialect, start, group) != (None, None, None):
+            raise ConfigurationError("--dialect, --from and --tables apply only with --sql.")
+        with connected(database, app) as (engine, loaded):
+            log = _log_url(target_of(database, app)[0], loaded)
+            before = _stored_version(engine) if is_check else _apply(engine, log, role)
+        _report(before, is_check=is_check, as_json=as_json)
+    elif dialect is not None:
+        if app is not None or database is not None:
+            raise ConfigurationError("Pass only one of --dialect, --app and --database.")
+        has_log = dialect is Dialect.POSTGRESQL
+        typer.echo(_script(dialect, group, start or 0, role, has_log=has_log))
+    elif not any(target_of(database, app)):
+        raise ConfigurationError("--sql needs --dialect postgresql, --dialect sqlite or --app.")
+    else:
+        with connected(database, app) as (engine, loaded):
+            log = _log_url(target_of(database, app)[0], loaded)
+            has_log = log is not None and _is_same_database(log, engine)
+            typer.echo(_script(engine.dialect.name, group, start or 0, role, has_log=has_log))
+        if log is not None and not has_log and group is None:
+            typer.echo("The event log is in another database. For it, add --tables log.", err=True)
+
+
+def _script(
+    dialect: str, group: Group | None, start: int, role: str | None, *, has_log: bool
+) -> str:
+    """Return the SQL that upgrades from version ``start`` in one transaction."""
+    from landed.db import scripts
+    from landed.db.migrations import CORE
+
+    if start > CORE.newest:
+        raise ConfigurationError(
+            f"--from {start} is above this release's schema version, {CORE.newest}. Upgrade Landed."
+        )
+    groups = [group] if group else list(Group) if has_log else [Group.APPLICATION]
+    versions = range(start + 1, CORE.newest + 1)
+    statements = [
+        sql
+        for one in groups
+        for number in versions
+        for sql in scripts.changes(dialect, one, number)
+    ]
+    if role is not None:
+        statements += [
+            sql for one in groups for sql in scripts.grants(dialect, one, CORE.newest, role)
+        ]
+    title = f"-- Landed {__version__}: schema version {start} to {CORE.newest}, for {dialect}.\n\n"
+    return title + scripts.SEPARATOR.join(["BEGIN", *statements, "COMMIT;"])
+
+
+def _stored_version(engine: Engine) -> int:
+    from landed.db import migrations
+    from landed.db.connection import ping, read
+    from landed.idempotency.models import TABLES
+
+    def oldest(conn: Connection) -> int:
+        migrations.check_privileges(conn, migrations.CORE, is_writing=False)
+        found = migrations.version(conn)
+        if found > migrations.CORE.newest:
+            migrations.check_version(conn, is_writing=False)
+        return found if migrations.version(conn, TABLES) else 0
+
+    ping(engine)
+    return read(engine, oldest)
+
+
+def _apply(engine: Engine, log: str | None, role: str | None) -> int:
+    """Migrate the database and the log, grant ``role`` its privileges, and return the previous version."""
+    from sqlalchemy import text
+
+    from landed.db import migrations, scripts
+    from landed.db.connection import ping, transact
+    from landed.idempotency.models import create_tables
+
+    def grants(group: Group) -> list[str]:
+        newest = migrations.CORE.newest
+        return [] if role is None else scripts.grants(engine.dialect.name, group, newest, role)
+
+    def apply(conn: Connection) -> int:
+        before = migrations.migrate_within(conn, migrations.CORE)
+        create_tables(conn)
+        for statement in grants(Group.APPLICATION):
+            conn.execute(text(statement.replace(":", "\\:")))
+        if role is not None:
+            _check_owner(conn)
+        return before
+
+    ping(engine)
+    before = transact(engine, apply)
+    if log is not None:
+        _migrate_log(log, grants(Group.LOG))
+    return before
+
+
+def _check_owner(conn: Connection) -> None:
+    """Reject a role whose GRANT has no effect, because PostgreSQL only warns about it."""
+    is_owner = conn.exec_driver_sql(
+        "SELECT pg_catalog.has_table_privilege('landed.landed_meta', 'SELECT WITH GRANT OPTION')"
+    ).scalar_one()
+    if not is_owner:
+        raise ConfigurationError(
+            "Only the owner of Landed's tables can grant privileges on them. Pass the owner's "
+            "URL with --database."
+        )
+
+
+def _report(before: int, *, is_check: bool, as_json: bool) -> None:
+    from landed.db.migrations import CORE
+
+    steps = list(range(before + 1, CORE.newest + 1))
+    if as_json:
+        document = {
+            "schema": before if is_check else CORE.newest,
+            "applied": [] if is_check else steps,
+            "missing": steps if is_check else [],
+        }
+        typer.echo(json.dumps(document))
+    elif steps:
+        typer.echo(f"schema {before}, {'needs' if is_check else 'now'} {CORE.newest}")
+    else:
+        typer.echo(f"up to date: schema {before}")
+    if is_check and steps:
+        raise typer.Exit(1)
+
+
+def _log_url(database: str | None, app: Landed | None) -> str | None:
+    """Return the URL of the event log if it is on PostgreSQL, or else ``None``."""
+    url = database if app is None else None if app._log is None else app._log._resolve_url()
+    return url if url is not None and url.startswith("postgres") else None
+
+
+def _is_same_database(log: str, engine: Engine) -> bool:
+    from sqlalchemy import URL, make_url
+
+    def place(url: URL) -> tuple[object, ...]:
+        return url.host or url.query.get("host"), url.port or 5432, url.database
+
+    return place(make_url(log)) == place(engine.url)
+
+
+def _migrate_log(database: str, grants: list[str]) -> None:
+    from landed.log.postgres.connections import open_connection
+    from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
+    from landed.log.postgres.migrations import grant
+    from landed.log.postgres.migrations import migrate as apply
+    from landed.log.projections.postgres import store
+    from landed.log.storage.postgres import schema
+    from landed.log.storage.postgres.sessions import OPTIONS
+
+    url, password = without_password(SCHEME + database.partition("://")[2])
+    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
+        apply(connection, schema.PART, schema.STEPS)
+        apply(connection, store.PART, store.STEPS)
+        grant(connection, grants)
