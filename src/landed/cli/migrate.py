@@ -86,10 +86,10 @@ def migrate(
     else:
         with connected(database, app) as (engine, loaded):
             log = _log_url(target_of(database, app)[0], loaded)
-            has_log = log is not None and _is_same_database(log, engine)
+            has_log = log is not None and (loaded is None or loaded._log_url is None)
             typer.echo(_script(engine.dialect.name, group, start or 0, role, has_log=has_log))
         if log is not None and not has_log and group is None:
-            typer.echo("The event log is in another database. For it, add --tables log.", err=True)
+            typer.echo("The event log has its own URL. For its SQL, add --tables log.", err=True)
 
 
 def _script(
@@ -198,15 +198,6 @@ def _log_url(database: str | None, app: Landed | None) -> str | None:
     """Return the URL of the event log if it is on PostgreSQL, or else ``None``."""
     url = database if app is None else None if app._log is None else app._log._resolve_url()
     return url if url is not None and url.startswith("postgres") else None
-
-
-def _is_same_database(log: str, engine: Engine) -> bool:
-    from sqlalchemy import URL, make_url
-
-    def place(url: URL) -> tuple[object, ...]:
-        return url.host or url.query.get("host"), url.port or 5432, url.database
-
-    return place(make_url(log)) == place(engine.url)
 
 
 def _migrate_log(database: str, grants: list[str]) -> None:

@@ -48,7 +48,7 @@ def _read(dialect: str, group: str, version: int, kind: str) -> list[str]:
         raise ConfigurationError(f"Landed supports PostgreSQL and SQLite, not {dialect}.")
     if group not in GROUPS[dialect]:
         known = " or ".join(map(repr, GROUPS[dialect]))
-        raise ConfigurationError(f"There are no {group!r} tables on {dialect}. Use {known}.")
+        raise ConfigurationError(f"There are no {group} tables on {dialect}. Use {known}.")
     file = files("landed.db") / "sql" / f"{version}.{group}.{kind}.sql"
     if not file.is_file():
         raise ConfigurationError(

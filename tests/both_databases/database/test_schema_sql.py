@@ -8,7 +8,6 @@ import sqlite3
 import subprocess
 import sys
 from contextlib import closing
-from pathlib import Path
 from uuid import uuid4
 
 import pytest
@@ -21,6 +20,7 @@ from landed.testing import deliver, invariants, settle
 from tests.both_databases.database.frozen.shop import Card, Shop
 from tests.support import forked
 from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
+from tests.support.pages import Page
 
 CHANGED = (
     "The tables differ from the stored SQL. Add a migration step and the SQL of a new version "
@@ -164,7 +164,7 @@ def test_printing_needs_no_connection_and_follows_the_application(tmp_path, caps
     [
         ("--sql", "needs --dialect"),
         ("--sql --dialect sqlite --role shop", "SQLite has no roles"),
-        ("--sql --dialect sqlite --tables log", "no 'log' tables on sqlite"),
+        ("--sql --dialect sqlite --tables log", "no log tables on sqlite"),
         ("--sql --dialect postgresql --role public", "is not a role"),
         ("--sql --dialect postgresql --from 99", "Upgrade Landed"),
         ("--sql --dialect postgresql --check", "cannot be combined"),
@@ -215,6 +215,7 @@ def test_a_role_without_ddl_rights_is_told_who_must_migrate(databases, capsys):
     assert re.search(fix, capsys.readouterr().err)
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize(
     "privilege",
@@ -263,6 +264,43 @@ def test_a_database_that_was_never_migrated_names_the_command(databases, capsys)
     assert fix in capsys.readouterr().err
 
 
+_DJANGO = """
+import sys
+import django
+from django.conf import settings
+
+database = {"ENGINE": "django.db.backends.sqlite3", "NAME": sys.argv[1]}
+settings.configure(
+    DATABASES={"default": database},
+    INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "landed.django"],
+)
+django.setup()
+from django.core.management import execute_from_command_line
+from landed import Landed
+
+landed = Landed("shop", auto_migrate=False)
+landed.job(lambda order: None, name="pack")
+execute_from_command_line(["manage.py", "landed", *sys.argv[2:]])
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["worker --once", "incidents list"])
+def test_django_is_told_to_run_its_own_migrations(tmp_path, command):
+    (tmp_path / "db").touch()
+    arguments = [sys.executable, "-c", _DJANGO, str(tmp_path / "db"), *command.split()]
+    done = forked.run(arguments, cwd=tmp_path, timeout=120)
+    assert "do not exist in this database. Run `manage.py migrate`." in done.stderr
+
+
+@pytest.mark.parametrize("program", ["manage.py landed", "flask landed"])
+def test_a_hint_names_the_command_that_was_used(ledger_db, digest_key, program, capsys):
+    arguments = ["incidents", "resolve", str(uuid4()), "retry", "--database", ledger_db.url]
+    assert run(arguments, name=program) == 2
+    assert f"`{program} incidents list`" in capsys.readouterr().err
+    assert run(["version"]) == 0  # resets the name for later tests
+
+
 # --- Alembic
 
 _ENV = """
@@ -283,10 +321,11 @@ else:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_offline", [False, True])
 def test_the_guides_alembic_revision_creates_what_migrate_creates(databases, is_offline, tmp_path):
-    guide = (Path(__file__).parents[3] / "docs/guides/schema.md").read_text()
-    revision = re.search(r"```python\n(from landed.alembic.*?)```", guide, re.DOTALL)[1]
+    page = Page("docs/guides/schema.md")
+    revision = page.source("def upgrade")
     if databases.cluster is None:
         role, revision = [], re.sub(r'.*"log".*\n|, role="shop"', "", revision)
     else:

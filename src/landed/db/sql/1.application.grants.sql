@@ -38,8 +38,10 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON
     landed.landed_reconciliations,
     landed.landed_rejections,
     landed.landed_replays,
+    landed.landed_stats,
     landed.landed_stopped_queues,
-    landed.landed_subscriptions
+    landed.landed_subscriptions,
+    landed.landed_workers
 TO :"role";
 
 GRANT EXECUTE ON FUNCTION landed.landed_claim TO :"role";

@@ -216,6 +216,7 @@ CREATE TABLE landed.landed_outbox (
     error_location TEXT,
     done_at BIGINT,
     proof TEXT,
+    traceparent TEXT,
     tenant TEXT,
     PRIMARY KEY (outbox_id),
     CONSTRAINT landed_outbox_message UNIQUE (destination, message_id),
@@ -275,6 +276,7 @@ CREATE TABLE landed.landed_effects (
     retry_budget_start BIGINT DEFAULT 0 NOT NULL,
     supersedes UUID,
     superseded_by UUID,
+    traceparent TEXT,
     tenant TEXT,
     origin TEXT DEFAULT 'live' NOT NULL,
     created_at BIGINT NOT NULL,
@@ -577,6 +579,31 @@ CREATE TABLE landed.landed_brokers (
     lease_owner TEXT,
     lease_until BIGINT,
     PRIMARY KEY (queue)
+);
+
+CREATE TABLE landed.landed_stats (
+    period_s BIGINT NOT NULL,
+    function TEXT NOT NULL,
+    start_at BIGINT NOT NULL,
+    kind TEXT NOT NULL,
+    outcome TEXT NOT NULL,
+    bucket_ms BIGINT NOT NULL,
+    count BIGINT NOT NULL,
+    duration_us BIGINT NOT NULL,
+    PRIMARY KEY (period_s, function, start_at, kind, outcome, bucket_ms)
+);
+
+CREATE INDEX landed_stats_oldest ON landed.landed_stats (period_s, start_at);
+
+CREATE TABLE landed.landed_workers (
+    worker_id UUID NOT NULL,
+    host TEXT NOT NULL,
+    pid BIGINT NOT NULL,
+    version TEXT NOT NULL,
+    started_at BIGINT NOT NULL,
+    seen_at BIGINT NOT NULL,
+    queues TEXT NOT NULL,
+    PRIMARY KEY (worker_id)
 );
 
 CREATE TABLE landed.landed_stopped_queues (

@@ -206,6 +206,7 @@ CREATE TABLE main.landed_outbox (
     error_location TEXT,
     done_at BIGINT,
     proof TEXT,
+    traceparent TEXT,
     tenant TEXT,
     PRIMARY KEY (outbox_id),
     CONSTRAINT landed_outbox_message UNIQUE (destination, message_id),
@@ -263,6 +264,7 @@ CREATE TABLE main.landed_effects (
     retry_budget_start BIGINT DEFAULT 0 NOT NULL,
     supersedes CHAR(32),
     superseded_by CHAR(32),
+    traceparent TEXT,
     tenant TEXT,
     origin TEXT DEFAULT 'live' NOT NULL,
     created_at BIGINT NOT NULL,
@@ -471,6 +473,31 @@ CREATE TABLE main.landed_brokers (
     lease_owner TEXT,
     lease_until BIGINT,
     PRIMARY KEY (queue)
+);
+
+CREATE TABLE main.landed_stats (
+    period_s BIGINT NOT NULL,
+    function TEXT NOT NULL,
+    start_at BIGINT NOT NULL,
+    kind TEXT NOT NULL,
+    outcome TEXT NOT NULL,
+    bucket_ms BIGINT NOT NULL,
+    count BIGINT NOT NULL,
+    duration_us BIGINT NOT NULL,
+    PRIMARY KEY (period_s, function, start_at, kind, outcome, bucket_ms)
+);
+
+CREATE INDEX main.landed_stats_oldest ON landed_stats (period_s, start_at);
+
+CREATE TABLE main.landed_workers (
+    worker_id CHAR(32) NOT NULL,
+    host TEXT NOT NULL,
+    pid BIGINT NOT NULL,
+    version TEXT NOT NULL,
+    started_at BIGINT NOT NULL,
+    seen_at BIGINT NOT NULL,
+    queues TEXT NOT NULL,
+    PRIMARY KEY (worker_id)
 );
 
 CREATE TABLE main.landed_stopped_queues (

@@ -4,18 +4,15 @@ GRANT SELECT ON
     landed.landed_schema
 TO :"role";
 
-GRANT SELECT, UPDATE ON
-    landed.landed_log
+GRANT SELECT, INSERT, DELETE ON
+    landed.landed_log_entries
 TO :"role";
 
 GRANT SELECT, INSERT, UPDATE ON
+    landed.landed_log,
     landed.landed_log_heads,
     landed.landed_log_sequences,
     landed.landed_projections
-TO :"role";
-
-GRANT SELECT, INSERT, DELETE ON
-    landed.landed_log_entries
 TO :"role";
 
 GRANT SELECT, INSERT, UPDATE, DELETE ON

@@ -35,7 +35,7 @@ It prevents reuse of positions that a lost primary or the source of a backup ass
 """
 
 RIGHTS: Final = {
-    "landed.landed_log": "SELECT, UPDATE",
+    "landed.landed_log": "SELECT, INSERT, UPDATE",
     "landed.landed_log_entries": "SELECT, INSERT, DELETE",
     "landed.landed_log_heads": "SELECT, INSERT, UPDATE",
     "landed.landed_log_sequences": "SELECT, INSERT, UPDATE",
