@@ -88,7 +88,7 @@ def log_statements() -> Iterator[str]:
 
 def grants(rights: dict[str, str]) -> Iterator[str]:
     yield f"GRANT USAGE ON SCHEMA landed TO {scripts.ROLE}"
-    for privileges in sorted(set(rights.values()), key=len):
+    for privileges in sorted(set(rights.values())):
         names = ",\n".join(f"    {name}" for name in sorted(rights) if rights[name] == privileges)
         yield f"GRANT {privileges} ON\n{names}\nTO {scripts.ROLE}"
 
