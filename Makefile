@@ -14,7 +14,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-brokers test-debian-postgres test-oldest test-django6 long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-brokers test-debian-postgres dist test-dist test-versions long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
@@ -56,27 +56,20 @@ test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; ins
 test-debian-postgres: setup ## The tests that use PostgreSQL, on the server that the distribution installed
 	LANDED_TEST_POSTGRES=debian $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'postgres and not long'
 
-# The lower bounds of pyproject.toml. They come first on the path, and hide the versions in .venv.
-$(VENV)/oldest/.ready: Makefile $(VENV)/.ready
-	rm -rf $(@D)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --target $(@D) fastapi==0.115.0 sqlalchemy==2.0.30
+$(VENV)/.releases: pyproject.toml constraints.txt | $(VENV)/.made
+	$(INSTALL) --group release
 	@touch $@
 
-test-oldest: $(VENV)/oldest/.ready ## The differential test of routes, on the oldest supported FastAPI and SQLAlchemy
-	@# The two warnings come from that Starlette: an old import, and streams that its middleware leaves open.
-	PYTHONPATH=$(abspath $(VENV)/oldest) $(BIN)/python -m pytest -q -m 'not long' \
-	  -W 'ignore:Please use `import python_multipart`' -W 'ignore:Unclosed <MemoryObject:ResourceWarning' \
-	  tests/both_databases/idempotency/test_differential.py
+dist: $(VENV)/.releases ## Build an sdist and, from it, a wheel in dist/; publishes nothing
+	rm -rf dist
+	$(BIN)/python -m build --quiet
+	$(BIN)/twine check --strict dist/*
 
-# Django 6 needs Python 3.12. This environment has no FastAPI.
-PYTHON_DJANGO6 ?= python3.12
-$(VENV)/django6/.ready: Makefile pyproject.toml $(VENV)/.ready
-	$(PYTHON_DJANGO6) -m venv --clear $(@D)
-	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check -e '.[django,postgres]' 'django>=6,<7' psycopg2-binary pytest-django
-	@touch $@
+test-dist: dist ## Check the contents of dist/, and run each extra alone in a new environment
+	$(BIN)/python -m tools.check_dist $(ARGS)
 
-test-django6: $(VENV)/django6/.ready ## The tests of the Django app on Django 6; option: PYTHON_DJANGO6=PATH
-	LANDED_TEST_DJANGO_PYTHON=$(abspath $(VENV)/django6/bin/python) $(BIN)/python -m pytest -n 2 -q tests/both_databases/django_app
+test-versions: $(VENV)/.releases ## Test Python 3.11 and 3.14 with the lowest and newest dependencies; options: ARGS=--help
+	$(BIN)/python -m tools.versions $(ARGS)
 
 long: setup ## The same promises at large counts: seeds, kills, rows
 	LANDED_TEST_AFRESH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500

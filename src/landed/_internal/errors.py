@@ -234,7 +234,6 @@ EXTRA_OF: Final = {
     "flask": ("flask", "flask"),
     "flask_sqlalchemy": ("flask", "flask-sqlalchemy"),
     "nats": ("nats", "nats-py"),
-    "prometheus_client": ("metrics", "prometheus-client"),
     "psycopg": ("postgres", "psycopg[binary]"),
     "uvloop": ("speed", "uvloop"),
     "zstandard": ("celeriant", "zstandard"),

@@ -12,7 +12,6 @@ from sqlalchemy import make_url
 from tests.support import forked
 
 PROJECT = Path(__file__).with_name("project")
-PYTHON = os.environ.get("LANDED_TEST_DJANGO_PYTHON", sys.executable)
 # `make long` runs every case with every driver.
 BASICS = "leads_to or current_transaction or foreign_key or left_as"
 SQLITE = f"{BASICS} or rollback_of or before_commit or flush or timeout"
@@ -46,7 +45,7 @@ def test_the_cases_pass(driver, arguments, tmp_path, request):
         url = make_url(request.getfixturevalue("empty_postgres"))
         host = url.query.get("host") or url.host
         environ |= {"DATABASE": f"{url.database}_django", "PGHOST": host, "PGUSER": url.username}
-    command = [PYTHON, "-m", "pytest", "-q", f"--basetemp={tmp_path}/inner", *arguments]
+    command = [sys.executable, "-m", "pytest", "-q", f"--basetemp={tmp_path}/inner", *arguments]
     ran = forked.run(command, cwd=PROJECT, env=environ, timeout=220)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "warning" not in ran.stdout.splitlines()[-1], ran.stdout
@@ -54,7 +53,7 @@ def test_the_cases_pass(driver, arguments, tmp_path, request):
 
 def test_the_example_passes_its_own_tests(tmp_path):
     manage = Path(__file__).parents[3] / "examples/django_shop/manage.py"
-    ran = forked.run([PYTHON, str(manage), "test", "shop"], cwd=tmp_path, timeout=120)
+    ran = forked.run([sys.executable, str(manage), "test", "shop"], cwd=tmp_path, timeout=120)
     assert ran.returncode == 0, ran.stderr
     assert "no issues" in ran.stdout + ran.stderr
     assert "Ran 0" not in ran.stderr

@@ -310,12 +310,3 @@ def test_running_out_of_file_descriptors_logs_one_line_a_second(monkeypatch):
     loop.close()
     (line,) = out.getvalue().splitlines()
     assert line.endswith('server.accept_failed error="[Errno 24] Too many open files"')
-
-
-def test_the_admin_port_names_the_extra_that_it_needs():
-    program = "import sys; sys.modules['prometheus_client'] = None; from landed.cli.app import main; main()"
-    options = ["--engine", "memory:", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]
-    command = [sys.executable, "-c", program, "log", "serve", *options]
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert (ended.returncode, ended.stdout) == (2, "")
-    assert ended.stderr.endswith('pip install "prometheus-client"\n')

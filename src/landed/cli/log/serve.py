@@ -144,7 +144,7 @@ def serve(
             "--admin",
             envvar="LANDED_ADMIN",
             metavar="HOST:PORT",
-            help="Serve /metrics, /healthz and /readyz on this address. Needs the metrics extra.",
+            help="Serve /metrics, /healthz and /readyz on this address.",
         ),
     ] = None,
     insecure: Annotated[
@@ -212,8 +212,6 @@ def serve(
         is_verbose=verbose,
     )
     _check_security(options, insecure=insecure)
-    if admin is not None:
-        import prometheus_client  # noqa: F401  # report a missing extra before anything listens
     _allow_descriptors(options.limits.connections_max + options.limits.handshakes_max)
     _tune_allocator()
     _tune_gc()

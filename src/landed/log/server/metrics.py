@@ -30,12 +30,8 @@ class EventCounts:
 
 
 def pages(server: Server, events: EventCounts) -> Mapping[str, AdminPage]:
-    """Return the handlers of ``/metrics``, ``/healthz`` and ``/readyz``, by path.
-
-    Raises:
-        ImportError: The ``metrics`` extra is not installed.
-    """
-    from prometheus_client import CollectorRegistry, generate_latest  # noqa: PLC0415  # an extra
+    """Return the handlers of ``/metrics``, ``/healthz`` and ``/readyz``, by path."""
+    from prometheus_client import CollectorRegistry, generate_latest  # noqa: PLC0415  # slow to import
 
     registry = CollectorRegistry()
     registry.register(_ServerCollector(server, events))

@@ -1,0 +1,185 @@
+"""Run a selection of the tests on the oldest and newest supported Python and dependencies.
+
+Each of the four environments is created with uv in .venv/versions. Deprecation warnings are errors,
+in subprocesses too.
+"""
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+import time
+import tomllib
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from pathlib import Path
+
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+from packaging.version import Version
+
+ROOT = Path(__file__).parents[1]
+HOME = Path(sys.prefix) / "versions"
+PYTHONS = ("3.11", "3.14")
+ENVIRONMENTS = [f"{python}-{which}" for python in PYTHONS for which in ("lowest", "newest")]
+
+_BOTH = "tests/both_databases"
+TESTS = [
+    f"{_BOTH}/idempotency/test_differential.py",
+    f"{_BOTH}/django_views",
+    f"{_BOTH}/django_app",
+    f"{_BOTH}/flask/test_flask.py",
+    f"{_BOTH}/idempotency/test_once_fastapi.py",
+    f"{_BOTH}/idempotency/test_once_elsewhere.py",
+    f"{_BOTH}/webhooks/test_application.py",
+    f"{_BOTH}/webhooks/test_dashboard.py",
+    f"{_BOTH}/webhooks/test_worker_http.py",
+    f"{_BOTH}/webhooks/test_wrapped_functions.py",
+    f"{_BOTH}/effects/test_arguments.py",
+    f"{_BOTH}/effects/test_effects.py",
+    f"{_BOTH}/effects/test_jobs.py",
+    f"{_BOTH}/effects/test_outbox.py",
+    f"{_BOTH}/aggregates/test_event_handlers.py",
+    f"{_BOTH}/database/test_alembic.py",
+    "tests/unit/aggregates/test_aggregate.py",
+    "tests/unit/aggregates/test_aggregate_functions.py",
+    "tests/unit/aggregates/test_model_arguments.py",
+    "tests/unit/internal/test_encryption_keys.py",
+    "tests/unit/internal/test_fingerprint.py",
+    "tests/unit/internal/test_http_server.py",
+    "tests/unit/cli/test_app.py",
+    "tests/unit/cli/test_help.py",
+    "tests/unit/cli/test_operating.py",
+    "examples/test_examples.py",
+    "examples/test_paid_orders.py",
+    "examples/flask_shop",
+]
+
+THIRD_PARTY_WARNINGS = [
+    # Starlette 0.37 uses an old import, and its middleware leaves streams open.
+    "ignore:Please use `import python_multipart`",
+    "ignore:Unclosed <MemoryObject:ResourceWarning",
+]
+"""Filters for warnings that a dependency causes by itself, in the syntax of ``python -W``."""
+
+
+def run_uv(*arguments: str | Path) -> str:
+    """Run uv and return its output. Exit if it fails."""
+    command = [sys.executable, "-m", "uv", "--quiet", *map(str, arguments)]
+    ran = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
+    if ran.returncode:
+        sys.exit(f"uv {' '.join(command[4:])} failed.")
+    return ran.stdout
+
+
+def find_python(version: str) -> str:
+    """Return the path of a Python from PATH, or else install it with micromamba."""
+    installed = HOME / f"python{version}" / "bin" / "python"
+    works = f"import sqlite3, ssl, sys; sys.exit(not sys.version.startswith('{version}.'))"
+    for path in (sys.executable, shutil.which(f"python{version}"), str(installed)):
+        # A pyenv shim exists even if its version is not active.
+        if path and Path(path).exists():
+            ran = subprocess.run([path, "-c", works], capture_output=True, check=False)
+            if ran.returncode == 0:
+                return path
+    if (micromamba := shutil.which("micromamba")) is None:
+        sys.exit(
+            f"Python {version} was not found. Put python{version} or micromamba on PATH, or select "
+            "other environments: make test-versions ARGS=--help"
+        )
+    print(f"Installing Python {version} from conda-forge", flush=True)
+    create = [micromamba, "create", "--quiet", "--yes", "--prefix", str(installed.parents[1])]
+    subprocess.run([*create, "-c", "conda-forge", f"python={version}"], check=True)
+    return str(installed)
+
+
+def read_lower_bounds(python: str) -> dict[str, Version]:
+    """Return the declared lower bound of each dependency, including those of the extras."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    extras = [text for texts in project["optional-dependencies"].values() for text in texts]
+    bounds: dict[str, Version] = {}
+    for requirement in map(Requirement, [*project["dependencies"], *extras]):
+        if requirement.marker is None or requirement.marker.evaluate({"python_version": python}):
+            for specifier in requirement.specifier:
+                name, bound = canonicalize_name(requirement.name), Version(specifier.version)
+                bounds[name] = max(bound, bounds.get(name, bound))
+    return bounds
+
+
+def pin_lowest(python: str, executable: Path) -> str:
+    """Return constraints that pin each dependency to its lowest version that has a wheel.
+
+    They are resolved without the test tools, whose own requirements would raise them unnoticed.
+    """
+    resolved = run_uv(
+        *("pip", "compile", "pyproject.toml", "--extra", "all", "--python", executable),
+        *("--resolution", "lowest-direct", "--only-binary", ":all:"),
+        *("--no-header", "--no-annotate"),
+    )
+    versions = dict(line.split("==") for line in resolved.split())
+    bounds = read_lower_bounds(python)
+    untested = [name for name, bound in bounds.items() if Version(versions[name]) != bound]
+    if untested and python == PYTHONS[0]:  # old releases have no wheels for a new Python
+        lowest = ", ".join(f"{name}>={versions[name]}" for name in untested)
+        sys.exit(f"Some lower bounds in pyproject.toml cannot be installed. Raise them: {lowest}")
+    return "".join(f"{name}=={versions[name]}\n" for name in bounds)
+
+
+def create_environment(name: str) -> None:
+    python, which = name.split("-")
+    folder = HOME / name
+    executable = folder / "bin" / "python"
+    run_uv("venv", "--clear", "--python", find_python(python), folder)
+    pins = folder / "pins.txt"
+    pins.write_text(pin_lowest(python, executable) if which == "lowest" else "# none\n")
+    run_uv(
+        *("pip", "install", "--python", executable, "--constraints", pins),
+        *("--editable", ".[all]", "--group", "versions"),
+    )
+    bounds = read_lower_bounds(python)
+    frozen = run_uv("pip", "freeze", "--python", executable).split()
+    print(f"{name}:", *(pin for pin in frozen if pin.partition("==")[0] in bounds), flush=True)
+
+
+def run_tests(name: str, arguments: list[str]) -> bool:
+    """Run pytest in an environment, print its report, and return whether it passed."""
+    errors = ["error::DeprecationWarning", "error::PendingDeprecationWarning"]
+    environ = {**os.environ, "PYTHONWARNINGS": ",".join([*errors, *THIRD_PARTY_WARNINGS])}
+    environ["PATH"] = os.pathsep.join([str(HOME / name / "bin"), environ["PATH"]])
+    command = [str(HOME / name / "bin" / "python"), "-m", "pytest", "-q", "-m", "not long"]
+    command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
+    has_paths = any((ROOT / text.partition("::")[0]).exists() for text in arguments)
+    ran = subprocess.run(
+        [*command, *arguments, *(() if has_paths else TESTS)],
+        cwd=ROOT,
+        env=environ,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
+    print(f"\n--- {name}\n{ran.stdout}", end="", flush=True)
+    return ran.returncode == 0
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        description=__doc__, epilog="Other arguments go to pytest. Paths replace the selection."
+    )
+    parser.add_argument("--only", action="append", choices=ENVIRONMENTS, help="may be repeated")
+    options, arguments = parser.parse_known_args()
+    names = options.only or ENVIRONMENTS
+    started = time.monotonic()
+    for name in names:
+        create_environment(name)
+    print(f"Running the tests in {', '.join(names)}. This takes several minutes.", flush=True)
+    with ThreadPoolExecutor(len(names)) as pool:
+        runs = {pool.submit(run_tests, name, arguments): name for name in names}
+        failed = sorted(runs[run] for run in as_completed(runs) if not run.result())
+    if failed:
+        sys.exit(f"\nFailed: {', '.join(failed)}")
+    print(f"\nPassed in {time.monotonic() - started:.0f} s: {', '.join(names)}")
+
+
+if __name__ == "__main__":
+    main()
