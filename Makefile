@@ -65,8 +65,9 @@ dist: $(VENV)/.releases ## Build an sdist and, from it, a wheel in dist/; publis
 	$(BIN)/python -m build --quiet
 	$(BIN)/twine check --strict dist/*
 
-test-dist: dist ## Check the contents of dist/, and run each extra alone in a new environment
-	$(BIN)/python -m tools.check_dist $(ARGS)
+test-dist: setup dist ## Check the contents of dist/, and run each extra alone in a new environment; installs Kafka and RabbitMQ
+	$(BIN)/python -m tests.support.brokers
+	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q tests/smoke/check_dist.py $(ARGS)
 
 test-versions: $(VENV)/.releases ## Test Python 3.11 and 3.14 with the lowest and newest dependencies; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)

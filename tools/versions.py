@@ -59,6 +59,9 @@ THIRD_PARTY_WARNINGS = [
     # Starlette 0.37 uses an old import, and its middleware leaves streams open.
     "ignore:Please use `import python_multipart`",
     "ignore:Unclosed <MemoryObject:ResourceWarning",
+    "ignore:The anyio.abc.BlockingPortal alias is deprecated",
+    # Typer 0.20 imports names that Click has deprecated since.
+    "ignore:'click.",
 ]
 """Filters for warnings that a dependency causes by itself, in the syntax of ``python -W``."""
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import signal
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import AbstractAsyncContextManager, contextmanager
-from functools import partial
 from typing import Any, Final
 
 import uvicorn
 from uvicorn.protocols.http.h11_impl import H11Protocol, RequestResponseCycle
 
+from landed._internal.process import on_stop_signal
 from landed._internal.sockets import ACCEPTED_AT_ONCE, MISDIRECTED, is_direct_host, raise_backlog
 
 REQUEST_S: Final = 10.0
@@ -58,9 +57,7 @@ async def serve(
         timeout_graceful_shutdown=grace_s,
     )
     server = _Server(config, on_ready, on_stop)
-    loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, partial(server.handle_exit, number, None))
+    on_stop_signal(lambda number: server.handle_exit(number, None))
     if running is None:
         await server.serve(sockets=[listening])
         return

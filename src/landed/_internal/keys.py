@@ -252,7 +252,7 @@ def read_secret(name: str) -> str:
         return text
     if path := os.environ.get(f"{name}_FILE"):
         try:
-            found = Path(path).read_text().strip()
+            found = Path(path).read_text(encoding="utf-8").strip()
         except (OSError, UnicodeError) as e:
             raise ConfigurationError(f"{name}_FILE cannot be read: {e}") from None
         if not found:  # a failed secret mount must not look like an unset secret

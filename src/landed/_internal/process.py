@@ -1,4 +1,4 @@
-"""Fork safety and daemon threads.
+"""Fork safety, daemon threads, signals and event loops.
 
 A child inherits descriptors and objects, but not threads. Using an inherited connection corrupts
 the parent's session, an inherited lock outlives the parent, and closing a connection can modify
@@ -11,10 +11,12 @@ import asyncio
 import contextvars
 import ctypes
 import os
+import signal
+import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 from weakref import WeakSet
 
 from landed._internal.errors import ConfigurationError
@@ -72,7 +74,8 @@ def keep_open(owner: object) -> None:
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(owner))
 
 
-os.register_at_fork(after_in_child=_leave_all)
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_leave_all)
 
 
 # --- Running blocking code on daemon threads.
@@ -109,3 +112,36 @@ async def on_thread(work: Callable[[], R], *, name: str) -> R:
 
     threading.Thread(target=_run, name=name, daemon=True).start()
     return await future
+
+
+# --- Differences between POSIX and Windows.
+
+
+def run_coroutine(main: Coroutine[Any, Any, R]) -> R:
+    """Run a coroutine like ``asyncio.run``, on a loop that every database driver supports.
+
+    psycopg rejects the default event loop of Windows.
+    """
+    if sys.platform == "win32":
+        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+            return runner.run(main)
+    else:
+        return asyncio.run(main)
+
+
+def on_stop_signal(callback: Callable[[signal.Signals], object]) -> None:
+    """Call ``callback`` on the running event loop whenever SIGTERM or SIGINT arrives."""
+    loop = asyncio.get_running_loop()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        if sys.platform == "win32":
+            signal.signal(
+                number, lambda sent, _: loop.call_soon_threadsafe(callback, signal.Signals(sent))
+            )
+        else:
+            loop.add_signal_handler(number, callback, number)
+
+
+def require_posix(feature: str) -> None:
+    """Raise ``ConfigurationError`` on Windows. ``feature`` is the subject of the message."""
+    if sys.platform == "win32":
+        raise ConfigurationError(f"{feature} is not supported on Windows. Use Linux or WSL.")

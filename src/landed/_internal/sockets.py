@@ -7,6 +7,7 @@ import ipaddress
 import os
 import socket
 import ssl
+import sys
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final, Protocol
@@ -65,7 +66,8 @@ def bind(host: str, port: int) -> socket.socket:
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     listening = socket.socket(family, socket.SOCK_STREAM)
     try:
-        listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if sys.platform != "win32":  # there, it would allow a second server on the same port
+            listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listening.bind((host, port))
         listening.listen(WAITING_MAX)
     except OSError:
@@ -80,6 +82,8 @@ def bind_unix(path: str) -> socket.socket:
     Raises:
         OSError: Another process is listening there, or the directory is not writable.
     """
+    if sys.platform == "win32":
+        raise OSError("Windows has no Unix sockets")
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         if Path(path).is_socket():
@@ -107,7 +111,7 @@ def raise_backlog(sockets: Iterable[Listening]) -> None:
     for listening in sockets:
         if listening.fileno() < 0:
             continue  # simulated socket
-        with socket.socket(fileno=os.dup(listening.fileno())) as same:
+        with socket.socket(fileno=socket.dup(listening.fileno())) as same:
             same.listen(WAITING_MAX)
 
 

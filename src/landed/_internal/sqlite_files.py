@@ -6,10 +6,10 @@ commits still succeed, but are lost when the process exits.
 
 from __future__ import annotations
 
-import fcntl
 import os
 import sqlite3
 import struct
+import sys
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
@@ -20,8 +20,6 @@ from landed._internal.process import keep_open
 _SUFFIXES: Final = ("", "-wal", "-shm")
 _HELD: Final = (("", 0x4000_0002, 510), ("-shm", 128, 1))
 """The bytes that SQLite itself locks for as long as a database is open (its os_unix.c)."""
-_SET_LOCK: Final[int | None] = getattr(fcntl, "F_OFD_SETLK", None)
-"""Open file description locks, available only on Linux."""
 
 
 def create_private(path: str | os.PathLike[str]) -> None:
@@ -30,7 +28,7 @@ def create_private(path: str | os.PathLike[str]) -> None:
     SQLite's default is world-readable. Its auxiliary files inherit the database's mode.
     """
     with suppress(OSError):  # opening the database reports the error
-        os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
+        os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
 
 
 class OpenFiles:
@@ -53,12 +51,12 @@ class OpenFiles:
         self._path = os.fspath(path)
         self._found = {name: _identity(name) for name in [self._path + end for end in _SUFFIXES]}
         self._held: list[int] = []
-        if is_sole and _SET_LOCK is not None:
+        if is_sole and sys.platform == "linux":
             for end, start, length in _HELD:
                 with suppress(OSError):  # a file system without such locks
-                    descriptor = os.open(self._path + end, os.O_RDONLY | os.O_CLOEXEC)
+                    descriptor = os.open(self._path + end, os.O_RDONLY)
                     self._held.append(descriptor)
-                    fcntl.fcntl(descriptor, _SET_LOCK, _lock(fcntl.F_RDLCK, start, length))
+                    _set_lock(descriptor, start, length, is_locked=True)
 
     def check(self, connection: sqlite3.Connection) -> None:
         """Check that the SQLite database's files have not been removed or replaced.
@@ -91,7 +89,7 @@ class OpenFiles:
         """
         for descriptor in self._held:
             with suppress(OSError):
-                fcntl.fcntl(descriptor, _SET_LOCK or 0, _lock(fcntl.F_UNLCK, 0, 0))
+                _set_lock(descriptor, 0, 0, is_locked=False)
         if self.is_replaced():
             keep_open(connection)  # SQLite would remove the other process's write-ahead log
         else:
@@ -120,9 +118,14 @@ def _identity(name: str) -> tuple[int, int] | None:
     return found.st_dev, found.st_ino
 
 
-def _lock(kind: int, start: int, length: int) -> bytes:
-    """Return the ``struct flock`` bytes that ``fcntl`` needs to lock or unlock a byte range."""
-    return struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0)
+def _set_lock(descriptor: int, start: int, length: int, *, is_locked: bool) -> None:
+    """Lock or unlock a byte range with an open file description lock, which only Linux has."""
+    if sys.platform == "linux":
+        import fcntl  # noqa: PLC0415  # not on Windows
+
+        kind = fcntl.F_RDLCK if is_locked else fcntl.F_UNLCK
+        flock = struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0)
+        fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, flock)
 
 
 def back_up(source: Path, target: Path) -> int:

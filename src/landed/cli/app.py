@@ -9,6 +9,7 @@ from the environment, where a leftover variable would apply to every later comma
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import re
@@ -115,6 +116,10 @@ def main(arguments: list[str] | None = None) -> None:
     Raises:
         SystemExit: Always.
     """
+    for stream in (sys.stdout, sys.stderr):
+        # On Windows, redirected output uses a code page that cannot represent all event data.
+        if isinstance(stream, io.TextIOWrapper) and stream.encoding != "utf-8":
+            stream.reconfigure(encoding="utf-8", errors="backslashreplace")
     sys.exit(run(sys.argv[1:] if arguments is None else arguments))
 
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
+from landed._internal.process import run_coroutine
 from landed.cli.operator import CommandResult, OpenedDatabase, with_options
 
 if TYPE_CHECKING:
@@ -94,7 +94,7 @@ def _erase(
         erasing = {"with_names": with_names} if is_confirmed else None
         found |= _in_database(db, action, what, scope, lines, remarks, erasing)
     if log is not None:
-        found["aggregates"] = asyncio.run(
+        found["aggregates"] = run_coroutine(
             _in_log(log, name, what, lines, is_confirmed=is_confirmed)
         )
     summary = ", ".join(

@@ -326,8 +326,9 @@ def actor_of(by: str | None) -> str:
     """Return the name to record in the audit log: ``by`` (``--actor``), or else the OS user name."""
     try:
         return by or getpass.getuser()
-    except (KeyError, OSError):
-        return f"uid {os.getuid()}"  # a container's user need not have a name
+    except (ImportError, KeyError, OSError):
+        # A container's user need not have a name.
+        return f"uid {os.getuid()}" if hasattr(os, "getuid") else "unknown"
 
 
 def id_of(text: str, what: str = "ID") -> UUID:

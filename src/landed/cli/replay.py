@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 import json
 import os
@@ -17,6 +16,7 @@ from uuid import UUID
 
 import typer
 
+from landed._internal.process import run_coroutine
 from landed.cli.operator import (
     ByOption,
     CommandResult,
@@ -89,7 +89,7 @@ def _manifest(path: Path, sha256: str) -> list[tuple[str, str]]:
 
     check_digest(path, sha256)
     listed: list[tuple[str, str]] = []
-    for number, line in enumerate(path.read_text().splitlines(), 1):
+    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
         if not line.strip():
             continue
         try:
@@ -415,7 +415,7 @@ def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
     if row["state"] in ("approved", "paused", "running"):
         measure(db, row, "before")
     with _bar() as on_progress:
-        progress = asyncio.run(
+        progress = run_coroutine(
             run_replay(
                 _run_context(db, on_event=db.app.runtime.on_event),
                 id,
@@ -512,7 +512,7 @@ def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None
     source = file or HandledEvents(
         db.engine, plan.namespace, plan.selection, not_after=db.app_context.new_id()
     )
-    result = asyncio.run(preview(_run_context(db), plan, source))
+    result = run_coroutine(preview(_run_context(db), plan, source))
     lines = ["Would handle: " + ", ".join(f"{n} {name}" for name, n in result.counts.items())]
     lines += [f"new effect {key}" for key in result.effects]
     lines += [f"handler failed: {failure}" for failure in result.failures]

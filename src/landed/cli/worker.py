@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import signal
 import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 import typer
 
 from landed._internal.errors import ConfigurationError, LandedError
+from landed._internal.process import on_stop_signal, run_coroutine
 from landed.cli.options import (
     AppArgument,
     ListenAddress,
@@ -128,7 +128,7 @@ def worker(
         admin=admin,
     )
     with suppress(asyncio.CancelledError):  # by a second signal
-        asyncio.run(_work(app, options))
+        run_coroutine(_work(app, options))
 
 
 async def _work(app: Landed, options: WorkOptions) -> None:
@@ -220,9 +220,7 @@ class _Shutdown:
         self._exit_s = grace_s + STUCK_S
         self._worker: Worker | None = None
         self._running = asyncio.current_task()
-        loop = asyncio.get_running_loop()
-        for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, self._on_signal)
+        on_stop_signal(lambda _: self._on_signal())
 
     def stops(self, worker: Worker) -> None:
         self._worker = worker
@@ -328,7 +326,7 @@ def receive(
     _check_listen_address(address, is_trusted=insecure)
     app = load_app(target)
     on_event = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
-    asyncio.run(_receive(app, address, on_event, is_grouping=group, auto_migrate=not no_migrate))
+    run_coroutine(_receive(app, address, on_event, is_grouping=group, auto_migrate=not no_migrate))
 
 
 async def _receive(

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, MutableMapping
 from typing import Any, Final, Literal, NamedTuple
 
+from landed._internal.process import run_coroutine
 from landed.dashboard.app import Dashboard
 from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
 
@@ -65,7 +65,7 @@ def respond(
     while chunk := request.read(_BODY_BYTES_MAX - len(body)):
         body += chunk
     dashboard = Dashboard(intake, auth=lambda _: user, only="dashboard")
-    return asyncio.run(_call_asgi(dashboard, request, body))
+    return run_coroutine(_call_asgi(dashboard, request, body))
 
 
 async def _call_asgi(app: Dashboard, request: HttpRequest, body: bytes) -> WebhookResponse:

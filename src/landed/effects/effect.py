@@ -21,7 +21,7 @@ from landed._internal.errors import ConfigurationError, NotSentError, Rejected
 from landed._internal.fingerprint import canonical_json, fingerprint_canonical
 from landed._internal.instrumentation import record_effect_enqueued
 from landed._internal.keys import if_readable, readable
-from landed._internal.process import on_thread
+from landed._internal.process import on_thread, run_coroutine
 from landed.db.connection import AppConnection
 from landed.effects import completion, models, records
 from landed.effects.api import Api, Smtp, format_error
@@ -407,7 +407,7 @@ class Effect(Task[Result], Generic[P]):
                 f"{self.name}.later(…), or call it outside atomic(). With ATOMIC_REQUESTS, decorate the "
                 "view with @transaction.non_atomic_requests. In a test, use harness_sync."
             )
-        return asyncio.run(self.now(*args, **kwargs))
+        return run_coroutine(self.now(*args, **kwargs))
 
     def _find(self, key: str, db: AppConnection) -> Result | None:
         found = view_by_key(db, self.recipient, self.name, key)

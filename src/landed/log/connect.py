@@ -12,6 +12,7 @@ from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError, install_hint
 from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.process import require_posix
 from landed.log.limits import Limits, with_settings
 
 if TYPE_CHECKING:
@@ -125,6 +126,8 @@ async def open_engine(
     chosen = {**_parse_query(query), **options}
     bounds = {name: chosen.pop(name) for name in list(chosen) if name in _LIMITS}
     limits = with_settings(limits, [f"{name}={value}" for name, value in bounds.items()])
+    if scheme != "memory":
+        require_posix(f"An event log on {scheme}")
     if scheme in _POSTGRES_SCHEMES:
         return await _on_postgres(address, chosen, password, limits, clock, on_event)
     if scheme == _JETSTREAM:

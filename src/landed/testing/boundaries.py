@@ -80,7 +80,8 @@ def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback
         if left >= 0:
             return
         if kill:
-            os.kill(os.getpid(), signal.SIGKILL)
+            # On Windows, SIGTERM ends the process at once.
+            os.kill(os.getpid(), getattr(signal, "SIGKILL", signal.SIGTERM))
         raise Crash(point)
 
     return _on_event

@@ -98,6 +98,8 @@ def watch_network(check: Check) -> Iterator[None]:
     ]
     with ExitStack() as stack:
         for owner, name, peer, is_open in targets:
+            if not hasattr(owner, name):  # Windows has no sendmsg
+                continue
             checked = before(getattr(owner, name), peer, is_open=is_open)
             stack.enter_context(patch.object(owner, name, checked))
         yield

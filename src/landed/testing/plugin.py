@@ -24,6 +24,7 @@ def crash_test() -> Callable[..., list[Boundary]]:
     def run(make_app: Any, scenario: Any, check: Any) -> list[Boundary]:
         import asyncio  # noqa: PLC0415  # see above
 
+        from landed._internal.process import run_coroutine  # noqa: PLC0415
         from landed.testing import boundaries  # noqa: PLC0415
 
         if asyncio._get_running_loop() is not None:
@@ -32,7 +33,7 @@ def crash_test() -> Callable[..., list[Boundary]]:
                 pytrace=False,
             )
         try:
-            return asyncio.run(boundaries.crash_test(make_app, scenario, check))
+            return run_coroutine(boundaries.crash_test(make_app, scenario, check))
         except boundaries.BoundaryError as broken:
             message = str(broken)
         pytest.fail(message, pytrace=False)

@@ -63,8 +63,10 @@ def backup(
 
     Example: landed log backup log.db /backups/monday.db
     """
+    from landed._internal.process import require_posix
     from landed._internal.sqlite_files import back_up
 
+    require_posix("landed log backup")
     size = back_up(path, target)
     return CommandResult({"bytes": size}, [f"{target}: {size} bytes"])
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import ctypes
 import gc
-import signal
 import sys
 import traceback
 from collections.abc import Callable, Coroutine, Mapping
@@ -16,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
+from landed._internal.process import on_stop_signal, require_posix
 from landed.cli.options import ListenAddress, LogFormat, parse_address
 
 if TYPE_CHECKING:
@@ -212,6 +212,7 @@ def serve(
         is_verbose=verbose,
     )
     _check_security(options, insecure=insecure)
+    require_posix("The log server")
     _allow_descriptors(options.limits.connections_max + options.limits.handshakes_max)
     _tune_allocator()
     _tune_gc()
@@ -438,10 +439,8 @@ def _changed_ns(file: Path) -> int:
 
 def _allow_descriptors(connections: int) -> None:
     """Raise the soft limit of open files to fit the connections, up to the hard limit."""
-    try:
-        import resource
-    except ImportError:
-        return
+    import resource
+
     wanted = connections + _SPARE_DESCRIPTORS
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard != resource.RLIM_INFINITY:
@@ -477,12 +476,11 @@ def _shutdown_signal() -> asyncio.Future[None]:
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[None] = loop.create_future()
 
-    def end() -> None:
+    def end(_number: int) -> None:
         if not ending.done():
             ending.set_result(None)
 
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, end)
+    on_stop_signal(end)
     return ending
 
 

@@ -197,7 +197,7 @@ def _options(address: StreamAddress) -> dict[str, Any]:
             options["user_credentials"] = address.credentials
         if address.user:
             options["user"] = address.user
-            options["password"] = Path(address.password_file).read_text().strip()
+            options["password"] = Path(address.password_file).read_text(encoding="utf-8").strip()
         if address.uses_tls:
             files = (address.tls_ca, address.tls_cert, address.tls_key)
             ca, certificate, key = (Path(file) if file else None for file in files)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import fcntl
 import os
 import sqlite3
 import stat
@@ -22,7 +21,7 @@ from landed._internal.errors import (
     StorageError,
     StorageInUseError,
 )
-from landed._internal.process import OwnedByProcess
+from landed._internal.process import OwnedByProcess, require_posix
 from landed._internal.sqlite_files import create_private
 from landed.log.limits import Limits
 from landed.log.storage.sqlite.format import (
@@ -59,8 +58,11 @@ class FileLock(OwnedByProcess):
             StorageInUseError: Another process holds the lock.
             ConfigurationError: The lock file cannot be created or locked.
         """
+        require_posix("An event log or device queue in a SQLite file")
+        import fcntl  # noqa: PLC0415  # not on Windows
+
         try:
-            descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o600)
         except OSError as error:
             raise ConfigurationError(
                 f"Cannot create the lock file {self._path}: {error.strerror}. Put the log in "

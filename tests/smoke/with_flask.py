@@ -1,4 +1,4 @@
-"""Uses a view, a webhook, the dashboard and the worker when it is imported."""
+"""Use a Flask view, a webhook, the dashboard and the worker."""
 
 import os
 from pathlib import Path

@@ -1,0 +1,26 @@
+"""Serve a request with the event loop and the HTTP parser of the speed extra."""
+
+import asyncio
+import socket
+
+import httpx
+import uvicorn
+from starlette.responses import PlainTextResponse
+
+from landed.cli.log.serve import LoopChoice, run_on
+
+
+async def main():
+    assert type(asyncio.get_running_loop()).__module__ == "uvloop"
+    config = uvicorn.Config(PlainTextResponse("ok"), http="httptools", lifespan="off")
+    server = uvicorn.Server(config)
+    listening = socket.create_server(("127.0.0.1", 0))
+    url = f"http://127.0.0.1:{listening.getsockname()[1]}"
+    serving = asyncio.create_task(server.serve([listening]))
+    async with httpx.AsyncClient(trust_env=False, timeout=60) as client:
+        assert (await client.get(url)).text == "ok"
+    server.should_exit = True
+    await serving
+
+
+run_on(LoopChoice.AUTO, main)
