@@ -54,6 +54,8 @@ def rewrite_links(app: Sphinx, docname: str, source: list[str]) -> None:
             logger.warning("broken link: %s", link[1], location=docname)
         elif target.is_relative_to(DOCS) and target.suffix in (".md", ".png", ".svg"):
             return f"](/{target.relative_to(DOCS)}{link[2] or ''})"
+        elif target.suffix in (".png", ".svg"):
+            return f"](/../{target.relative_to(ROOT)})"
         elif link[2]:
             logger.warning("a source file has no anchors: %s", link[0], location=docname)
         else:

@@ -1,0 +1,288 @@
+"""Generate the parts of reference pages that are marked ``<!-- generated: NAME ARGUMENT -->``.
+
+Each generator returns Markdown. This module does not import Sphinx, so that tests can call it.
+"""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+from landed import Landed
+from landed.cli.app import app as cli
+from landed.log.protocol import codes
+from landed.log.protocol.messages import Failure, Operation
+from landed.ops import incident_text
+from tools.docs.diagrams import effect_transitions_table
+
+MARKER = re.compile(r"<!-- generated: (\S+) ?(\S*) -->")
+API_PAGES = Path(__file__).parents[2] / "docs/reference/api"
+HINT = re.compile(r"^> .*`make docs`.*\n", re.MULTILINE)  # for readers of the Markdown file
+
+
+def expand(page: str) -> str:
+    def generate(marker: re.Match[str]) -> str:
+        return GENERATORS[marker[1]](*marker[2].split())
+
+    return MARKER.sub(generate, HINT.sub("", page)) if MARKER.search(page) else page
+
+
+def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
+    return "\n".join(
+        "| " + " | ".join(" ".join(str(cell).split()).replace("|", "\\|") for cell in row) + " |"
+        for row in (header, ["---"] * len(header), *rows)
+    )
+
+
+def prose(text: str) -> str:
+    """Convert plain text to Markdown. Options and variables are formatted as code."""
+    parts = re.split(r"(`+[^`]+`+|(?<![\w-])--[a-z][\w-]*|\$?\bLANDED_\w+)", text)
+    parts[::2] = [re.sub(r"([*<\[\\])", r"\\\1", part) for part in parts[::2]]
+    parts[1::2] = [f"`{part.strip('`')}`" for part in parts[1::2]]
+    return "".join(parts)
+
+
+def summary(value: object) -> str:
+    return prose((inspect.getdoc(value) or "").partition("\n\n")[0])
+
+
+# --- Python API
+
+
+def public_modules() -> list[str]:
+    """Return the modules that have a page, with the shortest name first."""
+    return sorted((page.stem for page in API_PAGES.glob("*.md")), key=lambda name: (len(name), name))
+
+
+def exports(module: str) -> dict[str, Any]:
+    loaded = import_module(module)
+    return {name: getattr(loaded, name) for name in loaded.__all__}
+
+
+def is_defined_here(value: Any) -> bool:
+    is_named = inspect.isclass(value) or inspect.isfunction(value)
+    return is_named and value.__module__.partition(".")[0] == "landed"
+
+
+def documented_names() -> dict[Any, str]:
+    """Map each public class and function to the one name under which it is documented."""
+    names: dict[Any, str] = {}
+    for module in public_modules():
+        for name, value in exports(module).items():
+            if is_defined_here(value):
+                names.setdefault(value, f"{module}.{name}")
+    return names
+
+
+def api(module: str) -> str:
+    names = documented_names()
+    sections: dict[str, list[str]] = {
+        title: [] for title in ("Classes", "Functions", "Exceptions", "Types and constants")
+    }
+    aliases = []
+    # Landed comes first, because every application starts with it.
+    for name, value in sorted(exports(module).items(), key=lambda item: item[1] is not Landed):
+        if not is_defined_here(value):
+            sections["Types and constants"].append(data_directive(module, name, value))
+        elif names[value] != f"{module}.{name}":
+            aliases.append(f"- `{name}` is {{py:obj}}`{names[value]}`.")
+        elif inspect.isfunction(value):
+            sections["Functions"].append(f".. autofunction:: {name}")
+        else:
+            is_error = issubclass(value, BaseException)
+            foreign = [b for b in value.__mro__[1:] if b in names or not is_defined_here(b)]
+            sections["Exceptions" if is_error else "Classes"].append(
+                f".. auto{'exception' if is_error else 'class'}:: {name}\n"
+                "   :members:\n   :undoc-members:\n"
+                f"   :inherited-members: {', '.join(base.__name__ for base in foreign)}"
+                + ("\n   :show-inheritance:" if is_error or set(foreign) & set(names) else "")
+            )
+    parts = [f"```{{eval-rst}}\n.. automodule:: {module}\n```"]
+    for title, directives in sections.items():
+        if directives:
+            parts += [f"## {title}", "```{eval-rst}\n" + "\n\n".join(directives) + "\n```"]
+    if aliases:
+        parts += ["## Also importable from here", "\n".join(aliases)]
+    return "\n\n".join(parts)
+
+
+def data_directive(module: str, name: str, value: Any) -> str:
+    """Describe a constant or type alias with the docstring that follows its assignment."""
+    shown = re.sub(r"\b(?:[a-z_]+\.)+(?=[A-Za-z])", "", repr(value))
+    if hasattr(value, "__supertype__"):
+        shown = f"NewType({name!r}, {value.__supertype__.__name__})"
+    assignment = re.compile(rf'^{name}\b[^\n]*=[^\n]*(?:\n[ )][^\n]*)*\n"""(.*?)"""', re.M | re.S)
+    package = Path(inspect.getfile(import_module(module))).parent
+    found = (assignment.search(path.read_text("utf-8")) for path in sorted(package.rglob("*.py")))
+    docstring = next((each[1] for each in found if each), "").replace("\n", "\n   ")
+    return f".. py:data:: {name}\n   :value: {shown}\n\n   {docstring}"
+
+
+def modules() -> str:
+    rows = [(f"[`{name}`](api/{name}.md)", summary(import_module(name))) for name in sorted(public_modules())]
+    toctree = "\n".join(f"api/{name}" for name in sorted(public_modules()))
+    return table(("Module", "Contents"), rows) + f"\n\n```{{toctree}}\n:hidden:\n\n{toctree}\n```"
+
+
+def exceptions() -> str:
+    return table(
+        ("Exception", "Meaning"),
+        (
+            (f"{{py:exc}}`{name}`", summary(value))
+            for value, name in documented_names().items()
+            if inspect.isclass(value) and issubclass(value, BaseException)
+        ),
+    )
+
+
+# --- Command line and settings
+
+
+def walk_commands(command: Any = cli, path: str = "landed") -> Iterator[tuple[str, Any]]:
+    for name in command.list_commands(None) if hasattr(command, "list_commands") else ():
+        child = command.get_command(None, name)
+        if not child.hidden:
+            yield f"{path} {name}", child
+            yield from walk_commands(child, f"{path} {name}")
+
+
+def link_command(path: str) -> str:
+    return f"[`{path}`](cli.md#{path.replace(' ', '-')})"
+
+
+def commands() -> str:
+    found = list(walk_commands())
+    overview = [(link_command(p), prose(c.help.partition("\n\n")[0])) for p, c in found if p.count(" ") == 1]
+    parts = [table(("Command", "Purpose"), overview)]
+    for path, command in found:
+        parts.append(f"{'#' * (path.count(' ') + 1)} {path}")
+        params = [param for param in command.params if not getattr(param, "hidden", False)]
+        if not hasattr(command, "list_commands"):
+            usage = [parameter_name(p) for p in params if p.param_type_name == "argument"]
+            parts.append(f"```\n{' '.join([path, *usage])} [OPTIONS]\n```")
+        for paragraph in inspect.cleandoc(command.help).replace("\b\n", "").split("\n\n"):
+            line = " ".join(paragraph.split())
+            if example := re.fullmatch(r"(.*?:) (landed [^.].*[^.])", line):
+                parts += [prose(example[1]), f"```bash\n{example[2]}\n```"]
+            else:
+                parts.append(prose(line))
+        if params:
+            rows = [(f"`{parameter_name(param)}`", describe_parameter(param)) for param in params]
+            parts.append(table(("Argument or option", "Description"), rows))
+    return "\n\n".join(parts)
+
+
+def parameter_name(param: Any) -> str:
+    if param.param_type_name == "argument":
+        name = param.metavar or param.name.upper()
+        return name if param.required or name.startswith("[") else f"[{name}]"
+    names = ", ".join([*param.opts, *param.secondary_opts])
+    kind = param.type.name.split()[0].upper()
+    metavar = param.metavar or {"STR": "TEXT", "INT": "N", "FLOAT": "NUMBER"}.get(kind, kind)
+    return names if param.is_flag else f"{names} {metavar}"
+
+
+def describe_parameter(param: Any) -> str:
+    notes = [prose(param.help or "")]
+    if choices := getattr(param.type, "choices", None):
+        notes.append("One of " + ", ".join(f"`{choice}`" for choice in choices) + ".")
+    default = getattr(param.default, "value", param.default)
+    if param.required:
+        notes.append("Required.")
+    elif isinstance(default, str | int | float) and default is not False and default != "":
+        notes.append(f"Default: `{default}`.")
+    if param.envvar:
+        notes.append(f"Environment: `{param.envvar}`.")
+    return " ".join(notes)
+
+
+def command_variables() -> str:
+    uses: dict[str, dict[str, list[str]]] = {}
+    for path, command in walk_commands():
+        for param in command.params:
+            if param.envvar and param.envvar != "LANDED_APP":
+                option = f"{link_command(path)} `{param.opts[0]}`"
+                uses.setdefault(param.envvar, {}).setdefault(param.help, []).append(option)
+    return table(
+        ("Variable", "Default for", "Description"),
+        (
+            (f"`{variable}`", "<br>".join(options), prose(text))
+            for variable in sorted(uses)
+            for text, options in uses[variable].items()
+        ),
+    )
+
+
+def constructor() -> str:
+    section = re.search(r"^Args:\n(.*?)(?:^\S|\Z)", inspect.getdoc(Landed), re.M | re.S)[1]
+    described = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.M))
+    return table(
+        ("Argument", "Description"),
+        ((f"`{name}`", prose(described[name])) for name in inspect.signature(Landed).parameters),
+    )
+
+
+# --- Errors and metrics
+
+
+class Placeholders(dict[str, str]):
+    def __missing__(self, name: str) -> str:
+        return f"*{name}*"
+
+
+def incidents() -> str:
+    words = Placeholders(act="*effect*", happened="*effect* finished")
+    rows = []
+    for kind, text in sorted(incident_text.KINDS.items()):
+        actions = (incident_text.RESOLUTIONS[option.action] for option in text.actions)
+        description = prose(text.description).removeprefix("{detail}").lstrip(". ")
+        rows.append((
+            f"`{kind}`",
+            f"… {prose(text.summary)}.<br>{description}".format_map(words),
+            "<br>".join(f"`{action}`" for action in actions),
+        ))  # fmt: skip
+    return table(("Kind", "Message", "Resolutions"), rows)
+
+
+def quarantine_reasons() -> str:
+    rows = [(f"`{reason}`", prose(text)) for reason, text in incident_text.QUARANTINE_TEXT.items()]
+    return table(("Reason", "Meaning"), rows)
+
+
+def log_codes() -> str:
+    def label(cls: codes.CodeClass) -> str:
+        return cls.name.lower().replace("_", " ")
+
+    sent = {code for group in codes.VALUES.values() for code in group}
+    rows = []
+    for row in codes.TABLE.values():
+        operation = Operation.READ if row.cls is codes.CodeClass.READ_SIDE else Operation.WRITE
+        error = type(codes.error_of(operation, Failure(row.code))).__name__
+        fields = ", ".join(f"`{field}`" for field in row.fields)
+        meaning = f"`{row.symbol}`<br>{prose(row.meaning)}" + (fields and f"<br>Fields: {fields}")
+        rows.append((f"{row.code}{'' if row.code in sent else '†'}", label(row.cls), meaning, f"`{error}`"))
+    classes = table(("Class", "Meaning"), ((label(cls), cls.value) for cls in codes.CodeClass))
+    return f"{classes}\n\n{table(('Code', 'Class', 'Meaning', 'Exception'), rows)}"
+
+
+def metrics(module: str) -> str:
+    return table(
+        ("Metric and labels", "Type", "Description"),
+        (
+            (f"`{one.name}`<br>{', '.join(one.labels)}", one.type, prose(one.help))
+            for one in import_module(module).CATALOG
+        ),
+    )
+
+
+GENERATORS: dict[str, Callable[..., str]] = {
+    function.__name__: function
+    for function in (
+        *(api, modules, exceptions, commands, command_variables, constructor, incidents),
+        *(quarantine_reasons, log_codes, metrics, effect_transitions_table),
+    )
+}
