@@ -8,7 +8,13 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 
 project = "Landed"
 release = installed_version("landed")
-extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinx_copybutton", "tools.docs.extension",]
+extensions = [
+    "myst_parser",
+    "sphinx.ext.autodoc",
+    "sphinx.ext.napoleon",
+    "sphinx_copybutton",
+    "tools.docs.extension",
+]
 nitpicky = True
 highlight_language = "text"
 

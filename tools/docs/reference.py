@@ -12,12 +12,13 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from tools.docs.diagrams import effect_transitions_table
+
 from landed import Landed
 from landed.cli.app import app as cli
 from landed.log.protocol import codes
 from landed.log.protocol.messages import Failure, Operation
 from landed.ops import incident_text
-from tools.docs.diagrams import effect_transitions_table
 
 MARKER = re.compile(r"<!-- generated: (\S+) ?(\S*) -->")
 API_PAGES = Path(__file__).parents[2] / "docs/reference/api"
@@ -55,7 +56,9 @@ def summary(value: object) -> str:
 
 def public_modules() -> list[str]:
     """Return the modules that have a page, with the shortest name first."""
-    return sorted((page.stem for page in API_PAGES.glob("*.md")), key=lambda name: (len(name), name))
+    return sorted(
+        (page.stem for page in API_PAGES.glob("*.md")), key=lambda name: (len(name), name)
+    )
 
 
 def exports(module: str) -> dict[str, Any]:
@@ -115,7 +118,9 @@ def data_directive(module: str, name: str, value: Any) -> str:
     shown = re.sub(r"\b(?:[a-z_]+\.)+(?=[A-Za-z])", "", repr(value))
     if hasattr(value, "__supertype__"):
         shown = f"NewType({name!r}, {value.__supertype__.__name__})"
-    assignment = re.compile(rf'^{name}\b[^\n]*=[^\n]*(?:\n[ )][^\n]*)*\n"""(.*?)"""', re.M | re.S)
+    assignment = re.compile(
+        rf'^{name}\b[^\n]*=[^\n]*(?:\n[ )][^\n]*)*\n"""(.*?)"""', re.MULTILINE | re.DOTALL
+    )
     package = Path(inspect.getfile(import_module(module))).parent
     found = (assignment.search(path.read_text("utf-8")) for path in sorted(package.rglob("*.py")))
     docstring = next((each[1] for each in found if each), "").replace("\n", "\n   ")
@@ -123,7 +128,10 @@ def data_directive(module: str, name: str, value: Any) -> str:
 
 
 def modules() -> str:
-    rows = [(f"[`{name}`](api/{name}.md)", summary(import_module(name))) for name in sorted(public_modules())]
+    rows = [
+        (f"[`{name}`](api/{name}.md)", summary(import_module(name)))
+        for name in sorted(public_modules())
+    ]
     toctree = "\n".join(f"api/{name}" for name in sorted(public_modules()))
     return table(("Module", "Contents"), rows) + f"\n\n```{{toctree}}\n:hidden:\n\n{toctree}\n```"
 
@@ -156,7 +164,9 @@ def link_command(path: str) -> str:
 
 def commands() -> str:
     found = list(walk_commands())
-    overview = [(link_command(p), prose(c.help.partition("\n\n")[0])) for p, c in found if p.count(" ") == 1]
+    overview = [
+        (link_command(p), prose(c.help.partition("\n\n")[0])) for p, c in found if p.count(" ") == 1
+    ]
     parts = [table(("Command", "Purpose"), overview)]
     for path, command in found:
         parts.append(f"{'#' * (path.count(' ') + 1)} {path}")
@@ -172,7 +182,7 @@ def commands() -> str:
                 parts.append(prose(line))
         if params:
             rows = [(f"`{parameter_name(param)}`", describe_parameter(param)) for param in params]
-            parts.append(table(("Argument or option", "Description"), rows))
+            parts.append(table(("Option", "Description"), rows))
     return "\n\n".join(parts)
 
 
@@ -218,8 +228,10 @@ def command_variables() -> str:
 
 
 def constructor() -> str:
-    section = re.search(r"^Args:\n(.*?)(?:^\S|\Z)", inspect.getdoc(Landed), re.M | re.S)[1]
-    described = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.M))
+    section = re.search(
+        r"^Args:\n(.*?)(?:^\S|\Z)", inspect.getdoc(Landed), re.MULTILINE | re.DOTALL
+    )[1]
+    described = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
     return table(
         ("Argument", "Description"),
         ((f"`{name}`", prose(described[name])) for name in inspect.signature(Landed).parameters),
@@ -264,7 +276,9 @@ def log_codes() -> str:
         error = type(codes.error_of(operation, Failure(row.code))).__name__
         fields = ", ".join(f"`{field}`" for field in row.fields)
         meaning = f"`{row.symbol}`<br>{prose(row.meaning)}" + (fields and f"<br>Fields: {fields}")
-        rows.append((f"{row.code}{'' if row.code in sent else '†'}", label(row.cls), meaning, f"`{error}`"))
+        rows.append(
+            (f"{row.code}{'' if row.code in sent else '†'}", label(row.cls), meaning, f"`{error}`")
+        )
     classes = table(("Class", "Meaning"), ((label(cls), cls.value) for cls in codes.CodeClass))
     return f"{classes}\n\n{table(('Code', 'Class', 'Meaning', 'Exception'), rows)}"
 
