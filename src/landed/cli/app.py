@@ -66,6 +66,8 @@ Commands are imported on demand, because importing all of them takes longer than
 
 PROGRAM: Final = ContextVar("landed_program", default="landed")
 """The start of a suggested command line, such as ``manage.py landed``."""
+TARGET: Final = ContextVar("landed_target", default="")
+"""The ``--app`` or ``--database`` option that a suggested command line has to repeat."""
 
 _BY_NAME: Final = {name: entry for section in COMMANDS.values() for name, entry in section.items()}
 

@@ -10,7 +10,7 @@ from uuid import UUID
 import typer
 
 from landed._internal.errors import ConfigurationError
-from landed.cli.app import PROGRAM
+from landed.cli.app import PROGRAM, TARGET
 from landed.cli.operator import CommandResult, OpenedDatabase, command, done, when
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ def list_(
     lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
     lines += _format_all(document["incidents"])
     if document["next"]:
-        lines.append(f"Next page: {PROGRAM.get()} incidents list --after {document['next']}")
+        lines.append(_format_next_page(f"--after {document['next']}"))
     if document["retrying"]:
         lines += ["", "Retried automatically, and not counted:"]
         lines += [
@@ -375,8 +375,12 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
         for effect in effects
     ]
     if len(ids) == SHOWN:
-        lines.append(f"Next page: {PROGRAM.get()} incidents list --unknown --after {ids[-1]}")
+        lines.append(_format_next_page(f"--unknown --after {ids[-1]}"))
     return CommandResult(document, lines or ["No effect has an unknown outcome"])
+
+
+def _format_next_page(options: str) -> str:
+    return f"Next page: {PROGRAM.get()} incidents list {options}{TARGET.get()}"
 
 
 def _format_all(found: list[Json]) -> list[str]:
@@ -404,9 +408,9 @@ def _format(incident: Json) -> list[str]:
     lines += [f"  {incident['note']['text']}"] if incident["note"] else []
     if progress := incident.get("progress"):
         lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
-    queue = "".join(incident["command"].partition(" --queue ")[1:])
+    target = "".join(incident["command"].partition(" --queue ")[1:]) + TARGET.get()
     commands = [
-        (resolve_command(incident["name"], option, PROGRAM.get()) + queue, option["label"])
+        (resolve_command(incident["name"], option, PROGRAM.get()) + target, option["label"])
         for option in incident["actions"]
     ]
     width = max((len(text) for text, _ in commands), default=0)

@@ -6,6 +6,7 @@ import getpass
 import inspect
 import json
 import os
+import shlex
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
@@ -16,8 +17,9 @@ from uuid import UUID, uuid4
 
 import typer
 
+from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError
-from landed.cli.app import adapt_hints
+from landed.cli.app import TARGET, adapt_hints
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
@@ -127,7 +129,9 @@ def with_options(
             if has_action:
                 given["action"] = action_of(*map(given.pop, ("by", "why", "action_id")))
             if has_database:
-                place = target_of(given.pop("database"), given.pop("app"))
+                url, app = given.pop("database"), given.pop("app")
+                place = target_of(url, app)
+                stack.callback(TARGET.reset, TARGET.set(_format_target(url, app)))
                 is_named = any(place) or not is_optional
                 given["db"] = stack.enter_context(opened(*place)) if is_named else None
             result = function(**given)
@@ -157,6 +161,13 @@ def with_options(
     run.__annotations__ = {option.name: option.annotation for option in options}
     run.__doc__ = function.__doc__
     return run
+
+
+def _format_target(url: str | None, app: str | None) -> str:
+    """Return the option that named the database, with a placeholder for a URL with credentials."""
+    if url is not None:
+        return f" --database {shlex.quote(url) if redacted(url) == url else 'URL'}"
+    return "" if app is None else f" --app {shlex.quote(app)}"
 
 
 def _option(name: str, kind: Any, default: Any) -> inspect.Parameter:
