@@ -35,7 +35,7 @@ def test_first_of_two_concurrent_resolutions_wins(shop: Shop, visit: Visit) -> N
     bob.reload()
     for page, name, why in (
         (ann, "Mark as succeeded", "is in Acme's list"),
-        (bob, "Mark as failed and charge 49.00 EUR now", "my guess"),
+        (bob, "Mark as failed and send 49.00 EUR again", "my guess"),
     ):
         press(card(page, "order/77 charge has an unknown outcome"), name)
         page.keyboard.type(why)
@@ -43,7 +43,7 @@ def test_first_of_two_concurrent_resolutions_wins(shop: Shop, visit: Visit) -> N
         page.get_by_label("Second approver").fill("cy")
     press(card(ann, "order/77"), "Mark as succeeded")
     expect(card(ann, "order/77")).to_contain_text("ann marked it as succeeded: “is in Acme's list”")
-    press(card(bob, "order/77"), "Mark as failed and charge 49.00 EUR now")
+    press(card(bob, "order/77"), "Mark as failed and send 49.00 EUR again")
     expect(card(bob, "order/77")).to_contain_text("ann already applied a different resolution.")
     expect(card(bob, "order/77")).to_contain_text("ann marked it as succeeded")
     assert shop.charged.count("/charges/77") == 1

@@ -107,7 +107,7 @@ _RETRY: Final = ActionOption("retry", "Retry", "Retry all {count}", is_main=True
 _MARK_SUCCEEDED: Final = ActionOption("mark-succeeded", "Mark as succeeded", prompt=_HOW)
 _RESOLVE: Final = (
     _MARK_SUCCEEDED,
-    ActionOption("mark-failed", "Mark as failed and {act} {sum}now", prompt=_HOW),
+    ActionOption("mark-failed", "Mark as failed and send {sum}again", prompt=_HOW),
     _DISCARD,
 )
 _RELEASE: Final = (
@@ -202,7 +202,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "absent": IncidentText(
         "{act} was not executed",
         "{detail}. It is not retried automatically.",
-        (ActionOption("retry", "{act} {sum}now", prompt=_WHY), _DISCARD),
+        (ActionOption("retry", "Send {sum}now", prompt=_WHY), _DISCARD),
         summary_many="were not executed: {act}",
     ),
     "not_executed": IncidentText(

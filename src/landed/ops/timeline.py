@@ -416,7 +416,7 @@ def _attempt(row: RowMapping, recipient: str) -> list[TimelineEntry]:
     if row["ended_at"] is not None:
         response = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
         tone = GOOD if row["outcome"] == "success" else BAD
-        outcome = row["outcome"].replace("_", " ")
+        outcome = row["outcome"].replace("ambiguous", "outcome unknown").replace("_", " ")
         lines.append(TimelineEntry(row["ended_at"], f"{recipient}: {outcome}", response, tone))
     if row["late_outcome"] is not None:
         lines.append(
