@@ -1,10 +1,13 @@
 import re
+from datetime import timedelta
 
 import pytest
 from shop import create_app
 from shop.extensions import db, landed
 from shop.models import Order, User
-from shop.payments import expire, refund, stripe
+from shop.payments import refund, stripe
+
+from landed.testing import harness_sync
 
 ADA = {"Authorization": "Bearer ada"}
 
@@ -61,14 +64,24 @@ def test_a_double_click_places_one_order(app):
     assert states(app) == ["new"]
 
 
-def test_a_late_payment_is_refunded(app):
-    place_order(app)
+@pytest.fixture
+def harness(app):
     with app.app_context():
-        expire(1)  # a job is an ordinary function in a test
-        db.session.commit()
-    run_worker(app)
-    pay(app, 1)
-    assert refund.get_sync(1).state == "pending"
+        engine = db.engine
+    with engine.connect() as conn, conn.begin() as transaction:
+        with harness_sync(landed, conn) as harness:
+            yield harness
+        transaction.rollback()
+
+
+def test_a_late_payment_is_refunded(app, harness):
+    place_order(app)
+    harness.settle(after=timedelta(minutes=31))  # the order expires
+    checkout = {"client_reference_id": "1", "payment_intent": "pi_1"}
+    harness.receive(stripe, "checkout.session.completed", checkout)
+    harness.settle()
+    assert harness.sent(refund) == [{"order": 1, "payment": "pi_1"}]
+    assert states(app) == ["refunded"]
 
 
 def test_the_dashboard_is_for_staff(app):

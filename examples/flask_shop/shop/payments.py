@@ -33,4 +33,4 @@ def refund(api, order: int, payment: str):
 @refund.done
 def refunded(result):
     order = db.session.get_one(Order, int(result.key))
-    order.state = "refunded" if result.succeeded else "refund failed"
+    order.state = {True: "refunded", False: "refund failed", None: "unknown"}[result.succeeded]

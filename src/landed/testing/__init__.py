@@ -11,9 +11,9 @@ if TYPE_CHECKING:
     from landed.testing.boundaries import Boundary, BoundaryError, Crash, crash_at, crash_test
     from landed.testing.brokers import check_broker, check_broker_outage
     from landed.testing.checks import invariants, no_sockets
-    from landed.testing.django_harness import SyncHarness, harness_sync
     from landed.testing.exploration import explore
     from landed.testing.faulty_recipient import FaultyRecipient, RecipientFault
+    from landed.testing.sync_harness import SyncHarness, harness_sync
 
 _WHERE = {
     "Boundary": "boundaries",
@@ -32,8 +32,8 @@ _WHERE = {
     "Harness": "app_harness",
     "Published": "app_harness",
     "harness": "app_harness",
-    "harness_sync": "django_harness",
-    "SyncHarness": "django_harness",
+    "harness_sync": "sync_harness",
+    "SyncHarness": "sync_harness",
     "deliver": "app_harness",
     "settle": "app_harness",
 }

@@ -1,4 +1,4 @@
-"""``harness_sync``: the harness for Django's ``TestCase`` and for pytest-django."""
+"""``harness_sync``: the harness for synchronous tests, with SQLAlchemy, Flask or Django."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Any
 from unittest.mock import patch
 
 import httpx
+from sqlalchemy import Connection
 
 from landed._internal.errors import ConfigurationError
 from landed.app import Landed
@@ -21,20 +22,39 @@ from landed.testing.app_harness import FakeResponse, Harness, Published, harness
 
 @contextmanager
 def harness_sync(
-    landed: Landed, *, now: datetime | None = None, allow_hosts: Iterable[str] = ()
+    landed: Landed,
+    conn: Connection | None = None,
+    *,
+    now: datetime | None = None,
+    allow_hosts: Iterable[str] = (),
 ) -> Iterator[SyncHarness]:
-    """Run a Django application's worker in the transaction of a ``TestCase`` or of pytest-django's ``db``.
+    """Run a synchronous application and its worker in a transaction that your test rolls back.
 
-    The arguments and the behavior are those of :func:`harness`. A handler's ``on_commit`` functions run when
-    it returns.
+    The arguments and the behavior are those of :func:`harness`. With Django, omit ``conn``. The harness
+    then uses the transaction of a ``TestCase`` or of pytest-django's ``db``, and a handler's
+    ``on_commit`` functions run when it returns.
 
     Raises:
-        ConfigurationError: The application does not use Django's ORM, or the test has no transaction.
+        ConfigurationError: ``conn`` does not fit the application, or a Django test has no transaction.
     """
-    if not landed.runtime.has_implicit_session:
+    is_django = hasattr(landed.runtime, "alias")  # DjangoRuntime cannot be imported without Django
+    if is_django and conn is not None:
+        raise ConfigurationError("With Django, write harness_sync(landed), without a connection.")
+    if not is_django and not isinstance(conn, Connection):
         raise ConfigurationError(
-            "harness_sync is for Django. With SQLAlchemy, use `async with harness(landed, conn)`."
+            "harness_sync needs a synchronous Connection in a transaction: harness_sync(landed, conn). "
+            "With an AsyncConnection, write `async with harness(landed, conn)`."
         )
+    with ExitStack() as stack:
+        conn = conn or _borrow_django_connection(landed, stack)
+        runner = stack.enter_context(asyncio.Runner())
+        context = harness(landed, conn, now=now, allow_hosts=allow_hosts)
+        started = runner.run(context.__aenter__())
+        stack.callback(lambda: runner.run(context.__aexit__(None, None, None)))
+        yield SyncHarness(started, runner)
+
+
+def _borrow_django_connection(landed: Landed, stack: ExitStack) -> Connection:
     from landed.django.connection import borrow, check_database, is_test_block  # noqa: PLC0415
     from landed.django.runtime import import_urls  # noqa: PLC0415
 
@@ -46,17 +66,12 @@ def harness_sync(
             "instead of TransactionTestCase, or the db fixture instead of transactional_db."
         )
     import_urls()
-    with ExitStack() as stack:
-        conn = stack.enter_context(borrow(runtime.alias))
-        wrapper.inc_thread_sharing()  # effects read on their own threads
-        stack.callback(wrapper.dec_thread_sharing)
-        stack.enter_context(patch.object(runtime, "test_connection", (wrapper, conn)))
-        stack.enter_context(patch.object(landed.intake, "_app", None))  # it holds the registry
-        runner = stack.enter_context(asyncio.Runner())
-        context = harness(landed, conn, now=now, allow_hosts=allow_hosts)
-        started = runner.run(context.__aenter__())
-        stack.callback(lambda: runner.run(context.__aexit__(None, None, None)))
-        yield SyncHarness(started, runner)
+    conn = stack.enter_context(borrow(runtime.alias))
+    wrapper.inc_thread_sharing()  # effects read on their own threads
+    stack.callback(wrapper.dec_thread_sharing)
+    stack.enter_context(patch.object(runtime, "test_connection", (wrapper, conn)))
+    stack.enter_context(patch.object(landed.intake, "_app", None))  # it holds the registry
+    return conn
 
 
 class SyncHarness:
