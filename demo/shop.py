@@ -165,7 +165,11 @@ async def charge(api: Any, order: int, cents: int) -> None:
 @charge.done
 def charged(result: Result, db: Session) -> None:
     """Store the charge's final result on the order."""
-    db.get_one(Order, int(result.key)).state = "charged" if result.succeeded else "not charged"
+    db.get_one(Order, int(result.key)).state = {
+        True: "charged",
+        False: "not charged",
+        None: "unknown",
+    }[result.succeeded]
 
 
 class NewOrder(BaseModel):

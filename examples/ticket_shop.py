@@ -119,7 +119,7 @@ async def refund(api, order_id: int, payment: str):
 @refund.done
 async def refunded(result, db: AsyncSession) -> None:
     order = await locked(db, int(result.key))
-    order.state = "refunded" if result.succeeded else "refund refused"
+    order.state = {True: "refunded", False: "refund refused", None: "unknown"}[result.succeeded]
 
 
 @stripe.on("checkout.session.completed")
@@ -150,7 +150,7 @@ async def issue(api, order_id: int, concert: int, seats: list[int]):
 async def issued(result, db: AsyncSession) -> None:
     order = await locked(db, int(result.key))
     if order.state == "paid":
-        order.state = "ticketed" if result.succeeded else "ticket refused"
+        order.state = {True: "ticketed", False: "ticket refused", None: "unknown"}[result.succeeded]
 
 
 # Routes for buyers and staff
