@@ -1,6 +1,6 @@
 """The three first programs beside the same written with other tools, each killed between its steps.
 
-    python -m benchmarks.compare                     prints the table of docs/guides/compared.md; about 15 minutes
+    python -m benchmarks.compare                     prints the table of docs/concepts/compared.md; about 15 minutes
     python -m benchmarks.compare order card/dbos     some of it
 
 Every program runs on PostgreSQL behind a proxy that sees when one of its writes is committed, and kills it

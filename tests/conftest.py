@@ -87,6 +87,7 @@ SLOW = (
     "tests/integration/test_copying.py",
     "tests/integration/test_postgres_kill.py",
     "tests/integration/test_postgres_writers.py",
+    "tests/integration/test_tutorial.py",
     "tests/simulation/test_explorer.py",
     "tests/simulation/test_planted_bugs.py",
     "tests/simulation/test_small_worlds.py",
