@@ -17,6 +17,7 @@ from landed._internal.errors import (
     Outcome,
     OutcomeUnknownError,
     Rejected,
+    TenantError,
 )
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from landed.log.connect import connect
     from landed.log.integration.handlers import AggregateEvent
     from landed.worker.registry import ReceivedEvent
+    from landed.worker.tenants import Tenants
 
 __version__ = "0.1.0rc1"
 
@@ -54,6 +56,8 @@ __all__ = [
     "Rejected",
     "Result",
     "SyncApiClient",
+    "TenantError",
+    "Tenants",
     "Tombstoned",
     "__version__",
     "connect",
@@ -79,6 +83,7 @@ _LAZY_IMPORTS = {
     "Fence": "landed.effects.contracts",
     "ReceivedEvent": "landed.worker.registry",
     "Result": "landed.effects.effect",
+    "Tenants": "landed.worker.tenants",
 }
 
 

@@ -11,7 +11,7 @@ import logging
 import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager
 from datetime import timedelta
 from functools import cached_property, lru_cache, partial
 from typing import (
@@ -23,6 +23,7 @@ from typing import (
     Unpack,
     overload,
 )
+from uuid import UUID
 
 from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine
@@ -52,6 +53,7 @@ from landed.worker.functions import LimitOptions
 from landed.worker.loops import GRACE_S
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
+from landed.worker.tenants import Tenants, choose_tenant
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -124,6 +126,8 @@ class Landed(Registrations):
             opens a separate pool with the settings of the engine in ``database``.
         using: With Django, the alias in ``DATABASES`` that holds your rows and Landed's tables.
             Defaults to ``"default"``.
+        tenants: How to read and activate the current tenant. Work then runs as the tenant that
+            enqueued it, and all keys are separate per tenant. See docs/guides/tenants.md.
 
     Raises:
         ConfigurationError: An argument is invalid. The message shows the fix.
@@ -142,6 +146,7 @@ class Landed(Registrations):
         retention: timedelta | None = None,
         worker_engine: Engine | AsyncEngine | None = None,
         using: str | None = None,
+        tenants: Tenants | None = None,
     ) -> None:
         super().__init__()
         set_encryption_keys(encryption_keys)
@@ -191,6 +196,7 @@ class Landed(Registrations):
         self._has_worker = True
         self._feed: AggregateHandlers | None = None
         self._using = using
+        self._tenants = tenants
         if _is_django_project():
             from landed.django.runtime import register
 
@@ -389,7 +395,7 @@ class Landed(Registrations):
         Args:
             function: Any function that ``once`` accepts, with or without the decorator.
             key: A str, int, UUID or tuple of them. Optional if the function has a key function.
-            caller: Separates this call's key from the keys of other users or tenants.
+            caller: Separates this call's key from the keys of other users.
             arguments: The function's arguments. They and the result must be JSON-serializable.
 
         Returns:
@@ -425,10 +431,24 @@ class Landed(Registrations):
         returned: R = once.call(key, arguments, caller)
         return returned
 
+    def for_tenant(self, tenant: str | int | UUID) -> AbstractContextManager[None]:
+        """Return a context manager in which enqueued work and keys belong to ``tenant``.
+
+        Use it in cron jobs, scripts and tests. It overrides ``Tenants(current=...)``. It does not
+        call ``activate``, so your own queries in the block are not affected.
+
+        Raises:
+            ConfigurationError: The application has no ``tenants``, or the name is invalid.
+        """
+        if self._tenants is None:
+            raise ConfigurationError("for_tenant needs Landed(..., tenants=Tenants(...)).")
+        return choose_tenant(self._tenants, tenant)
+
     @cached_property
     def _key_store(self) -> KeyStore:
         database = None if isinstance(self._database, str) else self._database
         store = KeyStore(self.name, database, auto_migrate=self._auto_migrate, using=self._using)
+        store.tenants = self._tenants
         if (flask_database := self._flask_database) is not None:
             store.scoped, store.has_implicit_session = flask_database.current_session, True
         return store
@@ -694,6 +714,7 @@ class Landed(Registrations):
         options: dict[str, Any] = {
             "auto_migrate": self._auto_migrate,
             "worker_engine": self._worker_engine,
+            "tenants": self._tenants,
         }
         runtime: Runtime
         if self._flask_database is not None:

@@ -68,6 +68,7 @@ class Registrations(ABC):
         name: str | None = None,
         ignore: Iterable[str] = (),
         order_by: OrderBy | None = None,
+        tenant: OrderBy | None = None,
         owner: str | None = None,
         max_body_bytes: int | None = None,
         rate_limit: float | None = None,
@@ -91,6 +92,8 @@ class Registrations(ABC):
                 event and returns a ``str``, an ``int`` or a ``UUID``. A key of ``None``
                 or JSON null means no ordering. The function runs before the event is
                 stored, so ``event.receipt_id`` and ``event.received_us`` are not set.
+            tenant: The event's tenant, given like ``order_by``. Required if the application has
+                tenants. An event without a valid tenant is quarantined.
             owner: The team or person named in this source's incidents and alerts.
             max_body_bytes: The maximum size of a request body. A larger body gets status
                 413. Defaults to 1 MiB, or 25 MiB for GitHub.
@@ -112,6 +115,7 @@ class Registrations(ABC):
             provider if name is None else provider.renamed(name),
             ignore=ignore,
             order_by=order_by,
+            tenant=tenant,
             owner=owner,
             max_body_bytes=max_body_bytes,
             rate_limit=rate_limit,
@@ -257,6 +261,7 @@ class Registrations(ABC):
         id: FromMessage | None = None,
         type: FromMessage | None = None,
         key: OrderBy | None = None,
+        tenant: OrderBy | None = None,
         ignore: Iterable[str] = (),
         owner: str | None = None,
         max_body_bytes: int | None = None,
@@ -277,6 +282,7 @@ class Registrations(ABC):
                 routing key, or to the NATS subject.
             key: The ordering key, given like ``order_by`` of ``webhooks``. Defaults to the Kafka key, and then to
                 the CloudEvents ``partitionkey``.
+            tenant: The message's tenant, given like ``key``. Required if the application has tenants.
             ignore: Types that need no handler, or patterns such as ``"invoice.*"``.
             owner: The team or person named in the incidents about this inbox's messages.
             max_body_bytes: A larger message is quarantined. Defaults to 1 MiB.
@@ -298,6 +304,7 @@ class Registrations(ABC):
             id=id,
             type=type,
             key=key,
+            tenant=tenant,
             ignore=ignore,
             owner=owner,
             max_body_bytes=max_body_bytes,

@@ -72,6 +72,10 @@ class ConfigurationError(LandedError, ValueError):
     """A setting is invalid or a required extra is missing. Nothing was changed."""
 
 
+class TenantError(ConfigurationError):
+    """A tenant is missing or invalid, so nothing was enqueued or run."""
+
+
 class ListenFailedError(LandedError):
     """The server cannot listen on an address because it is in use, not local or not permitted."""
 

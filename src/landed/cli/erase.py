@@ -45,6 +45,13 @@ def _erase(
         str | None,
         typer.Option("--caller", help="Also erase all stored responses to this caller."),
     ] = None,
+    tenant: Annotated[
+        str | None,
+        typer.Option(
+            "--tenant",
+            help="Only this tenant's events, effects and jobs. Also the tenant of --caller.",
+        ),
+    ] = None,
     log: Annotated[
         str | None,
         typer.Option(
@@ -84,15 +91,15 @@ def _erase(
             "No database or log was specified. Pass --database URL, --app MODULE:APP, or "
             "--log URL with --app-name NAME."
         )
-    if db is None and (caller is not None or with_names):
-        raise ConfigurationError("--caller and --names need --app or --database.")
+    if db is None and (caller is not None or tenant is not None or with_names):
+        raise ConfigurationError("--caller, --tenant and --names need --app or --database.")
     found = dict.fromkeys(_WORDS, 0)
     remarks: list[str] = []
     lines: list[str] = []
     if db is not None:
         scope = None if caller is None else (name, caller)
         erasing = {"with_names": with_names} if is_confirmed else None
-        found |= _in_database(db, action, what, scope, lines, remarks, erasing)
+        found |= _in_database(db, action, what, tenant, scope, lines, remarks, erasing)
     if log is not None:
         found["aggregates"] = run_coroutine(
             _in_log(log, name, what, lines, is_confirmed=is_confirmed)
@@ -121,6 +128,7 @@ def _in_database(
     db: OpenedDatabase,
     action: Action,
     what: str,
+    tenant: str | None,
     caller: tuple[str, str] | None,
     lines: list[str],
     remarks: list[str],
@@ -143,14 +151,14 @@ def _in_database(
 
     # A name such as "Customer:7" can be an object's, or a string that contains a colon.
     names = () if caller is None else (caller[1], name_of(caller[1]))
-    scopes = {scope_of(caller[0], name) for name in names if caller is not None}
+    scopes = {scope_of(caller[0], name, tenant) for name in names if caller is not None}
 
     def read_responses(conn: Connection) -> tuple[list[bytes], int]:
         if not version(conn, TABLES):
             return [], 0
         return find_responses(conn, reference_pattern(what), scopes=scopes)
 
-    mentions = db.read(lambda conn: find_mentions(conn, what))
+    mentions = db.read(lambda conn: find_mentions(conn, what, tenant))
     given, unreadable = db.read(read_responses)
     unreadable += mentions.unreadable
     found: dict[str, Any] = {
@@ -180,6 +188,8 @@ def _in_database(
             f"Unfinished: {found['needed']:,} of these. Their payloads are still needed. Run "
             "this command again when they have finished (see `landed incidents list`)"
         )
+    if tenant is not None and given:
+        remarks.append("Stored responses that mention the subject are included for all tenants")
     if unreadable:
         remarks.append(
             f"Not searched, because their encryption key is missing: {unreadable:,} payloads"

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final, NamedTuple, TypeVar
 from weakref import WeakValueDictionary
 
@@ -25,6 +25,7 @@ from landed._internal.keys import load_digest_key
 from landed._internal.task_errors import RetryTransactionError
 from landed.db import migrations
 from landed.db.connection import AppConnection, AppContext, as_retry
+from landed.db.roles import transaction_scoped_settings
 from landed.db.tables import meta
 from landed.django.connection import (
     Wrapper,
@@ -39,6 +40,7 @@ from landed.django.connection import (
 )
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.runtime import Runtime
+from landed.worker.tenants import activate_tenant
 from landed.worker.transactions import Sessions, Tx, check_finished, in_managed_transaction
 
 R = TypeVar("R")
@@ -191,7 +193,7 @@ class DjangoRuntime(Runtime):
         if running is not None and running.tx is not None:
             _check_connection(running, wrapper)
             with _django_errors(wrapper):
-                return work(running.tx)
+                return self._run_with_own_rights(work, running.tx)
         if not _has_transaction(wrapper):
             self._reject_other_transactions()
         self.prepare()
@@ -200,7 +202,7 @@ class DjangoRuntime(Runtime):
             # A test may count its on_commit functions.
             if wrapper.in_atomic_block and not is_registered and not _is_isolated(wrapper):
                 wrapper.on_commit(self.notify)
-            return work(self._begin(self.app_context.on(conn), "local"))
+            return self._run_with_own_rights(work, self._begin(self.app_context.on(conn), "local"))
 
     def query_sync(self, work: Callable[[AppConnection], R]) -> R:
         """Call ``work`` with a database connection, and return its result.
@@ -261,6 +263,14 @@ class DjangoRuntime(Runtime):
             )
         return _Handler(self, function.name, call, function.limits)
 
+    def check_effect(self, function: FunctionSpec) -> None:
+        """Reject an async effect or lookup if the application has tenants."""
+        if self.tenants is not None and function.is_async:
+            raise ConfigurationError(
+                f"{function.name} is `async def`, so Django would run its queries on a shared thread, "
+                f"where its tenant is not active. Write `def {function.function.__name__}`."
+            )
+
     @contextmanager
     def application_context(self) -> Iterator[None]:
         """Manage Django's database connections while application code runs on a background thread.
@@ -315,16 +325,30 @@ class _Handler:
                     for other in connections.all(initialized_only=True):
                         if other is not wrapper:
                             other.close()
+            if tx.cause.tenant is not None and wrapper.run_on_commit[first_hook:]:
+                wrapper.run_on_commit[first_hook:] = [
+                    (savepoints, partial(self._call_hook, tx.cause.tenant, hook), robust)
+                    for savepoints, hook, robust in wrapper.run_on_commit[first_hook:]
+                ]
+                if not test:  # the functions run in autocommit mode, where a SET is permanent
+                    tx.conn.connection.invalidate(soft=True)
             if test:  # a test never commits
                 hooks = wrapper.run_on_commit[first_hook:]
                 del wrapper.run_on_commit[first_hook:]
                 run_commit_hooks(hooks)
 
+    def _call_hook(self, tenant: str, hook: Callable[[], object]) -> None:
+        with activate_tenant(self.runtime.tenants, tenant):
+            hook()
+
     def _call_atomically(self, wrapper: Wrapper, tx: Tx, argument: Any) -> None:
+        tenants = self.runtime.tenants
         with (
             _running(_Running(self.name, tx, wrapper)),
             in_managed_transaction(),
             transaction.atomic(wrapper.alias, savepoint=False, durable=True),
+            nullcontext() if tenants is None else transaction_scoped_settings(tx.conn),
+            activate_tenant(tenants, tx.cause.tenant),
         ):
             check_finished(self.call(None, argument))
             if wrapper.needs_rollback:

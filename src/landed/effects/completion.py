@@ -312,13 +312,19 @@ def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) 
 
 
 def cancel(
-    db: AppConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
+    db: AppConnection,
+    recipient: str,
+    effect_type: str,
+    key: str,
+    *,
+    tenant: str | None = None,
+    has_tombstone: bool = False,
 ) -> bool:
     """Cancel an effect for the application, and return whether it is certain never to execute.
 
     Its ``@effect.done`` callbacks are not called, because the caller learns the result directly.
     """
-    effect = view_by_key(db, recipient, effect_type, key)
+    effect = view_by_key(db, recipient, effect_type, key, tenant)
     if effect is None:
         return False
     transition = decide(
@@ -371,6 +377,7 @@ def _messages(
             type=effect.effect_type,
             body=json.dumps({"effect_id": str(effect.effect_id), "state": to.value}).encode(),
             queue="handle",
+            tenant=effect.tenant,
         )
         for handler in handlers
     ]
@@ -478,9 +485,17 @@ def _supersede_older(
 _WAITING = (EffectState.PENDING, EffectState.RETRY)
 
 
-def reschedule(db: AppConnection, recipient: str, name: str, key: str, *, after_us: int) -> bool:
+def reschedule(
+    db: AppConnection,
+    recipient: str,
+    name: str,
+    key: str,
+    *,
+    after_us: int,
+    tenant: str | None = None,
+) -> bool:
     """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one."""
-    effect = _locked(db, recipient, name, key)
+    effect = _locked(db, recipient, name, key, tenant)
     if effect is None or effect.state not in _WAITING:
         return False
     if not moved(db.conn, effect, effect.state, {"not_before": db.now + after_us}):
@@ -503,8 +518,8 @@ def replace_effect(
         PayloadMismatchError: The new key is in use with other arguments.
     """
     recipient, name = request.recipient, request.effect_type
-    old = _locked(db, recipient, name, old_key)
-    existing = view_by_key(db, recipient, name, request.effect_key)
+    old = _locked(db, recipient, name, old_key, request.tenant)
+    existing = view_by_key(db, recipient, name, request.effect_key, request.tenant)
     prefix = f"{name} {old_key!r} cannot be replaced:"
     if old is None:
         raise NotReplaceableError(f"{prefix} no effect has this key.")
@@ -528,14 +543,16 @@ def replace_effect(
         raise EffectInProgressError(
             f"{prefix} it is {old.state.value} and may have been executed. Wait for its result."
         )
-    cancel(db, recipient, name, old_key)
+    cancel(db, recipient, name, old_key, tenant=request.tenant)
     incidents.close_subject(db, subject_id=old.effect_id, note="replaced")
     return records.revise(db, old.effect_id, request)
 
 
-def _locked(db: AppConnection, recipient: str, name: str, key: str) -> EffectView | None:
+def _locked(
+    db: AppConnection, recipient: str, name: str, key: str, tenant: str | None
+) -> EffectView | None:
     """Read an effect, and keep workers from changing it until the transaction ends."""
-    found = view_by_key(db, recipient, name, key)
+    found = view_by_key(db, recipient, name, key, tenant)
     if found is None:
         return None
     # An update, because SQLite has no FOR UPDATE and its driver begins a transaction only to write.

@@ -594,8 +594,10 @@ EFFECT_KEY_CHARS_MAX: Final = 512
 """The longest key of an effect. Longer values belong in its other arguments."""
 
 
-def idempotency_key(installation: str, recipient: str, effect_type: str, effect_key: str) -> UUID:
-    """Return the idempotency key that is sent with an effect, as a hash of the four arguments.
+def idempotency_key(
+    installation: str, recipient: str, effect_type: str, effect_key: str, tenant: str | None = None
+) -> UUID:
+    """Return the idempotency key that is sent with an effect, as a hash of the arguments.
 
     The same arguments always give the same key, even after a database restore.
 
@@ -605,8 +607,9 @@ def idempotency_key(installation: str, recipient: str, effect_type: str, effect_
         recipient: The provider's name.
         effect_type: The effect's name. It keeps a charge apart from a refund of the same order.
         effect_key: The application's own key for the effect, such as an order id.
+        tenant: The effect's tenant, if the application has tenants.
     """
-    parts = (installation, recipient, effect_type, effect_key)
+    parts = (installation, recipient, effect_type, effect_key, *([tenant] if tenant else []))
     return _made_of(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from landed._internal.keys import readable
+from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
 from landed.effects.records import views
 from landed.worker.failures import Call
@@ -27,10 +28,12 @@ def load_results(db: AppConnection, _registry: Registry, rows: Sequence[OutboxRo
         effect = effects[row.cause_id]
         for stored in (effect.result, effect.payload):
             readable(stored)  # without the encryption key, the function waits instead of failing
-        subject = f"{effect.effect_type}/{effect.effect_key}"
+        subject = format_subject(f"{effect.effect_type}/{effect.effect_key}", effect.tenant)
         return Call(
             argument=effect,
-            cause=Cause(kind="settlement", id=str(row.cause_id), handler=handler.name),
+            cause=Cause(
+                kind="settlement", id=str(row.cause_id), handler=handler.name, tenant=effect.tenant
+            ),
             subject=subject,
             span={"key": subject, "effect": row.cause_id},
         )

@@ -8,7 +8,7 @@ import json
 import logging
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
@@ -17,11 +17,12 @@ from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, Unpack,
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed._internal.errors import ConfigurationError, NotSentError, Rejected
+from landed._internal.errors import ConfigurationError, NotSentError, Rejected, TenantError
 from landed._internal.fingerprint import canonical_json, fingerprint_canonical
 from landed._internal.instrumentation import record_effect_enqueued
 from landed._internal.keys import if_readable, readable
 from landed._internal.process import on_thread, run_coroutine
+from landed._internal.tenants import scoped_order_key
 from landed.db.connection import AppConnection
 from landed.effects import completion, models, records
 from landed.effects.api import Api, Smtp, format_error
@@ -71,6 +72,7 @@ from landed.worker.jobs import Enqueued, Task
 from landed.worker.registry import Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tasks import Subscription, effect_topic
+from landed.worker.tenants import ActivationError, activate_tenant, choose_tenant
 from landed.worker.transactions import Tx, is_open
 
 _LOG: Final = logging.getLogger("landed")
@@ -152,6 +154,7 @@ class Effect(Task[Result], Generic[P]):
         self._final_after_s: float | None = None
         self._tombstone: FunctionSpec | None = None
         self._check_function()
+        runtime.check_effect(spec)
         self.handlers: list[FunctionSpec] = []
         self.done_handlers: dict[str, Callable[..., object]] = {}
         """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
@@ -262,11 +265,13 @@ class Effect(Task[Result], Generic[P]):
         if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
             raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone.")
         key, document = self._arguments.encode(args, kwargs)
+        tenant = self._tenant("later", db)
         enqueue = partial(
             self._enqueue,
             key=key,
             document=document,
-            order=self._order_of(document),
+            tenant=tenant,
+            order=self._order_of(document, tenant),
             after=after,
             deadline=deadline,
             replaces=None if replaces is None else self._stored_key(replaces),
@@ -279,6 +284,7 @@ class Effect(Task[Result], Generic[P]):
         *,
         key: str,
         document: dict[str, Any],
+        tenant: str | None,
         order: records.Ordered | None,
         after: timedelta | None = None,
         deadline: datetime | None = None,
@@ -307,6 +313,7 @@ class Effect(Task[Result], Generic[P]):
             after_us=None if after is None else after // _MICROSECOND,
             not_after_us=None if deadline is None else int(deadline.timestamp() * 1_000_000),
             correlation=correlation,
+            tenant=tenant,
         )
         if replaces is None:
             found = tx.run(lambda: records.request(tx.db, request))
@@ -328,7 +335,7 @@ class Effect(Task[Result], Generic[P]):
                 "the id of the business object, such as the order."
             )
 
-    def _order_of(self, document: Mapping[str, Any]) -> records.Ordered | None:
+    def _order_of(self, document: Mapping[str, Any], tenant: str | None) -> records.Ordered | None:
         if self._order_key is None:
             return None
         version = None if self._version is None else self._version(document)
@@ -340,7 +347,7 @@ class Effect(Task[Result], Generic[P]):
             )
         return records.Ordered(
             domain=f"{self.recipient}/{self.recipient}",
-            key=self._order_key(document),
+            key=scoped_order_key(self._order_key(document), tenant),
             version=None if version is None else int(version),
             policy=OrderPolicy.LATEST_WINS if self._latest_wins else OrderPolicy.STRICT,
         )
@@ -372,16 +379,18 @@ class Effect(Task[Result], Generic[P]):
                 f"Use `{self.name}.later(db, ...)`, or call it outside the transaction."
             )
         key, document = self._arguments.encode(args, kwargs)
-        runtime, order = self._runtime, self._order_of(document)
+        tenant = self._tenant("now")
+        runtime, order = self._runtime, self._order_of(document, tenant)
         await runtime.transact(
-            partial(self._enqueue, key=key, document=document, order=order), cause=completion.CALL
+            partial(self._enqueue, key=key, document=document, tenant=tenant, order=order),
+            cause=completion.CALL,
         )
         if runtime.run_queue is not None:
             await runtime.run_queue(effect_queue(self._provider.name))
             wait = 0.0
         deadline = time.monotonic() + wait
         while True:
-            result = await self.get(key)
+            result = await runtime.query(partial(self._find, key, tenant))
             assert result is not None, "it was just committed"
             if result.state in TERMINAL or time.monotonic() >= deadline:
                 return result
@@ -407,24 +416,29 @@ class Effect(Task[Result], Generic[P]):
                 f"{self.name}.later(…), or call it outside atomic(). With ATOMIC_REQUESTS, decorate the "
                 "view with @transaction.non_atomic_requests. In a test, use harness_sync."
             )
-        return run_coroutine(self.now(*args, **kwargs))
+        tenants, tenant = self._runtime.tenants, self._tenant("now_sync")
+        # Inside an event loop, Django's `connection` is another object, which has no tenant.
+        with nullcontext() if tenants is None else choose_tenant(tenants, tenant):
+            return run_coroutine(self.now(*args, **kwargs))
 
-    def _find(self, key: str, db: AppConnection) -> Result | None:
-        found = view_by_key(db, self.recipient, self.name, key)
+    def _find(self, key: str, tenant: str | None, db: AppConnection) -> Result | None:
+        found = view_by_key(db, self.recipient, self.name, key, tenant)
         return None if found is None else self.result(found)
 
-    def _cancel(self, tx: Tx, key: str) -> bool:
+    def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         has_tombstone = self._tombstone is not None
         return tx.run(
             lambda: completion.cancel(
-                tx.db, self.recipient, self.name, key, has_tombstone=has_tombstone
+                tx.db, self.recipient, self.name, key, tenant=tenant, has_tombstone=has_tombstone
             )
         )
 
-    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool:
+    def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
         after_us = after // _MICROSECOND
         return tx.run(
-            lambda: completion.reschedule(tx.db, self.recipient, self.name, key, after_us=after_us)
+            lambda: completion.reschedule(
+                tx.db, self.recipient, self.name, key, after_us=after_us, tenant=tenant
+            )
         )
 
     @overload
@@ -484,6 +498,7 @@ class Effect(Task[Result], Generic[P]):
         if known is not None:
             raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one.")
         found = inspect_function(function)
+        self._runtime.check_effect(found)
         own = [parameter.name for parameter in self.function.parameters]
         if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
             raise ConfigurationError(
@@ -677,7 +692,13 @@ class Effect(Task[Result], Generic[P]):
         returned = None
         try:
             async with asyncio.timeout(timeout_s * _TIMEOUT_SHARE):
-                returned = await _invoke(self._runtime, self.function, client, arguments)
+                returned = await _invoke(
+                    self._runtime, self.function, client, arguments, effect.tenant
+                )
+        except ActivationError as e:  # the function has not been called
+            self._log(effect, contract, e)
+            recorder.close()
+            return NotSent(format_error(e))
         except (Exception, SystemExit, asyncio.CancelledError) as e:
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 recorder.close()
@@ -748,7 +769,7 @@ class Effect(Task[Result], Generic[P]):
         try:
             arguments = defaults | self.arguments(payload)
             return await _invoke(
-                self._runtime, function, _client_for(function, recorder), arguments
+                self._runtime, function, _client_for(function, recorder), arguments, effect.tenant
             )
         except Exception as e:
             self._log(effect, contract, e)
@@ -780,21 +801,41 @@ def _client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncA
 
 
 async def _invoke(
-    runtime: Runtime, function: FunctionSpec, client: object, arguments: Mapping[str, Any]
+    runtime: Runtime,
+    function: FunctionSpec,
+    client: object,
+    arguments: Mapping[str, Any],
+    tenant: str | None,
 ) -> Any:
+    """Call an effect's function as its tenant. ``ActivationError`` means that it was not called."""
     call = partial(function.call, None, client, **arguments)
-    # Not in a pool, which a provider that hangs would fill for everyone else.
-    returned = (
-        call()
-        if function.is_async
-        else await on_thread(partial(runtime.call_in_context, call), name=f"landed {function.name}")
-    )
-    while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
-        try:
-            returned = await returned
-        finally:
-            runtime.after_async_call()
-    return returned
+
+    def call_as_tenant() -> Any:
+        with runtime.application_context(), activate_tenant(runtime.tenants, tenant):
+            return call()
+
+    if not function.is_async:
+        # Not in a pool, which a provider that hangs would fill for everyone else.
+        returned = await on_thread(call_as_tenant, name=f"landed {function.name}")
+        if not inspect.isawaitable(returned):
+            return returned
+    try:
+        with (
+            nullcontext() if tenant is None else runtime.application_context(),
+            activate_tenant(runtime.tenants, tenant),
+        ):
+            if function.is_async:
+                returned = call()
+            while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
+                try:
+                    returned = await returned
+                finally:
+                    runtime.after_async_call()
+            return returned
+    except ActivationError as e:
+        if function.is_async:
+            raise
+        raise TenantError(str(e)) from e  # the synchronous part has already run
 
 
 def _has_control_headers(contract: Contract, headers: Mapping[str, str]) -> bool:

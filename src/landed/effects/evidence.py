@@ -308,7 +308,7 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
 
     The event's JSON must contain the effect's idempotency key, or all the arguments that form the
     effect's key, such as an order id. Arguments are not accepted as proof if another effect of the
-    same type has the same values.
+    same type has the same values, or if the event belongs to another tenant.
     """
     if not types or effect.first_started_at is None:
         return None
@@ -327,7 +327,9 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
             body = if_readable(row.body) or b""
             if is_plain and not any(text.encode() in body for text in sought):
                 continue  # the body is encrypted, so the database could not filter it
-            if _names(body, str(effect.idempotency_key), wanted):
+            if _names(
+                body, str(effect.idempotency_key), wanted if row.tenant == effect.tenant else {}
+            ):
                 return Proof(body, f"{row.type} {row.receipt_id}", hashlib.sha256(body).digest())
     return None
 
@@ -381,7 +383,13 @@ def _may_be_named(row: Any, words: set[bytes]) -> bool:
 
 def _held(recipient: str, types: tuple[str, ...], since_us: int) -> Select[Any]:
     return (
-        select(receipts.c.receipt_id, receipts.c.type, receipts.c.received_at, payloads.c.body)
+        select(
+            receipts.c.receipt_id,
+            receipts.c.type,
+            receipts.c.received_at,
+            receipts.c.tenant,
+            payloads.c.body,
+        )
         .join(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
         .where(
             receipts.c.namespace == recipient,
@@ -414,6 +422,7 @@ _SHARING: Final = select(effects.c.effect_id).where(
     effects.c.correlation == bindparam("correlation"),
     effects.c.correlation != literal_column("'{}'"),  # matches a partial index
     effects.c.effect_id != bindparam("effect_id"),
+    effects.c.tenant.is_not_distinct_from(bindparam("tenant")),
     effects.c.first_started_at.is_not(None),
 )
 
@@ -421,7 +430,7 @@ _SHARING: Final = select(effects.c.effect_id).where(
 def _identity(effect: EffectView) -> dict[str, object]:
     return {
         name: getattr(effect, name)
-        for name in ("recipient", "effect_type", "correlation", "effect_id")
+        for name in ("recipient", "effect_type", "correlation", "effect_id", "tenant")
     }
 
 

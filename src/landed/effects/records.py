@@ -105,6 +105,7 @@ class EffectView(Struct, frozen=True, gc=False):
     created_at: int
     settled_at: int | None
     erased_level: int
+    tenant: str | None
 
     @property
     def is_given_up(self) -> bool:
@@ -142,7 +143,7 @@ def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
 
 
 def view_by_key(
-    db: AppConnection, recipient: str, effect_type: str, effect_key: str
+    db: AppConnection, recipient: str, effect_type: str, effect_key: str, tenant: str | None = None
 ) -> EffectView | None:
     """Return an effect by its provider, its name and the application's key for it, or ``None``.
 
@@ -150,7 +151,7 @@ def view_by_key(
     """
     return view_by_identity(
         db.conn,
-        idempotency_key(installation(db), recipient, effect_type, effect_key),
+        idempotency_key(installation(db), recipient, effect_type, effect_key, tenant),
     )
 
 
@@ -323,6 +324,7 @@ class EffectRequest(Struct, frozen=True, kw_only=True):
     """The delay before the first attempt."""
     not_after_us: int | None = None
     correlation: str = "{}"
+    tenant: str | None = None
     after: EffectView | None = None
     """The rejected effect that this one retries."""
 
@@ -380,6 +382,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         "correlation": intent.correlation,
         "supersedes": None if intent.after is None else intent.after.effect_id,
         "origin": intent.cause.origin,
+        "tenant": intent.tenant,
     }
     group = _group(intent.order)
     entry = queue.QueueEntry(
@@ -468,6 +471,7 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
         contract_digest=rejected.contract_digest,
         cause=cause,
         correlation=rejected.correlation,
+        tenant=rejected.tenant,
         after=rejected,
     )
     requested = request(db, intent)
@@ -479,7 +483,9 @@ def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
     if intent.after is not None:
         return key_after(intent.after.idempotency_key)
     made_at = installation(db)
-    return idempotency_key(made_at, intent.recipient, intent.effect_type, intent.effect_key)
+    return idempotency_key(
+        made_at, intent.recipient, intent.effect_type, intent.effect_key, intent.tenant
+    )
 
 
 def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
@@ -525,6 +531,7 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "correlation": TEXT,
     "supersedes": ID,
     "origin": TEXT,
+    "tenant": TEXT,
 }
 _INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
 _CAUSE: Final = Each(

@@ -408,7 +408,9 @@ class Exchange:
             Rejected: The user is not logged in, or the request has no valid idempotency key.
         """
         headers = Headers(scope=self.scope).items()
-        request = self._route.once.http_request(self.caller, headers, self.fingerprint, arguments)
+        request = self._route.once.http_request(
+            self.caller, headers, self.fingerprint, arguments, self.db
+        )
         self._has_key = request.key is not None
         return request
 
@@ -419,6 +421,7 @@ class Exchange:
         avoid a second connection. Otherwise open a new one.
         """
         once = self._route.once
+        once.reject_own_session()
         own = once.store.open_session(once.opens_session)
         is_async = isinstance(own, AsyncSession)
         for session in self.begun:

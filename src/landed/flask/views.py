@@ -215,6 +215,7 @@ class Exchange:
                 f"{once.function.__name__} is a Flask view, which cannot use an AsyncSession. Give Landed "
                 "a synchronous sessionmaker, or Flask-SQLAlchemy's db."
             )
+        once.reject_own_session()
         session: Session = once.store.open_session(once.opens_session)
         return self._cleanup.enter_context(session)
 

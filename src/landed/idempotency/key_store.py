@@ -24,6 +24,7 @@ from landed.idempotency.locks import KeyQueue
 from landed.idempotency.models import check_tables, create_tables
 from landed.idempotency.status import erase
 from landed.worker.runtime import Runtime
+from landed.worker.tenants import Tenants, resolve_tenant
 from landed.worker.transactions import session_factory
 
 if TYPE_CHECKING:
@@ -84,13 +85,15 @@ def _id_of(caller: object) -> object:
     return getattr(caller, "id", getattr(caller, "pk", caller))
 
 
-def scope_of(application: str, caller: str | None) -> str:
+def scope_of(application: str, caller: str | None, tenant: str | None = None) -> str:
     """Return the namespace for a user's idempotency keys, a hash of the app and user names.
 
     Two users can therefore send the same key without a conflict. ``caller`` is ``None`` for calls
     that the application makes itself.
     """
-    names = (application,) if caller is None else (application, caller)
+    names: tuple[str, ...] = (application,) if caller is None else (application, caller)
+    if tenant is not None:
+        names = (application, caller or "", tenant)  # a caller's name is never empty
     return digest_parts(*(name.encode() for name in names)).hex()
 
 
@@ -136,6 +139,7 @@ class KeyStore:
             )
         self.sessions = database
         self.queue = KeyQueue()
+        self.tenants: Tenants | None = None
         self.runtime: Runtime | None = None
         """Its tables must exist before a function's transaction takes SQLite's write lock."""
 
@@ -187,16 +191,20 @@ class KeyStore:
             and own.info.items() <= session.info.items()
         )
 
-    def scope_of(self, caller: object) -> str:
+    def scope_of(self, caller: object, db: object = None) -> str:
         """Return the namespace for a user's idempotency keys, a hash of the app and user names.
 
         Two users can therefore send the same key without a conflict. ``caller`` is the user, or
-        ``None`` for calls that the application makes itself.
+        ``None`` for calls that the application makes itself. The current tenant is part of the hash.
+        ``db`` is the call's session, from which the application may read the tenant.
 
         Raises:
-            ConfigurationError: ``caller`` has no stable id.
+            ConfigurationError: ``caller`` has no stable id, or the tenant is missing.
         """
-        return scope_of(self.name, None if caller is None else name_of(caller))
+        if db is None and self.tenants is not None and self.scoped is not None:
+            db = self.scoped()
+        tenant = resolve_tenant(self.tenants, "An idempotency key", db)
+        return scope_of(self.name, None if caller is None else name_of(caller), tenant)
 
     def unprepared(self) -> Runtime | None:
         """Return the application's ``Runtime`` if its job and webhook tables still need setting up.

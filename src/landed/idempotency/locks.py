@@ -11,16 +11,17 @@ import threading
 import time
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import Future, wait
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager
 from typing import Final, NamedTuple
 
 from sqlalchemy import ColumnElement, Connection, delete, literal_column, text
-from sqlalchemy.exc import DBAPIError, SQLAlchemyError
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
 from landed._internal.clock import Clock
 from landed._internal.fingerprint import digest_parts
 from landed.db.engines import reject_autocommit
+from landed.db.roles import restricted_role_sql
 from landed.idempotency.models import IdempotencyError, database_busy, key_in_use, keys
 
 NOW_ON_POSTGRES: Final = text(
@@ -36,13 +37,7 @@ DURABLE: Final[ColumnElement[str]] = literal_column(
 
 # Deletes nothing, because no digest is empty, but takes SQLite's write lock.
 _TAKE_WRITE_LOCK: Final = delete(keys).where(keys.c.key_digest == b"")
-_RESTRICTED_ROLE: Final = (
-    "CASE WHEN pg_catalog.current_setting('role') = 'none' THEN NULL"
-    f" WHEN NOT pg_catalog.has_schema_privilege('{keys.schema}', 'USAGE')"
-    " THEN current_user::text"
-    f" WHEN NOT pg_catalog.has_table_privilege('{keys.fullname}', 'INSERT')"
-    " THEN current_user::text END"
-)
+_RESTRICTED_ROLE: Final = restricted_role_sql(keys)
 _TRY_LOCK: Final = text(
     "SELECT pg_catalog.pg_try_advisory_xact_lock(:number),"
     f" pg_catalog.current_setting('transaction_isolation') <> 'read committed', {_RESTRICTED_ROLE}"
@@ -53,7 +48,6 @@ _GET_TIMEOUT: Final = text("SELECT pg_catalog.current_setting('lock_timeout')")
 _SET_TIMEOUT: Final = text("SELECT pg_catalog.set_config('lock_timeout', :value, true)")
 _GET_RESTRICTED_ROLE: Final = text(f"SELECT {_RESTRICTED_ROLE}")
 _GET_ROLE: Final = text("SELECT nullif(pg_catalog.current_setting('role'), 'none')")
-_SET_ROLE: Final = text("SELECT pg_catalog.set_config('role', :role, true)")
 _LOCK_NOT_AVAILABLE: Final = "55P03"
 
 
@@ -141,31 +135,6 @@ def current_role(conn: Connection, *, only_restricted: bool = False) -> str | No
         return None
     role: str | None = conn.scalar(_GET_RESTRICTED_ROLE if only_restricted else _GET_ROLE)
     return role
-
-
-def set_role(conn: Connection, role: str) -> None:
-    """Switch to a PostgreSQL role for the rest of the transaction."""
-    conn.execute(_SET_ROLE, {"role": role})
-
-
-@contextmanager
-def as_login_role(conn: Connection, role: str | None) -> Iterator[None]:
-    """Run the block as the PostgreSQL user that logged in, then switch back to ``role``.
-
-    ``role`` is the role that the application chose with ``SET ROLE``. If it is ``None``, the role
-    is not changed.
-    """
-    if role is None:
-        yield
-        return
-    set_role(conn, "none")
-    try:
-        yield
-    except Exception:
-        with suppress(SQLAlchemyError):  # an aborted transaction runs nothing more
-            set_role(conn, role)
-        raise
-    set_role(conn, role)
 
 
 def _wait_on_postgres(conn: Connection, name: bytes, wait: float) -> None:

@@ -157,11 +157,12 @@ class OnceFunction:
         headers: Iterable[tuple[str, str]],
         fingerprint: bytes,
         arguments: Mapping[str, Any] | None,
+        db: object = None,
     ) -> IdempotentRequest:
         """Return an HTTP request's idempotency key, user and content hash.
 
         The key comes from the ``Idempotency-Key`` header or the ``key=`` function. ``arguments`` is
-        ``None`` when only a stored response is being looked up.
+        ``None`` when only a stored response is being looked up. ``db`` is the request's session.
 
         Raises:
             Rejected: the user is not logged in, or a header is missing or invalid.
@@ -180,7 +181,7 @@ class OnceFunction:
                 RejectionReason.MALFORMED, f"This route {problem} the Landed-Fence header."
             )
         return IdempotentRequest(
-            self.store.scope_of(caller),
+            self.store.scope_of(caller, db),
             key,
             self.store.protect(fingerprint),
             None if arguments is None else fence or self._derive_fence(arguments),
@@ -227,7 +228,7 @@ class OnceFunction:
             )
         values = {name: value for name, value in arguments.items() if name != self.session}
         return IdempotentRequest(
-            self.store.scope_of(caller),
+            self.store.scope_of(caller, arguments.get(self.session or "")),
             text,
             self.store.protect(digest_parts(self.stable_name.encode(), _to_json(values))),
             self._derive_fence({**defaults, **arguments}),
@@ -350,6 +351,14 @@ class OnceFunction:
         """
         return self.store.queue.lock(_queue_name(request), wait_s=self.wait)
 
+    def reject_own_session(self) -> None:
+        """Raise ``ConfigurationError`` if a session that Landed opens would lack the tenant."""
+        if self.store.tenants is not None:
+            raise ConfigurationError(
+                f"Landed would open the session of {self.function.__name__} without selecting the "
+                f"tenant. Get `{self.session}` from your own dependency, or pass your session to the call."
+            )
+
     def _open_session(self) -> Any:
         if self.session is None and self.store.has_implicit_session:
             return self.store.open_session()
@@ -358,6 +367,7 @@ class OnceFunction:
                 f"{self.function.__name__} has no session parameter. Add `db: AsyncSession`, or "
                 "`db: Session` to a `def`."
             )
+        self.reject_own_session()
         annotation = next(p.annotation for p in self.parameters if p.name == self.session)
         return self.store.open_session(session_class(annotation))
 

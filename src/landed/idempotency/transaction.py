@@ -19,15 +19,14 @@ from sqlalchemy.orm import Session, SessionTransactionOrigin
 from landed._internal.errors import ConfigurationError, Rejected, is_final
 from landed._internal.task_errors import NotInTransactionError, RetryTransactionError
 from landed.db.engines import reject_autocommit
+from landed.db.roles import as_login_role, set_role
 from landed.effects.contracts import FenceText
 from landed.idempotency.guard import Guard, StoredResponse, guard
 from landed.idempotency.held import HeldTransaction
 from landed.idempotency.locks import (
     DURABLE,
     acquire_write_lock,
-    as_login_role,
     current_role,
-    set_role,
     sqlstate,
 )
 from landed.idempotency.models import IdempotencyError, check_tables, create_tables

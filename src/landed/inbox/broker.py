@@ -62,6 +62,7 @@ class Inbox(Source):
         id: FromMessage | None,
         type: FromMessage | None,
         key: OrderBy | None,
+        tenant: OrderBy | None,
         ignore: Iterable[str],
         owner: str | None,
         max_body_bytes: int | None,
@@ -73,6 +74,7 @@ class Inbox(Source):
             stand_in,
             ignore=ignore,
             order_by=key,
+            tenant=tenant,
             owner=owner,
             max_body_bytes=max_body_bytes,
         )
@@ -156,7 +158,9 @@ class Inbox(Source):
             receipt = new_receipt(event, config, verified, routes_of(registry, self.name))
             if event.parse_error is not None:
                 with suppress(Exception):  # an unreadable message holds its key, if it has one
-                    receipt = replace(receipt, order_key=self._key_of(_salvage(message, event)))
+                    salvaged = _salvage(message, event)
+                    key, tenant = self._key_of(salvaged), config.tenant and config.tenant(salvaged)
+                    receipt = replace(receipt, order_key=key, tenant=tenant)
             position = message.position and storable(message.position)
             receipts.append(replace(receipt, transport="broker", transport_ref=position))
         return receipts

@@ -66,6 +66,8 @@ class SourceConfig:
     """Types or shell-style patterns that are stored without an incident. A declared type overrides a pattern."""
     order_by: Callable[[DeliveredEvent], str | None] | None = None
     """Returns an event's order key. Events with the same key are handled one at a time, in order of receipt."""
+    tenant: Callable[[DeliveredEvent], str] | None = None
+    """Returns an event's tenant, or raises."""
     stored_headers: frozenset[str] = frozenset()
     """Lower-case names of further request headers to store with each event."""
     parse: Callable[[Mapping[str, Sequence[str]], bytes], Sequence[DeliveredEvent]] | None = None

@@ -152,7 +152,7 @@ def release(
             )
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
         raise _not_open(db.conn, receipt_id, "release")
-    if was_unparseable:
+    if was_unparseable or arrivals[0].tenant != row["tenant"]:  # its identity is known only now
         if (held := held_position(db.conn, receipt_id, source_config.namespace)) is not None:
             arrivals[0] = replace(arrivals[0], position=held)
         store_receipts(db, arrivals)
@@ -214,7 +214,7 @@ def reclassify(
         signed_us=row["signed_at"],
         result=row["auth_result"],
     )
-    arrival = new_receipt(event, source_config, verified, routes)
+    arrival = new_receipt(event, source_config, verified, routes, tenant=row["tenant"])
     return replace(
         arrival,
         origin=row["origin"],

@@ -18,6 +18,7 @@ from sqlalchemy import Connection, case, delete, insert, null, select, update
 from sqlalchemy.sql.dml import ReturningInsert
 
 from landed._internal.fingerprint import RAW, Fingerprint, fingerprint_raw
+from landed._internal.tenants import scoped_order_key
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import ingest_us
 from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts, Step
@@ -77,8 +78,11 @@ class NewReceipt:
     origin: str = "live"
     order_key: str | None = None
     """Events of one source with the same key are handled one at a time, in order of receipt."""
-    order_error: str | None = None
-    """Why the order key could not be computed. It matters only if the event has a handler."""
+    tenant: str | None = None
+    routing_error: str | None = None
+    """Why the tenant or the order key could not be computed. It matters only if the event has a handler."""
+    lacks_tenant: bool = False
+    """The source has tenants, and this event's could not be computed."""
     position: Position | None = None
     """The place that the event held in the quarantine, before it could be parsed."""
     is_routed: bool = False
@@ -91,6 +95,7 @@ def new_receipt(
     verified: Verified,
     routes: Routes,
     forms: Mapping[str, Paths] | None = None,
+    tenant: str | None = None,
 ) -> NewReceipt:
     """Validate a verified event, hash its payload, and find its handlers and ordering key.
 
@@ -102,6 +107,7 @@ def new_receipt(
         verified: The result of the signature check.
         routes: Returns the names of this process's handlers for an event.
         forms: The JSON paths that earlier hashing schemes excluded, by scheme name.
+        tenant: The tenant with which the event is already stored. By default it is computed.
     """
     disposition = classify(event, source_config)
     match disposition:  # a validator's message may contain characters that no database stores
@@ -111,13 +117,18 @@ def new_receipt(
             disposition = IgnoredEvent(storable(why))
         case AcceptedEvent():
             pass
-    order_key = order_error = None
-    if source_config.order_by is not None and event.parse_error is None:
+    order_key = routing_error = None
+    if event.parse_error is None:
+        option = "tenant"
         try:
-            order_key = source_config.order_by(event)
+            if source_config.tenant is not None and tenant is None:
+                tenant = source_config.tenant(event)
+            option = "order_by"
+            if source_config.order_by is not None:
+                order_key = source_config.order_by(event)
         except Exception as e:  # noqa: BLE001  # the application's function, on a payload it did not expect
             problem = str(e) if isinstance(e, Invalid) else f"{type(e).__name__}: {e}"
-            order_error = storable(f"order_by failed: {problem}"[:500])
+            routing_error = storable(f"{option} failed: {problem}"[:500])
 
     def fingerprint_under(form: str) -> Fingerprint | None:
         if form == RAW:
@@ -136,7 +147,9 @@ def new_receipt(
         handlers=routes(event) if isinstance(disposition, AcceptedEvent) else (),
         owner=source_config.owner,
         order_key=order_key,
-        order_error=order_error,
+        tenant=tenant,
+        routing_error=routing_error,
+        lacks_tenant=source_config.tenant is not None and tenant is None,
     )
 
 
@@ -160,8 +173,8 @@ def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
             isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition)
         ):
             handlers = subscribers.including(handlers, *topics(a))
-            if handlers and a.order_error is not None:
-                disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, a.order_error)
+            if handlers and a.routing_error is not None:
+                disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, a.routing_error)
             elif handlers and not isinstance(disposition, AcceptedEvent):
                 disposition = AcceptedEvent(a.event.data)
         routed.append(replace(a, disposition=disposition, handlers=handlers))
@@ -220,10 +233,7 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     if not arrivals:
         return []
     arrivals = route(db.conn, arrivals)
-    digests = [
-        db.context.identity_digest(a.verified.namespace, a.event.source, a.event.id)
-        for a in arrivals
-    ]
+    digests = [identity_of(db, a) for a in arrivals]
     ids = [db.new_id() for _ in arrivals]
     inserted = _insert_receipts(db, arrivals, digests, ids)
     fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
@@ -238,6 +248,17 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
         else:
             taken.append(_classify_redelivery(db, arrival, known[digests[index]]))
     return taken
+
+
+def identity_of(db: AppConnection, arrival: NewReceipt) -> bytes:
+    """Return the digest by which a redelivery of an event is recognized."""
+    parts = [arrival.verified.namespace, arrival.event.source, arrival.event.id]
+    if arrival.tenant is not None:
+        parts.append(arrival.tenant)
+    elif arrival.lacks_tenant and isinstance(arrival.disposition, QuarantinedEvent):
+        # Another tenant's event may have the same id. Duplicates are detected at the release.
+        parts += [arrival.fingerprint.digest.hex(), _headers(arrival)]
+    return db.context.identity_digest(*parts)
 
 
 class _Known(NamedTuple):
@@ -281,6 +302,7 @@ def _insert_receipts(
             "disposition_reason": _reason(a.disposition),
             "origin": a.origin,
             "sequence": a.event.sequence,
+            "tenant": a.tenant,
             "is_over": isinstance(a.disposition, IgnoredEvent),
         }
         for a, digest, receipt_id in zip(arrivals, digests, ids, strict=True)
@@ -330,6 +352,7 @@ _RECEIVE: Final = Each(
     disposition_reason=TEXT,
     origin=TEXT,
     sequence=TEXT,
+    tenant=TEXT,
     is_over=FLAG,
 )
 _STORE_PAYLOAD: Final = Each(
@@ -412,7 +435,9 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
     keys = {
         receipt_id: (
             order_domain(a.verified.namespace),
-            db.context.identity_digest("order key", storable(a.order_key)).hex(),
+            db.context.identity_digest(
+                "order key", storable(scoped_order_key(a.order_key, a.tenant))
+            ).hex(),
         )
         for receipt_id, a in stored
         if a.order_key is not None
@@ -484,7 +509,12 @@ def enqueue(
         db,
         [
             handling(
-                id, handler, event_type=a.event.type, origin=a.origin, position=positions.get(id)
+                id,
+                handler,
+                event_type=a.event.type,
+                origin=a.origin,
+                position=positions.get(id),
+                tenant=a.tenant,
             )
             for id, a in stored
             if isinstance(a.disposition, AcceptedEvent)
@@ -602,7 +632,13 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> boo
 
 
 def handling(
-    receipt_id: UUID, handler: str, *, event_type: str, origin: str, position: Position | None
+    receipt_id: UUID,
+    handler: str,
+    *,
+    event_type: str,
+    origin: str,
+    position: Position | None,
+    tenant: str | None = None,
 ) -> tasks.OutboxMessage:
     """Return the outbox message that delivers one stored event to one handler."""
     domain, key, seq = position or (None, None, None)
@@ -619,6 +655,7 @@ def handling(
         order_key=key,
         order_seq=seq,
         origin=origin,
+        tenant=tenant,
     )
 
 

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from sqlalchemy import ColumnElement, Connection, and_, exists, select, update
 
 from landed._internal.errors import ConfigurationError
+from landed._internal.tenants import unscoped
 from landed.db import migrations
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.tables import incidents as incident_rows
@@ -137,7 +138,7 @@ def format_key(subjects: Mapping[str, str], function: str, key: str | None) -> s
 
     ``subjects`` maps function names to prefixes. The default prefix is the function's name.
     """
-    return f"{subjects.get(function, function)}/{key}"
+    return f"{subjects.get(function, function)}/{key and unscoped(key)}"
 
 
 def function_name(destination: str) -> str:

@@ -22,6 +22,7 @@ from sqlalchemy.orm import Session
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
+from landed._internal.tenants import parse_tenant
 from landed.inbox.admission import Headers, read_provider_events
 from landed.inbox.asgi import (
     HttpResponse,
@@ -163,6 +164,7 @@ class Source:
         *,
         ignore: Iterable[str] = (),
         order_by: OrderBy | None = None,
+        tenant: OrderBy | None = None,
         owner: str | None = None,
         max_body_bytes: int | None = None,
         rate_limit: float | None = None,
@@ -174,6 +176,14 @@ class Source:
         self._handlers: list[_Handler] = []
         self._ignore = frozenset(check_strings(name, "ignore", ignore))
         self._order_by = _order_function(name, self._order_option, order_by)
+        self._tenant = _order_function(name, "tenant", tenant)
+        if tenant is not None and intake.runtime.tenants is None:
+            raise ConfigurationError(f"{name}: tenant= needs Landed(..., tenants=Tenants(...)).")
+        if tenant is None and intake.runtime.tenants is not None:
+            raise ConfigurationError(
+                f"{name}: the application has tenants, so each event needs one. Pass a template such as "
+                'tenant="{account}", or a function of the event.'
+            )
         (self._owner,) = check_strings(name, "owner", ["installation" if owner is None else owner])
         for option, value in (("max_body_bytes", max_body_bytes), ("rate_limit", rate_limit)):
             if value is not None and not (type(value) in (int, float) and 0 < value < math.inf):
@@ -356,6 +366,7 @@ class Source:
             owner=self._owner,
             excluded_paths=provider.volatile_paths,
             order_by=None if self._order_by is None else self._order_key,
+            tenant=None if self._tenant is None else self._tenant_of,
             stored_headers=frozenset(provider.stored_headers),
             parse=partial(read_provider_events, provider),
             body_bytes_max=self._max_body_bytes,
@@ -413,6 +424,10 @@ class Source:
                 f"{type(key).__name__}."
             )
         return None if key is None else str(key)
+
+    def _tenant_of(self, event: DeliveredEvent) -> str:
+        assert self._tenant is not None, "declared only with tenant"
+        return parse_tenant(self._tenant(self._decode(None, self._unstored(event))))
 
     def _unstored(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
         """Build a ``ReceivedEvent`` for an event that has not been stored yet."""

@@ -9,12 +9,12 @@ from uuid import UUID
 from msgspec import Struct
 from sqlalchemy import Connection, select
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, TenantError
 from landed.db.connection import AppConnection
 from landed.db.statements import Prepared
 from landed.db.tables import payloads, receipts
-from landed.inbox.classification import Invalid
-from landed.inbox.events import split_query
+from landed.inbox.classification import Invalid, SourceConfig
+from landed.inbox.events import DeliveredEvent, IdentityRule, split_query
 from landed.inbox.receipts import stored_headers
 from landed.inbox.registry import sources_of
 from landed.worker import tasks
@@ -38,6 +38,7 @@ class StoredEvent(Struct, frozen=True):
     occurred_at: int | None
     origin: str
     transport_ref: str | None
+    tenant: str | None
     body: Any
     headers: str | None
 
@@ -92,6 +93,7 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         occurred_us=row.occurred_at,
         origin=row.origin,
         transport_ref=None if row.transport_ref is None else TransportRef(row.transport_ref),
+        tenant=row.tenant or _late_tenant(row, sources_of(registry)[row.namespace]),
         headers=headers,
         query=query,
     )
@@ -101,6 +103,29 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         raise ConfigurationError(
             f"The payload does not fit the handler's model: {e}. "
             "Change the model so that it also accepts events that are already stored."
+        ) from None
+
+
+def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
+    """Compute the tenant of an event that was stored without one, such as by an earlier release."""
+    if source_config.tenant is None:
+        return None
+    event = DeliveredEvent(
+        source=row.source,
+        id=row.event_id,
+        identity_rule=IdentityRule.FIELD,
+        type=row.type,
+        schema_version=row.schema_version,
+        subject=row.subject,
+        occurred_us=row.occurred_at,
+        data=bytes(row.body or b""),
+        headers=stored_headers(row.headers),
+    )
+    try:
+        return source_config.tenant(event)
+    except Exception as e:  # noqa: BLE001  # the application's function
+        raise TenantError(
+            f"The event has no tenant ({type(e).__name__}: {e}). Fix tenant= of {row.namespace}."
         ) from None
 
 
@@ -121,7 +146,13 @@ def load_events(
         return Call(
             argument=event,
             event=event,
-            cause=Cause(kind="receipt", id=str(row.cause_id), handler=name, origin=row.origin),
+            cause=Cause(
+                kind="receipt",
+                id=str(row.cause_id),
+                handler=name,
+                origin=row.origin,
+                tenant=event.tenant,
+            ),
             subject=f"{event.id or event.receipt_id}"
             + (f" ({event.subject})" if event.subject else ""),
             span={"event": event.id, "key": event.subject, "receipt": row.cause_id},

@@ -15,6 +15,7 @@ from uuid import UUID
 from sqlalchemy import Connection, exists, select
 
 from landed._internal.task_errors import ActionRejectedError
+from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection, read
 from landed.db.sessions import CommitGuard
 from landed.db.tables import effect_causes, receipts
@@ -22,7 +23,7 @@ from landed.db.tables import effects as effect_rows
 from landed.inbox import runs
 from landed.inbox.admission import AdmittedDelivery, UnadmittedDelivery
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.receipts import StoredReceipt
+from landed.inbox.receipts import StoredReceipt, identity_of
 from landed.inbox.tasks import StoredEvent, event_of, stored_rows
 from landed.ops.audit import Action, Details, perform
 from landed.ops.replay import (
@@ -144,9 +145,7 @@ class _DryRun:
         if len(arrivals) != len(results):
             return
         for arrival, result in zip(arrivals, results, strict=True):
-            identity = db.context.identity_digest(
-                arrival.verified.namespace, arrival.event.source, arrival.event.id
-            )
+            identity = identity_of(db, arrival)
             first = self._fingerprints.get(identity)
             self._fingerprints.setdefault(identity, arrival.fingerprint.digest)
             (disposition,) = [name for name, count in runs.tally_of([result]).items() if count]
@@ -165,10 +164,10 @@ class _DryRun:
         existing = _effects_caused_only_by(db.conn, receipt_id)
         for name in handlers:
             handler = registry.handlers[name]
-            cause = Cause(kind="receipt", id=receipt_id, handler=name)
             savepoint = db.conn.begin_nested()
             try:
                 event = event_of(row, registry, handler)
+                cause = Cause(kind="receipt", id=receipt_id, handler=name, tenant=event.tenant)
                 call(handler.function, Tx(db, cause=cause, event=event), event)
                 savepoint.commit()
             except Exception as e:  # noqa: BLE001  # a handler's exception is part of the result
@@ -186,7 +185,7 @@ def _call_sync(function: Any, tx: Tx, event: Any) -> None:
 def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
     other = effect_causes.alias("other")
     rows = conn.execute(
-        select(effect_rows.c.effect_type, effect_rows.c.effect_key)
+        select(effect_rows.c.effect_type, effect_rows.c.effect_key, effect_rows.c.tenant)
         .join(effect_causes, effect_causes.c.effect_id == effect_rows.c.effect_id)
         .where(
             effect_causes.c.cause_kind == "receipt",
@@ -196,7 +195,7 @@ def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
             ),
         )
     )
-    return {f"{name}/{key}" for name, key in rows}
+    return {format_subject(f"{name}/{key}", tenant) for name, key, tenant in rows}
 
 
 # --- Replay of a single event, which is planned, approved and started in one step

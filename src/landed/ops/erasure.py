@@ -31,7 +31,7 @@ from landed.db.tables import (
 from landed.effects.models import TERMINAL
 from landed.inbox import retention
 from landed.ops.audit import Action, ActionResult, Details, perform
-from landed.ops.timeline import subjects_named
+from landed.ops.timeline import subjects_named, tenants_of
 
 _PAGE: Final = 500
 _CONTENTS: Final[Sequence[tuple[Column[Any], Sequence[Column[Any]]]]] = (
@@ -66,7 +66,7 @@ class Mentions:
         return self.receipts | self.effects | self.messages
 
 
-def find_mentions(conn: Connection, reference: str) -> Mentions:
+def find_mentions(conn: Connection, reference: str, tenant: str | None = None) -> Mentions:
     """Find the stored events, effects and jobs that contain a value, such as an email address.
 
     This scans all stored payloads. The result also has the effects (outgoing calls) that the
@@ -76,12 +76,16 @@ def find_mentions(conn: Connection, reference: str) -> Mentions:
         conn: A connection in a read-only transaction.
         reference: A subject such as ``order/77``, a customer's id or email address, or one of
             Landed's ids.
+        tenant: Search only this tenant's rows. By default, all rows are searched.
     """
     mentions = Mentions()
     found = set(subjects_named(conn, reference, limit=None, is_certain=True))
     if (sought := reference_pattern(reference)) is not None:
         for id, columns in _CONTENTS:
             found |= _search(conn, id, columns, sought, mentions)
+    if tenant is not None:
+        found.update(subjects_named(conn, f"{tenant}:{reference}", limit=None, is_certain=True))
+        found = {id for id, owner in tenants_of(conn, found).items() if owner == tenant}
     mentions.effects = _among(conn, effects.c.effect_id, found)
     mentions.receipts = _among(conn, receipts.c.receipt_id, found)
     mentions.messages = _among(conn, outbox.c.outbox_id, found)

@@ -116,7 +116,15 @@ def _compare(db: AppConnection, namespace: str, manifest: Sequence[tuple[str, st
                 select(receipts.c.identity_digest).where(receipts.c.identity_digest.in_(page))
             ).scalars()
         )
-        missing += [item for digest, item in page.items() if digest not in held]
+        absent = [item for digest, item in page.items() if digest not in held]
+        # A manifest names no tenants, which are part of the digest.
+        of_tenants = select(receipts.c.source, receipts.c.event_id).where(
+            receipts.c.event_id.in_([id for _, id in absent]),
+            receipts.c.namespace == namespace,
+            receipts.c.tenant.is_not(None),
+        )
+        named = set(map(tuple, db.conn.execute(of_tenants))) if absent else set()
+        missing += [item for item in absent if item not in named]
     return ManifestGap(
         expected=len(listed), held=len(listed) - len(missing), missing=tuple(missing)
     )
@@ -131,13 +139,19 @@ def _with_unexpected(
 ) -> ManifestGap:
     known = {db.context.identity_digest(namespace, source, id) for source, id in manifest}
     held = db.conn.execute(
-        select(receipts.c.identity_digest).where(
+        select(
+            receipts.c.identity_digest, receipts.c.source, receipts.c.event_id, receipts.c.tenant
+        ).where(
             receipts.c.namespace == namespace,
             receipts.c.received_at >= window_us[0],
             receipts.c.received_at < window_us[1],
         )
-    ).scalars()
-    unexpected = sum(bytes(digest) not in known for digest in held)
+    )
+    listed = set(manifest)
+    unexpected = sum(
+        bytes(digest) not in known if tenant is None else (source, id) not in listed
+        for digest, source, id, tenant in held
+    )
     return ManifestGap(
         expected=gap.expected, held=gap.held, missing=gap.missing, unexpected=unexpected
     )

@@ -18,6 +18,7 @@ from uuid import UUID
 from sqlalchemy import Connection, Row, RowMapping, select
 
 from landed._internal.keys import if_readable
+from landed._internal.tenants import format_subject, unscoped
 from landed.db.tables import (
     attempts,
     outbox,
@@ -506,6 +507,7 @@ class SubjectInfo(NamedTuple):
     words: Mapping[str, Any]
     error: Mapping[str, str | None] | None = None
     details: Sequence[tuple[str, str]] = ()
+    tenant: str | None = None
 
 
 class Subjects:
@@ -530,15 +532,22 @@ class Subjects:
     def describe(self, incident: IncidentRow) -> SubjectInfo:
         """Return the display data for the event, effect or job that an incident row is about."""
         kind = KIND_OF.get(incident["kind"], "failing")
+        subject: Any
         match incident["subject_kind"]:
             case "effect":
-                return self._effect(kind, incident, self._effects[UUID(incident["subject_id"])])
+                subject = self._effects[UUID(incident["subject_id"])]
+                info = self._effect(kind, incident, subject)
             case "outbox":
-                return self._handling(kind, incident, self._outbox[UUID(incident["subject_id"])])
+                subject = self._outbox[UUID(incident["subject_id"])]
+                info = self._handling(kind, incident, subject)
             case "receipt":
-                return self._receipt(kind, incident, self._receipts[UUID(incident["subject_id"])])
+                subject = self._receipts[UUID(incident["subject_id"])]
+                info = self._receipt(kind, incident, subject)
             case _:
                 return self._queue(kind, incident)
+        return info._replace(
+            about=format_subject(info.about, subject.tenant), tenant=subject.tenant
+        )
 
     def about(self, effect: EffectView) -> str:
         """Return the name shown to operators for an effect (outgoing call), such as ``order/77``."""
@@ -570,7 +579,7 @@ class Subjects:
 
     def _handling(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         if kind == "no_key":
-            return SubjectInfo(kind, row.subject or row.message_id, _for_key(incident))
+            return SubjectInfo(kind, row.subject or unscoped(row.message_id), _for_key(incident))
         error = _error(row.last_error, row.error_location)
         function = releases.function_name(row.destination)
         words = {

@@ -373,6 +373,7 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
         "name": name,
         "version": now_us,
         "subject": subject.about if count == 1 else f"{count:,} {many}",
+        "tenant": subject.tenant if count == 1 else None,
         "since": moment(since),
         "count": count,
         "error": subject.error,
@@ -573,7 +574,8 @@ class IncidentList:
         return {
             "items": [
                 {
-                    "subject": subjects.describe(row).about,
+                    "subject": (info := subjects.describe(row)).about,
+                    "tenant": info.tenant,
                     "id": row["subject_id"],
                     "at": moment(row["opened_at"]),
                 }

@@ -359,6 +359,7 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
             effects.c.idempotency_key,
             effects.c.payload,
             effects.c.payload_form,
+            effects.c.tenant,
             effects.c.fingerprint,
         )
         .outerjoin(before, before.c.effect_id == effects.c.supersedes)
@@ -376,7 +377,7 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
                 )
             )
         if row.effect_key is not None:
-            named = (row.recipient, row.effect_type, row.effect_key)
+            named = (row.recipient, row.effect_type, row.effect_key, row.tenant)
             keys = [idempotency_key(installation(db), *named)]
             if row.rejected_key is not None:  # it is the retry of a rejected effect
                 keys.append(key_after(row.rejected_key))

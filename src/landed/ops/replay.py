@@ -271,7 +271,14 @@ def queue_again(
         position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
     origin = origin_of(run["kind"], run["replay_id"])
     messages = [
-        handling(receipt_id, handler.name, event_type=type, origin=origin, position=position)
+        handling(
+            receipt_id,
+            handler.name,
+            event_type=type,
+            origin=origin,
+            position=position,
+            tenant=row["tenant"],
+        )
         for handler in handlers
     ]
     tasks.add(db, [replace(m, message_id=f"{m.message_id}:{run['replay_id']}") for m in messages])

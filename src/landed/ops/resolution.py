@@ -43,7 +43,7 @@ from landed.ops.audit import (
 from landed.ops.effect_actions import EffectToChange
 from landed.ops.incident_text import PAST_TENSE, moment
 from landed.ops.incidents import VERB, ExternalIncidents, IncidentList, Json
-from landed.ops.timeline import subjects_named
+from landed.ops.timeline import subjects_named, tenants_of
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker import tasks
 from landed.worker.incidents import IS_OPEN, close_subjects, mark_retrying, regroup
@@ -207,7 +207,13 @@ def _of_subject(
     ids = list(subjects_named(conn, subject))
     handlers = select(outbox_rows.c.outbox_id).where(outbox_rows.c.cause_id.in_(ids))
     named = {str(id) for id in (*ids, *conn.scalars(handlers))}
-    return [row for row in rows if row["subject_id"] in named]
+    found = [row for row in rows if row["subject_id"] in named]
+    tenants = set(tenants_of(conn, [UUID(row["subject_id"]) for row in found]).values())
+    if len(tenants) > 1:
+        raise ActionRejectedError(
+            f"{subject} exists in several tenants. Name one, as in {max(filter(None, tenants))}:{subject}."
+        )
+    return found
 
 
 def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:

@@ -12,8 +12,9 @@ from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Column, Connection, RowMapping, Table, Text, select
+from sqlalchemy import Column, ColumnElement, Connection, RowMapping, Table, Text, select
 
+from landed._internal.tenants import format_subject, scoped, unscoped
 from landed.db.connection import AppConnection
 from landed.db.tables import (
     attempts,
@@ -43,6 +44,7 @@ from landed.worker.tasks import OUTBOX
 # --- Search by subject (``order/77``), event id, idempotency key or internal id
 
 FOUND_MAX: Final = 20
+_PAGE: Final = 500
 _IDS: Final = (
     (effects, "effect_id"),
     (effects, "idempotency_key"),
@@ -57,9 +59,26 @@ def subjects_named(
     """Return the ids of the effects, events and jobs that match a search, oldest first.
 
     A search for ``order/77`` also finds events whose key is just ``77``. Pass ``is_certain=True``
-    to include such events only if their type contains ``order``.
+    to include such events only if their type contains ``order``. ``acme:order/77`` searches only
+    the tenant ``acme``. A tenant's job is found only in that form.
     """
-    return sorted(set(_named(conn, text.strip(), limit, is_certain=is_certain)))[:limit]
+    found = set(_named(conn, text.strip(), None, limit, is_certain=is_certain))
+    tenant, colon, subject = text.strip().partition(":")
+    if colon and tenant:
+        found.update(_named(conn, subject, tenant, limit, is_certain=is_certain))
+    return sorted(found)[:limit]
+
+
+def tenants_of(conn: Connection, ids: Collection[UUID]) -> dict[UUID, str | None]:
+    """Return the tenant of each of these events, effects and tasks."""
+    found: dict[UUID, str | None] = {}
+    listed = list(ids)
+    for start in range(0, len(listed), _PAGE):
+        for table in (receipts, effects, outbox):
+            (id,) = table.primary_key.columns
+            query = select(id, table.c.tenant).where(id.in_(listed[start : start + _PAGE]))
+            found.update({row[0]: row[1] for row in conn.execute(query)})
+    return found
 
 
 def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UUID]:
@@ -80,19 +99,21 @@ def subjects_of(conn: Connection, cause: str) -> list[UUID]:
     return found if len(found) == 1 else []
 
 
-def _named(conn: Connection, text: str, limit: int | None, *, is_certain: bool) -> Iterator[UUID]:
+def _named(
+    conn: Connection, text: str, tenant: str | None, limit: int | None, *, is_certain: bool
+) -> Iterator[UUID]:
     id = _uuid(text)
-    if id is not None:
+    if id is not None and tenant is None:
         yield from ids_of(conn, id, limit)
-    yield from _where(conn, receipts, "event_id", text, limit)
-    yield from _where(conn, receipts, "subject", text, limit)
-    yield from _where(conn, effects, "effect_key", text, limit)
+    yield from _where(conn, receipts, "event_id", text, limit, tenant)
+    yield from _where(conn, receipts, "subject", text, limit, tenant)
+    yield from _where(conn, effects, "effect_key", text, limit, tenant)
     # The part before the slash is a subject prefix ("order/77") or a function name ("charge/77").
     word, slash, key = text.partition("/")
     if slash:
         abouts = releases.abouts(conn)
         query = select(effects.c.effect_id, effects.c.effect_type).where(
-            effects.c.effect_key == key
+            effects.c.effect_key == key, *_in_tenant(effects, tenant)
         )
         for row in conn.execute(query.limit(limit)):
             if word in (row.effect_type, abouts.get(row.effect_type)):
@@ -100,21 +121,33 @@ def _named(conn: Connection, text: str, limit: int | None, *, is_certain: bool) 
         jobs = [name for name, about in abouts.items() if word in (name, about)]
         done = select(outbox.c.outbox_id).where(
             outbox.c.destination.in_([f"handler:{name}" for name in jobs]),
-            outbox.c.message_id == key,
+            outbox.c.message_id == scoped(key, tenant),
         )
         yield from conn.execute(done).scalars()
         if word in abouts.values():  # an event's subject may be only the key
-            events = select(receipts.c.receipt_id).where(receipts.c.subject == key)
+            events = select(receipts.c.receipt_id).where(
+                receipts.c.subject == key, *_in_tenant(receipts, tenant)
+            )
             if is_certain:
                 events = events.where(receipts.c.type.icontains(word, autoescape=True))
             yield from conn.execute(events.limit(limit)).scalars()
 
 
 def _where(
-    conn: Connection, table: Table, column: str, value: object, limit: int | None
+    conn: Connection,
+    table: Table,
+    column: str,
+    value: object,
+    limit: int | None,
+    tenant: str | None = None,
 ) -> Iterator[UUID]:
     (id,) = table.primary_key.columns
-    yield from conn.execute(select(id).where(table.c[column] == value).limit(limit)).scalars()
+    query = select(id).where(table.c[column] == value, *_in_tenant(table, tenant))
+    yield from conn.execute(query.limit(limit)).scalars()
+
+
+def _in_tenant(table: Table, tenant: str | None) -> list[ColumnElement[bool]]:
+    return [] if tenant is None else [table.c.tenant == tenant]
 
 
 def _uuid(text: str) -> UUID | None:
@@ -152,7 +185,8 @@ class Timeline:
     """``receipt``, ``effect`` or ``outbox``."""
     id: UUID
     subject: str
-    """The display name, such as ``order/77`` or the provider's event id."""
+    """The display name, such as ``order/77`` or the provider's event id. A tenant is a prefix: ``acme:order/77``."""
+    tenant: str | None = None
     state: str
     explanation: str
     """An explanation of the state."""
@@ -272,7 +306,8 @@ class _TimelineLoader:
         return Timeline(
             kind=RECEIPT,
             id=id,
-            subject=about,
+            subject=format_subject(about, receipt["tenant"]),
+            tenant=receipt["tenant"],
             state=receipt["disposition"],
             explanation=_explain_receipt(receipt, quarantine_row),
             lines=_in_order([*lines, *self._operator_entries(RECEIPT, id)]),
@@ -286,7 +321,8 @@ class _TimelineLoader:
         return Timeline(
             kind=OUTBOX,
             id=row["outbox_id"],
-            subject=about,
+            subject=format_subject(about, row["tenant"]),
+            tenant=row["tenant"],
             state=row["state"],
             explanation=f"{row['type']} is {row['state']}",
             lines=_in_order(
@@ -309,7 +345,7 @@ class _TimelineLoader:
                     f"{(row['handler'] or 'the application').partition('/')[0]} enqueued "
                     f"{effect.effect_type}"
                 ),
-                f"{row['cause_kind']} {row['cause_id']}",
+                f"{row['cause_kind']} {unscoped(row['cause_id'])}",
             )
             for row in causes
         ]
@@ -332,7 +368,11 @@ class _TimelineLoader:
         return Timeline(
             kind=EFFECT,
             id=id,
-            subject=releases.format_key(self._abouts, effect.effect_type, effect.effect_key),
+            subject=format_subject(
+                releases.format_key(self._abouts, effect.effect_type, effect.effect_key),
+                effect.tenant,
+            ),
+            tenant=effect.tenant,
             state=effect.state.value,
             explanation=_explain_effect(effect),
             lines=_in_order([*lines, *self._operator_entries(EFFECT, id)]),
@@ -340,7 +380,7 @@ class _TimelineLoader:
             if effect.state is EffectState.SENDING
             else self._next([id, *(row["outbox_id"] for row in settled)]),
             resolvable_by=_resolvable_by(effect, self._contracts[digest], self._now_us),
-            related=tuple((row["cause_kind"], row["cause_id"]) for row in causes),
+            related=tuple((row["cause_kind"], unscoped(row["cause_id"])) for row in causes),
         )
 
     # --- Shared parts

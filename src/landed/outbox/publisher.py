@@ -209,6 +209,7 @@ class Publisher(QueueRunner[_Batch]):
             created_us=row.created_at,
             order_key=row.order_key,
             order_seq=row.order_seq,
+            tenant=row.tenant,
         )
 
     def _check_dedup_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:

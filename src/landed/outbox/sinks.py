@@ -48,9 +48,10 @@ class OutgoingMessage:
         source: The CloudEvents source, ``APPLICATION/events``.
         data: The payload, as UTF-8 JSON.
         created_us: The time of the ``publish`` call, in microseconds since 1970.
-        order_key: The ``key`` passed to ``publish``, as a string.
+        order_key: The ``key`` passed to ``publish``, as a string. With tenants, it is ``TENANT/KEY``.
         order_seq: The sequence number among messages with the same ``order_key``.
             The numbers start at 1 and have no gaps.
+        tenant: The tenant that published the message, or ``None``.
     """
 
     message_id: str
@@ -60,6 +61,7 @@ class OutgoingMessage:
     created_us: int
     order_key: str | None = None
     order_seq: int | None = None
+    tenant: str | None = None
 
     def cloudevent(self) -> bytes:
         """Encode the message as a CloudEvents JSON document.
@@ -81,6 +83,8 @@ class OutgoingMessage:
             envelope["partitionkey"] = self.order_key
             envelope["sequence"] = str(self.order_seq)
             envelope["sequencetype"] = "Integer"
+        if self.tenant is not None:
+            envelope["tenant"] = self.tenant
         return canonical_json(envelope)
 
 

@@ -18,6 +18,7 @@ from sqlalchemy.orm import Session
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
 from landed._internal.keys import SigningKey
+from landed._internal.tenants import scoped_order_key
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (
     AsyncSink,
@@ -32,6 +33,7 @@ from landed.worker import tasks
 from landed.worker.functions import LimitOptions, Limits
 from landed.worker.registry import Destination, Registry
 from landed.worker.runtime import Runtime
+from landed.worker.tenants import resolve_tenant
 from landed.worker.transactions import Tx
 
 _DOMAIN: Final = "events"
@@ -125,14 +127,15 @@ class Topic:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
         except NotExactError as e:
             raise TypeError(f"{self.name}.publish: data cannot be stored as JSON ({e}).") from None
-        order_key = None if key is None else str(key)
+        tenant = resolve_tenant(self._runtime.tenants, f"{self.name}.publish", db)
+        order_key = None if key is None else scoped_order_key(str(key), tenant)
 
         def store(tx: Tx) -> UUID:
-            return tx.run(lambda: self._store(tx, type, body, order_key))
+            return tx.run(lambda: self._store(tx, type, body, order_key, tenant))
 
         return self._runtime.within(db, store)
 
-    def _store(self, tx: Tx, type: str, body: bytes, key: str | None) -> UUID:
+    def _store(self, tx: Tx, type: str, body: bytes, key: str | None, tenant: str | None) -> UUID:
         message_id, order_seq = tx.db.new_id(), None
         if key is not None:
             order_seq = tasks.next_seq(tx.db, domain=f"{self.name}:{_DOMAIN}", key=key)
@@ -150,6 +153,7 @@ class Topic:
             order_key=key,
             order_seq=order_seq,
             origin=tx.cause.origin,
+            tenant=tenant,
         )
         tasks.add(tx.db, [message])
         return message_id

@@ -31,6 +31,7 @@ from landed.app import Landed
 from landed.db import migrations
 from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, transact
 from landed.db.database import WorkerDatabase
+from landed.db.roles import restricted_role, set_role
 from landed.db.tables import DIGEST_KEY, effects, outbox
 from landed.db.tables import queue as queue_rows
 from landed.effects import records
@@ -125,7 +126,7 @@ class Harness:
             for host in allow_hosts
             for address in (host, *(str(info[4][0]) for info in socket.getaddrinfo(host, None)))
         }
-        self._sent: list[tuple[str, Mapping[str, Any]]] = []
+        self._sent: list[tuple[str, str | None, Mapping[str, Any]]] = []
         self._sinks = {name: _RecordingSink() for name in self._landed._topics}
         self._responses: dict[str, FakeResponse] = {}
         self._errors: list[BaseException] = []
@@ -140,13 +141,17 @@ class Harness:
         """The current simulated time, in UTC. Advance it with ``settle(after=...)``."""
         return datetime.fromtimestamp(self._clock.us / 1_000_000, UTC)
 
-    def sent(self, effect: Effect[Any]) -> list[Mapping[str, Any]]:
+    def sent(self, effect: Effect[Any], *, tenant: str | None = None) -> list[Mapping[str, Any]]:
         """Return the arguments with which the worker ran an effect, oldest first.
 
         There is one mapping per attempt, such as ``{"order_id": 7}``, so a retried effect appears
-        again.
+        again. With ``tenant``, only that tenant's attempts are returned.
         """
-        return [arguments for name, arguments in self._sent if name == effect.name]
+        return [
+            arguments
+            for name, owner, arguments in self._sent
+            if name == effect.name and tenant in (None, owner)
+        ]
 
     def published(self, topic: Topic) -> list[Published]:
         """Return the messages that an outbox has sent, oldest first."""
@@ -207,7 +212,9 @@ class Harness:
         stack.callback(event.remove, conn, "before_cursor_execute", self._clock.rewrite)
         runtime = self._landed.runtime
         context = await _run(self._conn, self._create_tables)
-        self._database = _SavepointDatabase(self._conn, context)
+        self._database = _SavepointDatabase(
+            self._conn, context, has_tenants=runtime.tenants is not None
+        )
         stack.enter_context(runtime.borrow(self._database))
         stack.enter_context(patch.object(runtime, "on_event", self._on_event))
         # The same jitter in every run.
@@ -290,7 +297,8 @@ class Harness:
         self, effect: Effect[Any], method: Callable[..., Awaitable[Any]], *args: Any, **kwargs: Any
     ) -> Any:
         if method.__name__ == "attempt":
-            self._sent.append((effect.name, effect.arguments(args[0].effect.payload)))
+            stored = args[0].effect
+            self._sent.append((effect.name, stored.tenant, effect.arguments(stored.payload)))
             if _is_stubbed(effect):
                 return Success(b"null")
         token = _running_effect.set(effect.name)
@@ -368,8 +376,11 @@ class _SavepointDatabase(WorkerDatabase):
 
     runs_inline = True
 
-    def __init__(self, conn: AsyncConnection | Connection, context: AppContext) -> None:
+    def __init__(
+        self, conn: AsyncConnection | Connection, context: AppContext, *, has_tenants: bool = False
+    ) -> None:
         super().__init__(_sync(conn).engine, context)
+        self._has_roles = has_tenants
         self._conn = conn
         self._lock = asyncio.Lock()
 
@@ -379,6 +390,9 @@ class _SavepointDatabase(WorkerDatabase):
     def transact_blocking(self, work: Callable[[Connection], R], *, is_durable: bool = True) -> R:
         del is_durable  # nothing is committed
         conn = _sync(self._conn)
+        # In a test, a request's SET LOCAL ROLE outlasts its commit.
+        if self._has_roles and restricted_role(conn) is not None:
+            set_role(conn, "none")
         with conn.begin_nested():
             return work(conn)
 

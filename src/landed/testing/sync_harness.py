@@ -91,13 +91,13 @@ class SyncHarness:
         """The HTTP requests that effects have sent with their ``api`` client, oldest first."""
         return self._inner.requests
 
-    def sent(self, effect: Effect[Any]) -> list[Mapping[str, Any]]:
+    def sent(self, effect: Effect[Any], *, tenant: str | None = None) -> list[Mapping[str, Any]]:
         """Return the arguments with which the worker ran an effect, oldest first.
 
         There is one mapping per attempt, such as ``{"order_id": 7}``, so a retried effect appears
-        again.
+        again. With ``tenant``, only that tenant's attempts are returned.
         """
-        return self._inner.sent(effect)
+        return self._inner.sent(effect, tenant=tenant)
 
     def published(self, topic: Topic) -> list[Published]:
         """Return the messages that an outbox has sent, oldest first."""

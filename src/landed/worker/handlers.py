@@ -37,6 +37,7 @@ from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.keys import PayloadUnreadableError, readable
 from landed._internal.process import on_thread
 from landed._internal.task_errors import RetryTransactionError
+from landed._internal.tenants import format_subject, unscoped
 from landed.db.connection import (
     AppConnection,
     AppContext,
@@ -461,8 +462,11 @@ def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
     arguments = readable(row.body)
     if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
         raise ConfigurationError(mismatch)
-    cause = Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
-    return Call(argument=arguments, cause=cause, subject=cause.id, span={"key": cause.id})
+    cause = Cause(
+        kind="job", id=f"{row.type}/{row.message_id}", handler=row.type, tenant=row.tenant
+    )
+    subject = format_subject(unscoped(cause.id), row.tenant)
+    return Call(argument=arguments, cause=cause, subject=subject, span={"key": subject})
 
 
 class HandlerRunner(QueueRunner[LoadedTask]):

@@ -28,6 +28,7 @@ from sqlalchemy.orm import Session
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json
 from landed._internal.task_errors import PayloadMismatchError, ScheduleMismatchError
+from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
 from landed.worker import incidents, tasks
 from landed.worker.functions import (
@@ -40,6 +41,7 @@ from landed.worker.functions import (
 from landed.worker.queue import WORKER_DIED
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
+from landed.worker.tenants import resolve_tenant
 from landed.worker.transactions import Tx
 
 P = ParamSpec("P")
@@ -108,8 +110,8 @@ class Task(ABC, Generic[S]):
         late execution. In both cases, the ``done`` callback receives the final result.
         """
         db, args = self._runtime.split_session(f"{self.name}.cancel", args)
-        stored = self._stored_key(*args)
-        return self._runtime.within(db, lambda tx: self._cancel(tx, stored))
+        stored, tenant = self._stored_key(*args), self._tenant("cancel", db)
+        return self._runtime.within(db, lambda tx: self._cancel(tx, stored, tenant))
 
     @overload
     def reschedule(
@@ -132,30 +134,36 @@ class Task(ABC, Generic[S]):
         """
         db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
         stored, wait = self._stored_key(*args), pop_delay({"after": after}) or timedelta(0)
-        return self._runtime.within(db, lambda tx: self._reschedule(tx, stored, wait))
+        tenant = self._tenant("reschedule", db)
+        return self._runtime.within(db, lambda tx: self._reschedule(tx, stored, tenant, wait))
 
     async def get(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, or ``None`` if there is none.
 
         Only committed data is read.
         """
-        return await self._runtime.query(partial(self._find, self._stored_key(key)))
+        find = partial(self._find, self._stored_key(key), self._tenant("get"))
+        return await self._runtime.query(find)
 
     def get_sync(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, like :meth:`get` but blocking."""
-        return self._runtime.query_sync(partial(self._find, self._stored_key(key)))
+        find = partial(self._find, self._stored_key(key), self._tenant("get_sync"))
+        return self._runtime.query_sync(find)
+
+    def _tenant(self, method: str, db: object = None) -> str | None:
+        return resolve_tenant(self._runtime.tenants, f"{self.name}.{method}", db)
 
     def _stored_key(self, key: object) -> str:
         return str(key.value if isinstance(key, Enum) else key)
 
     @abstractmethod
-    def _cancel(self, tx: Tx, key: str) -> bool: ...
+    def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool: ...
 
     @abstractmethod
-    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool: ...
+    def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool: ...
 
     @abstractmethod
-    def _find(self, key: str, db: AppConnection) -> S | None: ...
+    def _find(self, key: str, tenant: str | None, db: AppConnection) -> S | None: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -256,18 +264,25 @@ class Job(Task[JobStatus], Generic[P]):
         if self.schedule is not None:
             args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
         key, document = self._arguments.encode(args, kwargs)
+        tenant = self._tenant("later", db)
 
         def enqueue(tx: Tx) -> Enqueued:
-            state, created = _enqueue(tx, self.name, key, canonical_json(document), after=after)
+            arguments = canonical_json(document)
+            state, created = _enqueue(tx, self.name, key, arguments, after=after, tenant=tenant)
             return Enqueued(key=key, created=created, state=state)
 
         return self._runtime.within(db, enqueue)
 
-    def _cancel(self, tx: Tx, key: str) -> bool:
-        return _cancel(tx, self.name, key)
+    def _tenant(self, method: str, db: object = None) -> str | None:
+        # A tick runs once for the whole application.
+        return super()._tenant(method, db) if self.schedule is None else None
 
-    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool:
-        return _reschedule(tx, self.name, key, after=after)
+    def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
+        return _cancel(tx, self.name, scoped(key, tenant))
+
+    def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
+        _reject_running_job(tx, self.name, key, tenant)
+        return _reschedule(tx, self.name, scoped(key, tenant), after=after)
 
     def declare(self, registry: Registry) -> None:
         """Register the job and its cron schedule, if any, so that workers can run it."""
@@ -289,8 +304,10 @@ class Job(Task[JobStatus], Generic[P]):
             key = key.astimezone(UTC)
         return super()._stored_key(key)
 
-    def _find(self, key: str, db: AppConnection) -> JobStatus | None:
-        row = tasks.find(db.conn, destination=f"handler:{self.name}", message_id=key)
+    def _find(self, key: str, tenant: str | None, db: AppConnection) -> JobStatus | None:
+        row = tasks.find(
+            db.conn, destination=f"handler:{self.name}", message_id=scoped(key, tenant)
+        )
         if row is None:
             return None
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
@@ -318,7 +335,7 @@ def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
     key, document = Arguments(job, _TICK).encode([tick], {})
     # Another worker may have enqueued the tick, or an operator by hand and with a delay.
     if tasks.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:
-        _enqueue(tx, job, key, canonical_json(document), after=None)
+        _enqueue(tx, job, key, canonical_json(document), after=None, tenant=None)
 
 
 def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
@@ -333,7 +350,7 @@ def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
 
 
 def _enqueue(
-    tx: Tx, job: str, key: str, arguments: bytes, *, after: timedelta | None
+    tx: Tx, job: str, key: str, arguments: bytes, *, after: timedelta | None, tenant: str | None
 ) -> tuple[JobState, bool]:
     """Find or create the job with this name and key. Return its state, and whether it is new.
 
@@ -341,13 +358,14 @@ def _enqueue(
         PayloadMismatchError: The key was enqueued with other arguments.
         ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
     """
-    _reject_running_job(tx, job, key)
+    _reject_running_job(tx, job, key, tenant)
     digest = tx.db.context.content_digest(arguments)
     after_us = 0 if after is None else after // _MICROSECOND
     message = tasks.OutboxMessage(
         kind="job",
         destination=f"handler:{job}",
-        message_id=key,
+        message_id=scoped(key, tenant),
+        tenant=tenant,
         cause_kind=tx.cause.kind,
         cause_id=None,
         type=job,
@@ -357,7 +375,9 @@ def _enqueue(
     )
     if tx.run(lambda: tasks.add_once(tx.db, message, after_us=after_us or None)):
         return "pending", True
-    found = tx.run(lambda: tasks.find(tx.conn, destination=message.destination, message_id=key))
+    found = tx.run(
+        lambda: tasks.find(tx.conn, destination=message.destination, message_id=message.message_id)
+    )
     assert found is not None, "the row that prevented the insert is visible to this transaction"
     first = json.loads(found.headers)
     if first["digest"] != digest.hex():
@@ -384,12 +404,12 @@ def _reject_another_time(tx: Tx, found: tasks.OutboxRow, first_us: int, after_us
         else f"To move it, call {found.type}.reschedule(db, key, after=…)."
     )
     raise ScheduleMismatchError(
-        f"Job {found.type} {found.message_id!r} was already enqueued for another time. {fix}"
+        f"Job {found.type} {unscoped(found.message_id)!r} was already enqueued for another time. {fix}"
     )
 
 
-def _reject_running_job(tx: Tx, job: str, key: str) -> None:
-    if (tx.cause.kind, tx.cause.id) == ("job", f"{job}/{key}"):
+def _reject_running_job(tx: Tx, job: str, key: str, tenant: str | None) -> None:
+    if (tx.cause.kind, tx.cause.id) == ("job", f"{job}/{scoped(key, tenant)}"):
         raise ScheduleMismatchError(
             f"Job {job} {key!r} runs once and cannot schedule itself again. Enqueue the next run "
             "with a new key, or use cron=."
@@ -398,7 +418,6 @@ def _reject_running_job(tx: Tx, job: str, key: str) -> None:
 
 def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
     """Make a pending job due after the delay ``after``. Return ``False`` if no job is pending."""
-    _reject_running_job(tx, job, key)
     return tx.run(
         lambda: tasks.reschedule(
             tx.db,

@@ -131,6 +131,7 @@ class ReceivedEvent(Generic[T]):
         occurred_us: The sender's time of the event, or ``None``.
         origin: ``live``, ``backfill:<run>`` or ``reprocess:<run>``.
         transport_ref: The event's position in a transport other than HTTP.
+        tenant: The event's tenant, from the source's ``tenant=`` option, or ``None``.
     """
 
     is_unique_occurrence: ClassVar[bool] = False
@@ -148,6 +149,7 @@ class ReceivedEvent(Generic[T]):
     occurred_us: int | None
     origin: str
     transport_ref: TransportRef | None = None
+    tenant: str | None = None
     object: Any = None
     body: Any = None
     headers: Mapping[str, str] = field(default_factory=dict)

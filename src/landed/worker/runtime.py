@@ -47,11 +47,13 @@ from landed.db.engines import (
 )
 from landed.db.migrations import migrate
 from landed.db.notifications import Notifier
+from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import within
 from landed.worker.counters import Counters
 from landed.worker.functions import FunctionSpec
 from landed.worker.loops import Wakeup
 from landed.worker.registry import Registry
+from landed.worker.tenants import Tenants
 from landed.worker.transactions import Cause, Sessions, Tx, attached_tx, in_transaction
 
 R = TypeVar("R")
@@ -83,6 +85,7 @@ class Runtime:
         auto_migrate: Whether to create and migrate Landed's tables at startup.
         worker_engine: The engine for Landed's own connections, instead of the engine of
             ``sessions``.
+        tenants: The application's tenant hook, if it has tenants.
     """
 
     has_implicit_session = False
@@ -95,6 +98,7 @@ class Runtime:
         *,
         auto_migrate: bool = True,
         worker_engine: Engine | AsyncEngine | None = None,
+        tenants: Tenants | None = None,
     ) -> None:
         if not 1 <= len(name) <= 200:
             raise ConfigurationError(
@@ -102,6 +106,7 @@ class Runtime:
             )
         self.name = name
         self.sessions = sessions
+        self.tenants = tenants
         self.auto_migrate = auto_migrate
         self.is_dev = environment_flag("LANDED_DEV")
         """Development mode: missing secrets are faked, and the dashboard is open to localhost."""
@@ -343,7 +348,7 @@ class Runtime:
         self, function: FunctionSpec, call: Callable[[Any, Any], Any]
     ) -> Callable[..., Any]:
         """Wrap ``call(session, argument)`` so that a worker can run it in a transaction."""
-        return in_transaction(function, self.sessions, call)
+        return in_transaction(function, self.sessions, call, self.tenants)
 
     def application_context(self) -> AbstractContextManager[object]:
         """Return a context manager to enter around application code that runs on its own thread.
@@ -382,7 +387,17 @@ class Runtime:
 
         With an ``AsyncSession``, return an awaitable.
         """
-        return within(db, lambda session: work(self.join(session)))
+        return within(db, lambda session: self._run_with_own_rights(work, self.join(session)))
+
+    def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:
+        """Call ``work``, and suspend a tenant's role meanwhile if it cannot use Landed's tables."""
+        if self.tenants is None:
+            return work(tx)
+        with as_login_role(tx.conn, restricted_role(tx.conn)):
+            return work(tx)
+
+    def check_effect(self, function: FunctionSpec) -> None:
+        """Raise ``ConfigurationError`` if the framework cannot run an effect or lookup function."""
 
     def has_implicit_transaction(self, *, include_tests: bool = True) -> bool:
         """Return whether this thread is in a transaction that needs no session, as with Django.

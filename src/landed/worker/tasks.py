@@ -59,6 +59,7 @@ class OutboxMessage:
     order_key: str | None = None
     order_seq: int | None = None
     origin: str = "live"
+    tenant: str | None = None
 
 
 class OutboxRow(Struct, frozen=True, gc=False):
@@ -84,6 +85,7 @@ class OutboxRow(Struct, frozen=True, gc=False):
     error_location: str | None
     proof: str | None
     not_before: int | None
+    tenant: str | None
 
 
 # --- Adding and reading ---------------------------------------------------------------------------
@@ -178,6 +180,7 @@ _MESSAGE_COLUMNS: Final[Mapping[str, Any]] = {
     "headers": TEXT,
     "body": PAYLOAD,
     "origin": TEXT,
+    "tenant": TEXT,
 }
 _ROW_COLUMNS: Final = [outbox.c[name] for name in OutboxRow.__struct_fields__]
 _ADD: Final = Each(

@@ -22,13 +22,16 @@ from sqlalchemy import Connection, Engine, or_, update
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.util import await_only
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import CeilingReachedError
 from landed.db.connection import AppConnection, as_retry
+from landed.db.roles import transaction_scoped_settings
 from landed.db.tables import replays
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.registry import ReceivedEvent
+from landed.worker.tenants import Tenants, activate_tenant
 
 # --- The origin of a row: live traffic or a replay
 
@@ -94,6 +97,8 @@ class Cause(Struct, frozen=True, kw_only=True):
     id: str
     handler: str | None = None
     origin: str = "live"
+    tenant: str | None = None
+    """The tenant of the task that is running."""
 
 
 class Tx:
@@ -291,7 +296,10 @@ class AsyncHandler:
 
 
 def in_transaction(
-    function: FunctionSpec, sessions: Sessions, call: Callable[[Any, Any], Any]
+    function: FunctionSpec,
+    sessions: Sessions,
+    call: Callable[[Any, Any], Any],
+    tenants: Tenants | None,
 ) -> Callable[..., Any]:
     """Wrap ``call(session, argument)`` so that a worker can run it in a session of the application.
 
@@ -309,10 +317,41 @@ def in_transaction(
                 returned = await returned
             check_finished(returned)
 
-        return AsyncHandler(run_async, sessions, function.limits)
+        async def run_as_tenant(session: AsyncSession, argument: Any) -> None:
+            tx = attached_tx(session.sync_session)
+            assert tx is not None, "attached before the handler is called"
+
+            def run(sync: Session) -> None:
+                with _as_tenant(tenants, tx, sync):
+                    await_only(run_async(session, argument))
+
+            has_tenants = tenants is not None or tx.cause.tenant is not None
+            await (session.run_sync(run) if has_tenants else run_async(session, argument))
+
+        return AsyncHandler(run_as_tenant, sessions, function.limits)
     if function.is_async:
         raise _mismatch_error(function, "a synchronous", "def")
-    return _SyncHandler(call, sessions, function.limits)
+    return _SyncHandler(call, sessions, function.limits, tenants)
+
+
+@contextmanager
+def _as_tenant(tenants: Tenants | None, tx: Tx, session: Session) -> Iterator[None]:
+    """Activate a task's tenant for its session, and leave nothing of it on the connection."""
+    if tenants is None and tx.cause.tenant is None:
+        yield
+        return
+    schemas = tx.conn.get_execution_options().get("schema_translate_map")
+    try:
+        with (
+            transaction_scoped_settings(tx.conn),
+            activate_tenant(tenants, tx.cause.tenant, session),
+        ):
+            # Otherwise db.rollback() in the function would undo the hook's SET LOCAL.
+            commit_session(session, tx.conn)
+            yield
+            commit_session(session, tx.conn)  # the last flush needs the tenant too
+    finally:
+        tx.conn.execution_options(schema_translate_map=schemas)
 
 
 @dataclass(frozen=True)
@@ -322,9 +361,14 @@ class _SyncHandler:
     call: Callable[[Any, Any], Any]
     sessions: sessionmaker[Session]
     limits: Limits
+    tenants: Tenants | None
 
     def __call__(self, tx: Tx, argument: Any) -> None:
-        with session_in(tx, self.sessions) as session, in_managed_transaction():
+        with (
+            session_in(tx, self.sessions) as session,
+            in_managed_transaction(),
+            _as_tenant(self.tenants, tx, session),
+        ):
             check_finished(self.call(session, argument))
 
 
