@@ -40,7 +40,7 @@ from landed.django.connection import (
 )
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import activate_tenant
+from landed.worker.tenants import activate_tenant, read_tenant
 from landed.worker.transactions import Sessions, Tx, check_finished, in_managed_transaction
 
 R = TypeVar("R")
@@ -310,7 +310,7 @@ class _Handler:
         wrapper = test[0] if test else wrapper_of(tx.conn)
         assert wrapper is not None, "the worker uses the runtime's engine"
         first_hook = len(wrapper.run_on_commit)
-        with activate(wrapper):
+        with activate(wrapper), nullcontext() if test else self._discarding_if_changed(tx):
             try:
                 self._call_atomically(wrapper, tx, argument)
             except BaseException as e:
@@ -336,6 +336,16 @@ class _Handler:
                 hooks = wrapper.run_on_commit[first_hook:]
                 del wrapper.run_on_commit[first_hook:]
                 run_commit_hooks(hooks)
+
+    @contextmanager
+    def _discarding_if_changed(self, tx: Tx) -> Iterator[None]:
+        """Keep the next task off a connection that still has a tenant, as after ``set_tenant``."""
+        before = read_tenant(self.runtime.tenants)
+        try:
+            yield
+        finally:
+            if read_tenant(self.runtime.tenants) != before:
+                tx.conn.connection.invalidate(soft=True)
 
     def _call_hook(self, tenant: str, hook: Callable[[], object]) -> None:
         with activate_tenant(self.runtime.tenants, tenant):

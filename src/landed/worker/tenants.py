@@ -106,6 +106,11 @@ def resolve_tenant(tenants: Tenants | None, call: str, db: object = None) -> str
     return tenant
 
 
+def read_tenant(tenants: Tenants | None) -> str | None:
+    """Return the tenant that the application has selected outside any session, or ``None``."""
+    return None if tenants is None else tenants._read(None)
+
+
 @contextmanager
 def choose_tenant(tenants: Tenants, tenant: object) -> Iterator[None]:
     """Make ``resolve_tenant`` return ``tenant`` within the block."""
