@@ -72,3 +72,26 @@ def _pair(pair: str) -> str:
 
 def _field(found: re.Match[str]) -> str:
     return f"{found['name']}={HIDDEN}" if _SECRET.search(found["name"]) else found[0]
+
+
+# --- Advice for a database URL that does not work.
+
+INVALID_URL: Final = (
+    "The database URL is invalid. Use sqlite:///PATH or postgresql://user:password@host:port/database, "
+    "and percent-encode special characters in the password (%40 for @)."
+)
+"""It does not quote the URL or the parser's error, because either may contain the password."""
+_CONNECTION_FIXES: Final = {
+    r'password|role ".*" does not exist': "Check the user and the password.",
+    r'database ".*" does not exist': "Create the database, or check its name.",
+    r"unable to open database file|file is not a database": "Check the path and its permissions.",
+    r"invalid connection option|unexpected keyword": "Remove that option from the database URL.",
+}
+
+
+def connection_fix(error: str) -> str:
+    """Return a sentence that explains how to fix a failure to connect, given the driver's message."""
+    return next(
+        (fix for pattern, fix in _CONNECTION_FIXES.items() if re.search(pattern, error)),
+        "Check that the server is running and accepts connections at this host and port.",
+    )

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import atexit
 import importlib
+import inspect
 import ipaddress
 import json
 import logging
+import re
 import sys
 import threading
+import traceback
 from collections import Counter
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from enum import StrEnum
 from functools import cache, partial
@@ -24,7 +27,8 @@ from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, TextIO
 import typer
 
 from landed._internal.clock import Clock
-from landed._internal.errors import ConfigurationError
+from landed._internal.config import INVALID_URL
+from landed._internal.errors import ConfigurationError, install_hint
 from landed._internal.instrumentation import EventCallback, ignore_event
 
 if TYPE_CHECKING:
@@ -83,6 +87,7 @@ def parse_address(text: str, flag: str) -> ListenAddress:
 # --- Loading the application
 
 _FRAMEWORKS: Final = ("fastapi", "starlette", "flask")
+_URL_PARSERS: Final = {("sqlalchemy.engine.url", name) for name in ("make_url", "_get_entrypoint")}
 
 AppArgument = Annotated[
     str,
@@ -98,8 +103,8 @@ def import_target(target: str) -> tuple[ModuleType, object]:
     Raises:
         ConfigurationError: The module, one of its imports or the attribute does not exist.
     """
-    module_name, colon, name = target.partition(":")
-    if not colon or not module_name or not name:
+    module_name, _, name = target.partition(":")
+    if not re.fullmatch(r"[\w-]+(\.[\w-]+)*:\w+", target):
         raise ConfigurationError(
             f"{target!r} is not a valid application name. Name the application as "
             "module:attribute, such as shop:landed."
@@ -107,16 +112,8 @@ def import_target(target: str) -> tuple[ModuleType, object]:
     here = str(Path.cwd())
     if here not in sys.path:
         sys.path.insert(0, here)
-    try:
+    with _explaining_errors(module_name):
         module = importlib.import_module(module_name)
-    except ModuleNotFoundError as e:
-        if e.name is None or not (module_name + ".").startswith(e.name + "."):
-            raise ConfigurationError(
-                f"{module_name} imports {e.name}, which is not installed."
-            ) from e
-        raise ConfigurationError(
-            f"There is no module {module_name} in {here} or in the installed packages."
-        ) from None
     found = getattr(module, name, None)
     if found is None:
         raise ConfigurationError(
@@ -124,6 +121,45 @@ def import_target(target: str) -> tuple[ModuleType, object]:
             "holds your Landed object."
         )
     return module, found
+
+
+@contextmanager
+def _explaining_errors(module_name: str) -> Iterator[None]:
+    """Convert configuration mistakes that surface in the application's own code to Landed's errors.
+
+    Any other exception is a bug in that code, and keeps its traceback.
+    """
+    from sqlalchemy.exc import OperationalError
+
+    from landed.db.connection import unreachable
+
+    try:
+        yield
+    except Exception as e:
+        frames = [frame for frame, _ in traceback.walk_tb(e.__traceback__)]
+        callers = {(frame.f_globals.get("__name__"), frame.f_code.co_name) for frame in frames}
+        if isinstance(e, ModuleNotFoundError) and e.name:
+            if f"{module_name}.".startswith(f"{e.name}."):
+                message = (
+                    f"There is no module {module_name} in {Path.cwd()} or in the installed "
+                    "packages. Check the name, and run the command in your project's directory."
+                )
+            else:
+                message = install_hint(e.name) or (
+                    f"{module_name} imports {e.name}, which is not installed. Install it, or "
+                    "activate your application's virtual environment."
+                )
+        elif ("psycopg.pq", "import_from_libpq") in callers:  # installed without libpq
+            message = install_hint("psycopg")
+        elif isinstance(e, KeyError) and ("os", "__getitem__") in callers:
+            message = f"{module_name} needs the environment variable {e.args[0]}. Set it."
+        elif callers & _URL_PARSERS:
+            message = INVALID_URL
+        elif isinstance(e, OperationalError) and e.statement is None:
+            raise unreachable(e) from None
+        else:
+            raise
+        raise ConfigurationError(message) from None
 
 
 def load_app(target: str) -> Landed:
@@ -152,9 +188,20 @@ def load_app(target: str) -> Landed:
             )
         (found,) = beside.values()
     elif callable(found):
-        found = found()
+        try:
+            inspect.signature(found).bind()
+        except (TypeError, ValueError):
+            raise ConfigurationError(
+                f"{target} cannot be called without arguments. Name your Landed object, or a "
+                "function that returns it."
+            ) from None
+        with _explaining_errors(module_name):
+            found = found()
     if not isinstance(found, Landed):
-        raise ConfigurationError(f"{target} is a {type(found).__name__}, not a Landed application.")
+        raise ConfigurationError(
+            f"{target} is a {type(found).__name__}, not a Landed application. "
+            f"Name your Landed object, such as {module_name}:landed."
+        )
     return found
 
 

@@ -426,9 +426,31 @@ def dev(
     import uvicorn
 
     os.environ["LANDED_DEV"] = "1"
-    import_target(app)  # after a failed import, the reloader would wait for a file to change
+    _check_asgi_app(app)
     typer.echo(f"application: http://127.0.0.1:{port}   events: http://127.0.0.1:{port}/landed/dev")
     uvicorn.run(app, host="127.0.0.1", port=port, reload=reload, log_level="warning")
+
+
+def _check_asgi_app(target: str) -> None:
+    """Check an ASGI application and its database before Uvicorn starts it.
+
+    Uvicorn would print a traceback, and its reloader would then wait for a file to change.
+    """
+    from landed.app import Landed
+    from landed.db.connection import close_engine, ping
+
+    module, found = import_target(target)
+    if not callable(found) or isinstance(found, type):
+        raise ConfigurationError(
+            f"{target} is not an ASGI application. Name your FastAPI object, such as "
+            f"{module.__name__}:app."
+        )
+    for value in list(vars(module).values()):
+        if isinstance(value, Landed) and "runtime" in vars(value):
+            try:
+                ping(value.runtime.engine)
+            finally:
+                close_engine(value.runtime.engine)
 
 
 def _send(port: int, what: str, data: str) -> None:

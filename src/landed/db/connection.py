@@ -39,8 +39,8 @@ from sqlalchemy.exc import ArgumentError, DBAPIError, IntegrityError, Operationa
 from sqlalchemy.pool import ConnectionPoolEntry
 
 from landed._internal.clock import Clock, NonDecreasingClock, SystemClock
-from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError, StorageError, install_hint
+from landed._internal.config import INVALID_URL, connection_fix, redacted
+from landed._internal.errors import ConfigurationError, LandedError, StorageError, install_hint
 from landed._internal.fingerprint import keyed_digest
 from landed._internal.process import OwnedByProcess, keep_open
 from landed._internal.task_errors import RetryTransactionError
@@ -300,11 +300,7 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
             pool_use_lifo=url.startswith("sqlite:"),
         )
     except (ArgumentError, ValueError):
-        # The URL and the original error are omitted, because they may contain a password.
-        raise ConfigurationError(
-            "The database URL is invalid. Use sqlite:///PATH or "
-            "postgresql://user@host:port/database."
-        ) from None
+        raise ConfigurationError(INVALID_URL) from None
     except ImportError:
         raise ConfigurationError(install_hint("psycopg")) from None
     if engine.dialect.name == "sqlite":
@@ -627,10 +623,24 @@ def ping(engine: Engine) -> None:
     """Check that the database responds to a query.
 
     Raises:
-        StorageError: The database cannot be reached.
+        ConfigurationError: The database URL is invalid.
+        StorageError: The database cannot be reached. The message includes the likely fix.
     """
     try:
         with engine.connect() as conn:
             conn.execute(text("SELECT 1"))
-    except DBAPIError as e:
-        raise StorageError(f"Cannot reach the database: {_first_line(e)}") from e
+            if not is_postgres(conn.dialect):
+                conn.execute(text("PRAGMA schema_version"))  # SQLite opens its file lazily
+    except LandedError:
+        raise
+    except Exception as e:  # asyncpg and Django raise their own types while connecting
+        if is_postgres(engine.dialect) and "@" in f"{engine.url.host}{engine.url.database}":
+            # The rest of a password with an @ was taken for the host, which the error quotes.
+            raise ConfigurationError(INVALID_URL) from None
+        raise unreachable(e) from e
+
+
+def unreachable(error: Exception) -> StorageError:
+    """Convert a failure to connect to a ``StorageError`` whose message includes the likely fix."""
+    line = str(getattr(error, "orig", error)).strip().partition("\n")[0].rstrip(".")
+    return StorageError(f"Cannot reach the database: {line}. {connection_fix(line)}")

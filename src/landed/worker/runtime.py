@@ -31,6 +31,7 @@ from landed.db.connection import (
     close_engine,
     is_postgres,
     open_engine,
+    ping,
     read,
     transact,
 )
@@ -245,6 +246,7 @@ class Runtime:
         engine = self.engine
         self.registry.freeze()
         with self._closing_on_error():
+            ping(engine)
             if auto_migrate:
                 migrate(engine)
             else:  # before app_context reads from the tables

@@ -19,6 +19,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 import psycopg
 from psycopg.pq import TransactionStatus
 
+from landed._internal.config import connection_fix
 from landed._internal.errors import ConfigurationError, StorageError, StorageRejectedError
 from landed._internal.process import OwnedByProcess
 from landed.log.postgres.dsn import Dsn
@@ -204,6 +205,8 @@ def storage_error(
     message = ": ".join(filter(None, (doing, why.reason, text)))
     if why.remedy:
         message += f"; {why.remedy}"
+    elif phase is TransactionPhase.CONNECTING:
+        message += f". {connection_fix(text)}"
     if why.kind is FailureKind.REJECTED:
         return StorageRejectedError(message)
     return StorageError(message, is_outcome_known=why.kind is not FailureKind.UNKNOWN)

@@ -12,6 +12,7 @@ before importing the others.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
@@ -119,6 +120,8 @@ def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = Non
             params["password"] = password
     except ProgrammingError:
         raise ConfigurationError(f"The database URL could not be parsed. Use {HOW}") from None
+    if not re.fullmatch(r"[\d,]*", str(params.get("port") or "")):
+        raise ConfigurationError(f"The database URL has an invalid port. Use {HOW}")
     hosts = str(params.get("host", "") or "")
     if "," in hosts:
         params.setdefault("target_session_attrs", "read-write")
