@@ -1,4 +1,4 @@
-# The only front door for people and for CI. `make` alone prints what there is.
+# The entry point for developers and for CI. `make` alone lists the targets.
 SHELL := /bin/bash
 # The system's Python if it is the same version as `python3` and can make a venv: distributions build
 # theirs optimised, pyenv does not, and the tests show it. `make PYTHON=...` names another.
@@ -6,7 +6,11 @@ VERSION_OF := -c 'import ensurepip, sqlite3, sys; print(sys.implementation.cache
 PYTHON ?= $(if $(filter $(shell python3 $(VERSION_OF)),$(shell /usr/bin/python3 $(VERSION_OF))),/usr/bin/python3,python3)
 VENV := .venv
 BIN := $(VENV)/bin
-INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt
+PIP_INSTALL := $(BIN)/python -m pip install --disable-pip-version-check -c constraints.txt
+INSTALL := $(PIP_INSTALL) --quiet
+# Shortens pip's output to one line per package. Errors go to standard error, and are not filtered.
+PROGRESS := { while read -r verb name _; do case "$$verb $$name" in \
+	"Collecting "*) echo "  $${name%%[<>=!~]*}";; "Installing collected") echo "Unpacking";; esac; done; }
 # Whatever the shell says: many tests start processes, and compiling the sources for each of them
 # takes a quarter of their time.
 export PYTHONDONTWRITEBYTECODE :=
@@ -17,27 +21,32 @@ WORKERS ?= 4
 .PHONY: help setup demo test test-slow test-brokers test-debian-postgres dist test-dist test-versions long explore conform check bench clean pins
 
 help: ## Print this list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
 
-# The pip that Python brings along is often an old one, which takes three times as long as a new one.
+# The pip that comes with Python is often old: it is slower, and lacks --group.
 $(VENV)/.made:
-	$(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade pip
+	@echo "Creating $(VENV) with $(PYTHON)"
+	@$(PYTHON) -m venv $(VENV)
+	@echo "Upgrading pip"
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade pip
 	@touch $@
 
-# What the demo needs: a first `make demo` waits for less.
+# Only what the demo needs, so that the first `make demo` starts sooner.
 $(VENV)/.runs: pyproject.toml constraints.txt | $(VENV)/.made
-	$(INSTALL) -e '.[all]'
+	@echo "Installing Landed and FastAPI (only the first time)"
+	@set -o pipefail; $(PIP_INSTALL) --no-compile -e '.[fastapi]' | $(PROGRESS)
 	@touch $@
 
-# Of all this the tests import a part, and compile that.
+# The tests import only a part of these packages, and compile that part.
 $(VENV)/.ready: pyproject.toml constraints.txt | $(VENV)/.made
-	$(INSTALL) --no-compile -e '.[all]' --group dev
+	@echo "Installing Landed with all extras and the development tools"
+	@set -o pipefail; $(PIP_INSTALL) --no-compile -e '.[all]' --group dev | $(PROGRESS)
 	@touch $(VENV)/.runs $@
 
 setup: $(VENV)/.ready ## Create .venv with everything in it
 
 demo: $(VENV)/.runs ## Run the main job and print its URL (no services needed)
+	@echo "Starting the demo. Stop it with Ctrl-C."
 	@$(BIN)/python -m demo
 
 test: setup ## The checks and the main test suite, in under ten minutes

@@ -141,7 +141,7 @@ def accounts(
 
 def _shared_database(projection: str) -> str | None:
     """Return the URL of the shared database, or ``None`` for in-memory projections."""
-    from landed._internal.errors import ConfigurationError
+    from landed import ConfigurationError
 
     if projection == "memory":
         return None
@@ -184,7 +184,7 @@ def _require_caller_identity(
     address: ListenAddress, caller_header: str | None, *, trust_network: bool
 ) -> None:
     """Reject a public address without caller identities, since callers would share keys."""
-    from landed._internal.errors import ConfigurationError
+    from landed import ConfigurationError
 
     if caller_header is None and not trust_network and not address.is_local:
         raise ConfigurationError(
@@ -195,7 +195,7 @@ def _require_caller_identity(
 
 def _header_text(text: str, flag: str) -> str:
     """Validate a value that is sent in a header."""
-    from landed._internal.errors import ConfigurationError
+    from landed import ConfigurationError
 
     if not (text.isascii() and text.isprintable() and text.strip() == text):
         raise ConfigurationError(f"{flag} must be plain printable text: {text!r}")
@@ -204,7 +204,7 @@ def _header_text(text: str, flag: str) -> str:
 
 def _read_names(path: Path) -> dict[UUID, str]:
     from demo.accounts.settings import parse_names
-    from landed._internal.errors import ConfigurationError
+    from landed import ConfigurationError
 
     try:
         return parse_names(path.read_bytes())

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 from demo.http import RequestHead, build_response, problem_response
 
 PREFIX: Final = "/bank/"
-REMEMBERS: Final = "acme"
+IDEMPOTENT_BANK: Final = "acme"
 """The only bank that deduplicates by idempotency key. At the others, a retry is another charge."""
 
 
@@ -51,7 +51,7 @@ class Bank:
 
     def _charge(self, name: str, order: int, key: str) -> bytes:
         before = self._requests_for(order)
-        is_known = name == REMEMBERS and any(one["key"] == key for one in before)
+        is_known = name == IDEMPOTENT_BANK and any(one["key"] == key for one in before)
         is_lost = not before
         self._books.execute(
             "INSERT INTO requests (ordered, key, is_charge, is_lost) VALUES (?, ?, ?, ?)",

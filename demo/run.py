@@ -68,13 +68,13 @@ async def run_demo(
     bank = Bank(folder / "bank.sqlite")
     controls = Controls([shop, server, *replicas])
 
-    async def own(head: RequestHead, body: bytes) -> bytes | None:
+    async def respond_locally(head: RequestHead, body: bytes) -> bytes | None:
         for part in (page, bank, controls):
             if (response := await part(head, body)) is not None:
                 return response
         return None
 
-    async def of_the_shop(head: RequestHead) -> Backend | None:
+    async def route_to_shop(head: RequestHead) -> Backend | None:
         if head.target.startswith("/api/"):
             return None  # for the replicas
         return Backend(shop.name, HOST, await shop.port_when_running())
@@ -82,7 +82,10 @@ async def run_demo(
     # Empty until the first deposits are made, because a page would count them as transfers.
     serving: list[Child] = []
     balancer = Balancer(
-        lambda: _running(serving), control=own, elsewhere=of_the_shop, on_event=on_event
+        lambda: _running(serving),
+        control=respond_locally,
+        elsewhere=route_to_shop,
+        on_event=on_event,
     )
     async with AsyncExitStack() as stack:
         stack.callback(bank.close)
@@ -135,7 +138,7 @@ async def _stop_all(children: Sequence[Child]) -> None:
 def _shop(folder: Path, url: str, on_event: EventCallback) -> Child:
     return Child(
         "shop",
-        lambda port: module("demo.shop", str(port)),
+        lambda port: module("demo.shop_server", str(port)),
         ready="demo shop: listening on",
         folder=folder,
         on_event=on_event,

@@ -1,12 +1,10 @@
 """The demo application: deposits, card charges and an offline list.
 
-Run as ``python -m demo.shop PORT``.
+It uses only Landed's public API, so you can copy from it.
 """
 
 # No postponed annotations, because FastAPI evaluates the routes' annotations.
-import asyncio
 import os
-import sys
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from datetime import timedelta
@@ -15,20 +13,13 @@ from typing import Annotated, Any, Final
 import httpx
 from fastapi import Depends, FastAPI, Header
 from pydantic import BaseModel
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, update
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
-from landed import Landed
-from landed._internal.http_server import serve
-from landed._internal.sockets import bind
-from landed.db.connection import configure_sqlite
-from landed.effects.api import Api
-from landed.effects.effect import Result
-from landed.providers.standards import Svix
-from landed.worker.registry import ReceivedEvent
+from landed import Api, Landed, ReceivedEvent, Result
+from landed.providers import Svix
 
-READY: Final = "demo shop: listening on"
-SECRET: Final = "no secret: everything of the demo listens on loopback"  # noqa: S105
+SECRET: Final = "not a secret, because the demo listens only on loopback"  # noqa: S105
 BANK: Final = os.environ.get("LANDED_DEMO_BANK", "http://127.0.0.1:8300/bank")
 HOST: Final = "127.0.0.1"
 CENTS: Final = 4900
@@ -37,7 +28,6 @@ CENTS: Final = 4900
 DATABASE: Final = os.environ.get("LANDED_DEMO_DATABASE", "sqlite:///shop.sqlite")
 
 engine = create_engine(DATABASE)
-configure_sqlite(engine)
 sessions = sessionmaker(engine)
 landed = Landed("demo shop", sessions, caller="anonymous")
 
@@ -81,12 +71,12 @@ class Deposit(BaseModel):
     cents: int
 
 
-def paid_in(db: Session, name: str, cents: int) -> dict[str, int]:
+def add_to_balance(db: Session, name: str, cents: int) -> dict[str, int]:
     """Add to an account and return its balance. Both services use this."""
-    account = db.get_one(Account, name)
-    account.cents += cents
+    added = update(Account).where(Account.name == name).values(cents=Account.cents + cents)
+    balance = db.execute(added.returning(Account.cents)).scalar_one()
     db.commit()
-    return {"balance": account.cents}
+    return {"balance": balance}
 
 
 @asynccontextmanager
@@ -106,14 +96,14 @@ landed.install(app, auth=lambda _request: "you")
 @app.post("/plain/deposits")
 def plain_deposit(new: Deposit, db: Db) -> dict[str, int]:
     """Deposit without idempotency, so a retry deposits again."""
-    return paid_in(db, "plain", new.cents)
+    return add_to_balance(db, "plain", new.cents)
 
 
 @app.post("/deposits")
 @landed.once
 def deposit(new: Deposit, db: Db) -> dict[str, int]:
     """Deposit once per idempotency key."""
-    return paid_in(db, "landed", new.cents)
+    return add_to_balance(db, "landed", new.cents)
 
 
 @app.get("/balances")
@@ -195,8 +185,8 @@ async def pay(order: int) -> dict[str, int]:
     async with httpx.AsyncClient(
         transport=httpx.ASGITransport(app), base_url=f"http://{HOST}"
     ) as client:
-        taken = await client.post("/landed/shop", headers=headers, content=body)
-    taken.raise_for_status()
+        response = await client.post("/landed/shop", headers=headers, content=body)
+    response.raise_for_status()
     return {"order": order}
 
 
@@ -211,18 +201,3 @@ def phone(x_phone: Annotated[str, Header()]) -> str:
 phones = Landed("demo phones", f"{DATABASE}-lists", caller=phone)
 phones.browser_sync(key=lambda _user, name: name)
 app.mount("/lists", phones.asgi())
-
-
-def main() -> None:
-    """Serve until SIGTERM."""
-    listening = bind(HOST, int(sys.argv[1]))
-    port = listening.getsockname()[1]
-
-    def ready() -> None:
-        print(f"{READY} http://{HOST}:{port}", flush=True)  # noqa: T201
-
-    asyncio.run(serve(app, listening, on_ready=ready, grace_s=4, is_open=True))
-
-
-if __name__ == "__main__":
-    main()

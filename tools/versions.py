@@ -9,6 +9,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 import tomllib
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -47,6 +48,8 @@ TESTS = [
     "tests/unit/internal/test_encryption_keys.py",
     "tests/unit/internal/test_fingerprint.py",
     "tests/unit/internal/test_http_server.py",
+    "tests/unit/idempotency",
+    f"{_BOTH}/cli",
     "tests/unit/cli/test_app.py",
     "tests/unit/cli/test_help.py",
     "tests/unit/cli/test_operating.py",
@@ -149,8 +152,18 @@ def run_tests(name: str, arguments: list[str]) -> bool:
     errors = ["error::DeprecationWarning", "error::PendingDeprecationWarning"]
     environ = {**os.environ, "PYTHONWARNINGS": ",".join([*errors, *THIRD_PARTY_WARNINGS])}
     environ["PATH"] = os.pathsep.join([str(HOME / name / "bin"), environ["PATH"]])
-    command = [str(HOME / name / "bin" / "python"), "-m", "pytest", "-q", "-m", "not long"]
+    command = [
+        str(HOME / name / "bin" / "python"),
+        "-m",
+        "pytest",
+        "-q",
+        "-m",
+        "not long and not slow",
+    ]
     command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
+    # Concurrent runs of pytest would delete each other's temporary directories.
+    scratch = tempfile.TemporaryDirectory(dir="/dev/shm" if Path("/dev/shm").is_dir() else None)
+    environ["PYTEST_DEBUG_TEMPROOT"] = scratch.name
     has_paths = any((ROOT / text.partition("::")[0]).exists() for text in arguments)
     ran = subprocess.run(
         [*command, *arguments, *(() if has_paths else TESTS)],
@@ -161,6 +174,7 @@ def run_tests(name: str, arguments: list[str]) -> bool:
         text=True,
         check=False,
     )
+    scratch.cleanup()
     print(f"\n--- {name}\n{ran.stdout}", end="", flush=True)
     return ran.returncode == 0
 

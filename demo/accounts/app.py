@@ -17,8 +17,8 @@ from demo.accounts.commands import Commands, OpenLog
 from demo.accounts.history import history_of
 from demo.accounts.problems import ProblemError, problem_error, problem_of
 from demo.accounts.settings import Settings
+from landed import LandedError
 from landed._internal.clock import Clock
-from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.aggregates import Done, Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError

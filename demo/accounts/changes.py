@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from landed._internal.errors import LandedError
+from landed import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.client.base import Log
 from landed.log.errors import NoFeedError

@@ -155,7 +155,7 @@ def doors(folder: Path) -> Iterator[list[Door]]:
         shop = stack.enter_context(
             Process(
                 "0",
-                module="demo.shop",
+                module="demo.shop_server",
                 ready="demo shop: listening on ",
                 LANDED_DEMO_DATABASE=f"sqlite:///{folder}/shop.db",
             )

@@ -1,5 +1,7 @@
 import os
 
+import django
+
 SECRET_KEY = os.environ.get("SECRET_KEY", "only for development")
 DEBUG = "SECRET_KEY" not in os.environ
 ROOT_URLCONF = "shop.urls"
@@ -49,4 +51,7 @@ TEMPLATES = [
     }
 ]
 
-EMAIL_BACKEND = "django.core.mail.backends.console.EmailBackend"
+if django.VERSION >= (6, 1):
+    MAILERS = {"default": {"BACKEND": "django.core.mail.backends.console.EmailBackend"}}
+else:
+    EMAIL_BACKEND = "django.core.mail.backends.console.EmailBackend"

@@ -35,6 +35,7 @@ from django.utils.html import format_html
 from django.utils.module_loading import import_string
 from django.views import View
 
+from landed._internal.annotations import signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected
 from landed.django.once import WRITE, DjangoFunction
 from landed.django.requests import fingerprint_request, read_form_keys
@@ -196,7 +197,7 @@ class _Hook:
     def __init__(self, once: OnceFunction, caller: Caller) -> None:
         self._once, self._caller = once, caller
         for option in (once.key, once.fence):
-            if callable(option) and set(inspect.signature(option).parameters) - {"self", "request"}:
+            if callable(option) and set(signature_of(option).parameters) - {"self", "request"}:
                 raise ConfigurationError(
                     f"The key of {once.function.__name__} is needed before its arguments exist, "
                     "because the whole request is deduplicated. Derive the key "

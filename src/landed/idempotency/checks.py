@@ -13,6 +13,7 @@ import typing
 from collections.abc import Callable, Iterator, Sequence
 from typing import Annotated, Any, Final
 
+from landed._internal.annotations import annotations_of, signature_of
 from landed._internal.errors import ConfigurationError
 
 _ROUTING: Final = frozenset(
@@ -39,9 +40,9 @@ def hints_of(function: Callable[..., Any], *, include_extras: bool = True) -> di
         ConfigurationError: another annotation names something that is not defined at run time.
     """
     namespace = getattr(inspect.unwrap(function), "__globals__", {})
-    parameters = inspect.signature(function).parameters
+    parameters = signature_of(function).parameters
     hints: dict[str, Any] = {}
-    for name, annotation in function.__annotations__.items():
+    for name, annotation in annotations_of(function).items():
         if name == "return" and _is_flask_response(annotation):
             hints[name] = Any
             continue
@@ -118,7 +119,7 @@ def check(
         ("fence", fence, (None, "header")),
     ):
         if callable(value):
-            for missing in () if takes_any else inspect.signature(value).parameters.keys() - known:
+            for missing in () if takes_any else signature_of(value).parameters.keys() - known:
                 raise ConfigurationError(
                     f"The {option} function takes `{missing}`, which is not a parameter of {name}. The "
                     f"parameters are: {', '.join(names)}."

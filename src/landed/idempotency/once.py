@@ -20,6 +20,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
 from sqlalchemy.util import await_only
 
+from landed._internal.annotations import signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected, is_final
 from landed._internal.fingerprint import digest_parts
 from landed.effects.contracts import FenceText
@@ -544,7 +545,7 @@ def declare(
     Raises:
         ConfigurationError: the function cannot be made idempotent. The message shows the fix.
     """
-    hints, signature, name = hints_of(function), inspect.signature(function), function.__name__
+    hints, signature, name = hints_of(function), signature_of(function), function.__name__
     parameters = tuple(
         p.replace(annotation=hints.get(p.name, p.annotation)) for p in signature.parameters.values()
     )
@@ -651,7 +652,7 @@ def _is_task_context(value: object) -> bool:
 
 
 def _apply(function: Callable[..., object], arguments: Mapping[str, Any]) -> object:
-    return function(**{name: arguments[name] for name in inspect.signature(function).parameters})
+    return function(**{name: arguments[name] for name in signature_of(function).parameters})
 
 
 def _parts(key: object) -> tuple[object, ...]:

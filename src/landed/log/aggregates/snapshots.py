@@ -20,6 +20,7 @@ from uuid import UUID
 
 import msgspec
 
+from landed._internal.annotations import annotations_of
 from landed._internal.json_values import to_plain
 from landed.log.aggregates.base import (
     Aggregate,
@@ -117,7 +118,7 @@ def _find_class_parts(cls: type) -> Iterator[Any]:
         yield f"{cls.__module__}.{cls.__qualname__}"
         return
     yield from cls.__bases__
-    yield from _find_annotated(vars(cls).get("__annotations__", {}), cls.__module__)
+    yield from _find_annotated(annotations_of(cls), cls.__module__)
     for name, value in sorted(vars(cls).items()):
         is_generated = name.startswith("__") and not isinstance(value, FunctionType)
         if name not in _CACHES and not is_generated:
@@ -132,7 +133,7 @@ def _find_function_parts(function: FunctionType) -> Iterator[Any]:
     if _is_library(function.__globals__.get("__name__", "")):
         return
     yield from (function.__code__, function.__defaults__, function.__kwdefaults__)
-    yield from _find_annotated(function.__annotations__, function.__module__)
+    yield from _find_annotated(annotations_of(function), function.__module__)
     codes = list(_find_nested(function.__code__))
     names = sorted({name for code in codes for name in code.co_names})
     used = [cell.cell_contents for cell in function.__closure__ or ()]

@@ -19,6 +19,7 @@ from sqlalchemy import URL, Engine
 from sqlalchemy.dialects.postgresql.psycopg import PGDialect_psycopg
 from sqlalchemy.ext.asyncio import AsyncEngine
 
+from landed._internal.annotations import signature_of
 from landed._internal.errors import ConfigurationError, Rejected, is_final
 from landed.db.engines import connect_arguments, sync_engine_of
 from landed.idempotency.checks import hints_of
@@ -272,7 +273,7 @@ def build_aggregate_function(
         kind.check()
     hints = hints_of(function)
     parameters = []
-    for parameter in inspect.signature(function).parameters.values():
+    for parameter in signature_of(function).parameters.values():
         annotation = hints.get(parameter.name, parameter.annotation)
         plain = typing.get_args(annotation)[0] if _is_annotated(annotation) else annotation
         if isinstance(plain, type) and plain.__name__ in ("Session", "AsyncSession"):

@@ -1,0 +1,45 @@
+"""On Python 3.14, annotations may name undefined types without quotes."""
+
+import sys
+from typing import TYPE_CHECKING
+
+import httpx
+import pytest
+from fastapi import Depends, FastAPI
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+
+from landed import ConfigurationError, Landed
+
+if TYPE_CHECKING:
+    from decimal import Decimal  # noqa: TC004
+
+pytestmark = pytest.mark.skipif(sys.version_info < (3, 14), reason="needs lazy annotations")
+
+
+@pytest.fixture
+def landed(tmp_path):
+    return Landed("shop", create_engine(f"sqlite:///{tmp_path}/shop.db"), caller="anonymous")
+
+
+@pytest.mark.real_loop
+async def test_a_dependency_may_have_a_type_that_only_the_type_checker_imports(landed):
+    app, prices = FastAPI(), iter([5, 6])
+    landed.install(app)
+
+    @app.post("/")
+    @landed.once
+    def place(db: Session, price: Decimal = Depends(lambda: next(prices))) -> str:  # noqa: B008
+        return str(price)
+
+    client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
+    async with app.router.lifespan_context(app), client:
+        for _ in range(2):
+            assert (await client.post("/", headers={"Idempotency-Key": "1"})).json() == "5"
+
+
+def test_an_argument_of_an_undefined_type_is_rejected_with_the_fix(landed):
+    def place(db: Session, price: Decimal) -> None: ...
+
+    with pytest.raises(ConfigurationError, match="outside of `if TYPE_CHECKING:`"):
+        landed.once(place)
