@@ -97,7 +97,7 @@ check: setup ## Format, lint, types and the direction of imports
 	$(BIN)/lint-imports --no-cache
 
 $(VENV)/.docs: $(VENV)/.ready
-	$(INSTALL) -e '.[all,dev,docs]'
+	$(INSTALL) --group docs
 	@touch $@
 
 .PHONY: docs

@@ -548,6 +548,8 @@ class Landed(Registrations):
     ) -> None:
         """Let web pages queue events offline and sync them later.
 
+        Experimental: this may change in any release.
+
         ``asgi`` serves the script at ``/offline/queue.js``.
 
         Args:

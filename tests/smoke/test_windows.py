@@ -78,7 +78,9 @@ def test_a_stored_event_log_is_rejected_with_one_message(command, tmp_path):
 def test_only_the_event_logs_storage_and_server_use_posix_functions(tmp_path):
     command = [sys.executable, "-m", "mypy", "--platform", "win32", "--no-warn-unreachable", "src"]
     command += ["--cache-dir", str(ROOT / ".mypy_cache/win32")]
-    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    ran = subprocess.run(
+        command, cwd=ROOT, capture_output=True, text=True, timeout=200, check=False
+    )
     *errors, summary = ran.stdout.splitlines()
     assert "(checked " in summary, ran.stdout + ran.stderr
     posix_only = ("src/landed/log/storage/", "src/landed/cli/log/serve.py")

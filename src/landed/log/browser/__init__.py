@@ -1,6 +1,8 @@
 """Browser sync: HTTP routes that accept events saved offline and stream other clients' events.
 
-The JavaScript client is in the ``browser`` directory. Its entry point is queue.js.
+Experimental: this may change in any release.
+
+The JavaScript client is in the ``static`` directory. Its entry point is queue.js.
 """
 
 from landed.log.browser.gateway import Gateway

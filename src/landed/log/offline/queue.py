@@ -25,6 +25,8 @@ T = TypeVar("T")
 class AsyncQueue:
     """A durable local queue that holds events until they can be sent to the log, for asyncio.
 
+    Experimental: this may change in any release.
+
     The queue is a SQLite file, accessed in a dedicated thread. One task can save events while
     another sends them. Only one ``save`` and one ``sync`` run at a time.
     """
@@ -219,6 +221,8 @@ class AsyncQueue:
 
 class DeviceQueue:
     """A durable local queue that holds events until they can be sent to the log.
+
+    Experimental: this may change in any release.
 
     This class is thread-safe and meant for synchronous code. In async code, use ``AsyncQueue``.
     """

@@ -1,4 +1,5 @@
 // @ts-check
+// Experimental: this may change in any release.
 // The public API of the browser's offline event queue. store.js persists events, and sync.js sends and receives them.
 
 import { Store } from "./store.js";

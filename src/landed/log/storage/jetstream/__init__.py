@@ -1,6 +1,6 @@
 """NATS JetStream storage. The servers replicate the log, and each node has a SQLite copy.
 
-Start with store.py.
+Experimental: this may change in any release. Start with store.py.
 """
 
 from __future__ import annotations

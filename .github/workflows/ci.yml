@@ -1,0 +1,39 @@
+# Runs the same make targets as .ci/run. It publishes nothing.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  make:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: python:3.11-bookworm
+      options: --init --shm-size=4g # the tests store their files in /dev/shm
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, docs, test-slow, test-dist, test-versions, test-brokers, test-debian-postgres]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Let git read the checkout, which belongs to another user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # For Python 3.14, RabbitMQ and actionlint.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/install
+      - run: make ${{ matrix.target }}

@@ -1,0 +1,61 @@
+"""The package metadata, the installation page, the install hints and CI agree with each other."""
+
+import ast
+import re
+import shutil
+import subprocess
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from landed import __version__
+from landed._internal.errors import EXTRA_OF
+from tests.project.test_public_api import PUBLIC_MODULES
+
+ROOT = Path(__file__).parents[2]
+WORKFLOW = ROOT / ".github/workflows/ci.yml"
+EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+
+
+def test_the_workflow_passes_actionlint():
+    if (actionlint := shutil.which("actionlint")) is None:
+        pytest.skip("actionlint is not installed; .ci/install gets it from conda-forge")
+    ran = subprocess.run(
+        [actionlint, WORKFLOW], capture_output=True, text=True, timeout=200, check=False
+    )
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+def test_the_workflow_calls_the_same_targets_as_the_ci_script():
+    called = re.findall(r"^make (\S+)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)
+    assert f"target: [{', '.join(called)}]" in WORKFLOW.read_text()
+    targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
+    assert {name for name in targets if name.startswith("test")} <= {*called} <= {*targets}
+
+
+def test_each_install_hint_names_a_requirement_of_its_extra():
+    for extra, requirement in EXTRA_OF.values():
+        assert any(text.startswith(requirement + ">=") for text in EXTRAS[extra]), requirement
+
+
+def test_the_installation_page_lists_each_extra_with_its_requirements():
+    page = (ROOT / "docs/installation.md").read_text()
+    rows = re.findall(r"^\| `(\w+)` \|[^|]+\|(.*)\|$", page, re.MULTILINE)
+    declared = {name: [text.partition(";")[0] for text in EXTRAS[name]] for name in EXTRAS}
+    assert {name: re.findall("`(.+?)`", adds) for name, adds in rows} == {**declared, "all": []}
+    assert set(re.findall(r"landed-(\S+)-py3", page)) == {__version__}
+
+
+def test_nothing_recommends_installing_the_unpublished_name():
+    command = ["git", "grep", "-nE", r"""(install|add) ["']?landed(\[|["'` ]|$)"""]
+    found = subprocess.run(
+        command, cwd=ROOT, capture_output=True, text=True, timeout=200, check=False
+    )
+    assert found.stdout == ""
+
+
+def test_the_demo_application_imports_only_public_modules():
+    tree = ast.parse((ROOT / "demo/shop.py").read_text())
+    modules = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
+    assert {name for name in modules if name.startswith("landed")} <= {*PUBLIC_MODULES}
