@@ -46,6 +46,7 @@ from landed.idempotency.once import (
 )
 from landed.inbox.releases import record_release
 from landed.inbox.source import Intake
+from landed.ops.metrics import MetricsCollector
 from landed.ops.worker import Worker, create_worker
 from landed.registrations import Registrations
 from landed.views import check_not_routed, check_routes, view
@@ -708,6 +709,20 @@ class Landed(Registrations):
         if self._gateway is None or only == "dashboard":
             return console
         return self._gateway.with_fallback(console)
+
+    def metrics_collector(self) -> MetricsCollector:
+        """Return a collector of Landed's metrics, for your own ``prometheus_client`` registry.
+
+        Each scrape reads the database, and blocks for at most five seconds. All processes report the
+        same values. See docs/guides/monitoring.md.
+
+        In an application that has only idempotent routes, this call also enables counting and the
+        endpoints under ``/landed``, and makes Landed's other tables necessary. Call it at import time.
+
+        Raises:
+            ConfigurationError: The application has only an event log, and no database.
+        """
+        return MetricsCollector([self.runtime])
 
     @cached_property
     def runtime(self) -> Runtime:

@@ -98,7 +98,7 @@ def check_not_routed(function: Callable[..., Any], places: Iterable[object]) -> 
             run the function again.
     """
     places, is_routed = list(places), is_route_already(function)
-    if "fastapi" in sys.modules:
+    if sys.modules.get("fastapi") is not None:
         from landed.fastapi import setup
 
         is_routed = is_routed or setup.is_routed(function, places)
@@ -121,7 +121,7 @@ def check_routes(declared: Collection[OnceFunction], app: object) -> None:
     """
     for once in declared:
         check_not_routed(once.function, [app])
-    if "fastapi" in sys.modules:
+    if sys.modules.get("fastapi") is not None:
         from landed.fastapi.setup import check_app
 
         check_app(app)

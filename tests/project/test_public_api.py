@@ -15,7 +15,6 @@ from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
 from typing import Any
-from unittest.mock import MagicMock
 
 import sqlalchemy
 
@@ -23,6 +22,7 @@ import landed
 from landed.cli.app import app, run
 from landed.idempotency import RejectionReason
 from landed.log.server import metrics as server_metrics
+from landed.ops import metrics as app_metrics
 
 PUBLIC_MODULES = (
     "landed",
@@ -137,17 +137,10 @@ def tables(text: str, database: Path) -> Iterator[str]:
         yield f"{table}({', '.join(re.findall(r'(?m)^ +([a-z_]+) [a-z]', body))})"
 
 
-def metrics(text: str) -> Iterator[str]:
-    """Yield the application's metrics, and those of the log server's collector."""
-    yield from re.findall(r"# TYPE (landed_\w+) ", text)
-    (collector,) = (
-        value
-        for value in vars(server_metrics).values()
-        if is_from_landed(value) and hasattr(value, "collect")
-    )
-    server = MagicMock(started_at=0)
-    for family in collector(server, MagicMock()).collect():
-        yield family.name + ("_total" if family.type == "counter" else "")
+def metrics() -> Iterator[str]:
+    """Yield the application's metrics and those of the log server, with their labels."""
+    for metric in (*app_metrics.CATALOG, *server_metrics.CATALOG):
+        yield f"{metric.name}({', '.join(metric.labels)})"
 
 
 def test_the_public_surface_matches_the_snapshot(tmp_path: Path) -> None:
@@ -158,7 +151,7 @@ def test_the_public_surface_matches_the_snapshot(tmp_path: Path) -> None:
         "Commands": commands(app, "landed"),
         "Error codes": error_codes(sources),
         "Tables": tables(text, tmp_path / "app.sqlite"),
-        "Metrics": metrics(text),
+        "Metrics": metrics(),
         "Environment variables": re.findall(r"\bLANDED_(?!TEST)[A-Z_]+", text),
     }
     lines = []

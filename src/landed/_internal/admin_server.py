@@ -8,7 +8,7 @@ does not limit connections. Each connection serves one GET or HEAD request.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Final, cast
 
@@ -19,6 +19,7 @@ _REQUEST_BYTES_MAX: Final = 8 * 1024
 """Limit for the request line and headers. A scraper sends a few hundred bytes."""
 _REQUEST_S_MAX: Final = 5.0
 """Seconds within which a request must arrive."""
+_RESPONSE_S_MAX: Final = 30.0
 _CONNECTIONS_MAX: Final = 64
 """Enough for scrapers, but too few to exhaust the process's file descriptors."""
 
@@ -36,8 +37,13 @@ class Reply:
         self.body = body
         self.content_type = content_type
 
+    @property
+    def headers(self) -> dict[str, str]:
+        """The response's headers, for a web framework."""
+        return {"content-type": self.content_type, "cache-control": "no-store"}
 
-AdminPage = Callable[[], Reply]
+
+AdminPage = Callable[[], Reply | Awaitable[Reply]]
 
 
 class Admin:
@@ -87,22 +93,27 @@ class _Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._received = bytearray()
+        self._responding: asyncio.Future[None] | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
         if len(self._connections) >= _CONNECTIONS_MAX:
-            # No open connection has sent a full request yet, so drop the oldest.
+            # A request is served within moments, so the oldest connection is probably idle.
             next(iter(self._connections)).abort()
         self._connections[self] = None
         loop = asyncio.get_running_loop()
         self._timer = loop.call_later(_REQUEST_S_MAX, self.abort)
 
     def data_received(self, data: bytes) -> None:
-        if self._transport is None or self._transport.is_closing():
+        if self._transport is None or self._transport.is_closing() or self._responding is not None:
             return
         self._received += data
         if b"\r\n\r\n" in self._received:
-            self._respond(*_route(self._pages, bytes(self._received)))
+            reply, has_body = _route(self._pages, bytes(self._received))
+            if isinstance(reply, Reply):
+                self._respond(reply, has_body)
+            else:
+                self._responding = asyncio.ensure_future(self._respond_later(reply, has_body))
         elif len(self._received) > _REQUEST_BYTES_MAX:
             self._respond(
                 Reply(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, "too long\n"), has_body=True
@@ -118,6 +129,12 @@ class _Connection(asyncio.Protocol):
         if self._transport is not None:
             self._transport.abort()
 
+    async def _respond_later(self, reply: Awaitable[Reply], has_body: bool) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = asyncio.get_running_loop().call_later(_RESPONSE_S_MAX, self.abort)
+        self._respond(await reply, has_body)
+
     def _respond(self, reply: Reply, has_body: bool) -> None:
         body = reply.body.encode()
         head = (
@@ -128,12 +145,12 @@ class _Connection(asyncio.Protocol):
             "X-Content-Type-Options: nosniff\r\n"
             "Connection: close\r\n\r\n"
         )
-        if self._transport is not None:
+        if self._transport is not None and not self._transport.is_closing():
             self._transport.write(head.encode() + (body if has_body else b""))
             self._transport.close()
 
 
-def _route(pages: Mapping[str, AdminPage], request: bytes) -> tuple[Reply, bool]:
+def _route(pages: Mapping[str, AdminPage], request: bytes) -> tuple[Reply | Awaitable[Reply], bool]:
     """Return the response to a request, and whether to send its body."""
     words = request.split(b"\r\n", 1)[0].decode("latin-1").split(" ")
     if len(words) != 3 or not words[2].startswith("HTTP/1."):

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import cache
 from typing import Any, Final, Protocol
 
 from landed._internal.errors import import_optional
@@ -24,9 +25,8 @@ def ignore_event(_name: str, _fields: Mapping[str, object]) -> None:
 
 # --- OpenTelemetry spans, recorded only if the application has configured a tracer provider.
 #
-# Trace context is not stored in the database, so spans are correlated by attribute.
-# ``landed.receipt`` links an event to its handlers, and ``landed.effect`` links an enqueued effect to
-# its attempts.
+# A task or an effect stores the W3C ``traceparent`` of the span that enqueued it, so its own spans join
+# that trace in whichever process they run.
 
 _TRACE: Final = import_optional("opentelemetry.trace")
 _IS_NAMED: Final = "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
@@ -42,6 +42,32 @@ class SpanUpdater(Protocol):
 def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]:
     """Return a context manager that records a span, including any exception raised in it."""
     return _recorded(_TRACE, name, attributes) if _is_traced() else _UNTRACED
+
+
+def continue_trace(
+    traceparent: str | None, name: str, /, **attributes: object
+) -> AbstractContextManager[SpanUpdater]:
+    """Return a context manager that records a child of ``traceparent``, or else starts a new trace."""
+    if not _is_traced():
+        return _UNTRACED
+    # Not the current context: that of a worker belongs to whatever started the worker.
+    parent = _propagator().extract({"traceparent": traceparent or ""})
+    return _recorded(_TRACE, name, attributes, parent)
+
+
+def current_traceparent() -> str | None:
+    """Return the W3C ``traceparent`` of the current span, or ``None`` if there is none."""
+    if not _is_traced():
+        return None
+    carrier: dict[str, str] = {}
+    _propagator().inject(carrier)
+    return carrier.get("traceparent")
+
+
+@cache
+def _propagator() -> Any:
+    module = import_optional("opentelemetry.trace.propagation.tracecontext")
+    return module.TraceContextTextMapPropagator()
 
 
 def record_effect_enqueued(effect_id: object, key: str) -> None:
@@ -66,9 +92,11 @@ _UNTRACED: Final = nullcontext(_ignore)
 
 
 @contextmanager
-def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[SpanUpdater]:
+def _recorded(
+    trace: Any, name: str, attributes: dict[str, object], parent: Any = None
+) -> Iterator[SpanUpdater]:
     with trace.get_tracer("landed").start_as_current_span(
-        name, attributes=_named(attributes)
+        name, parent, attributes=_named(attributes)
     ) as current:
 
         def update(*, error: str | None = None, **attributes: object) -> None:

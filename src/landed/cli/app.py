@@ -52,6 +52,7 @@ COMMANDS: Final = {
         "admin": ("admin", "Encrypt, audit, rebuild the queue, remove a handler."),
         "retention": ("admin", "Compute how long receipts and effects are retained."),
         "doctor": ("doctor", "Check a database and its settings."),
+        "alert-rules": ("worker", "Print the Prometheus alert rules."),
         "version": ("app", "Print the version."),
     },
     "Event log": {
@@ -84,7 +85,7 @@ class Commands(TyperGroup):
         if cmd_name not in _BY_NAME:
             return None
         module, line = _BY_NAME[cmd_name]
-        found = getattr(import_module(f"landed.cli.{module}"), cmd_name)
+        found = getattr(import_module(f"landed.cli.{module}"), cmd_name.replace("-", "_"))
         holder = typer.Typer(add_completion=False, rich_markup_mode=None)
         holder.callback()(lambda: None)  # otherwise typer collapses a group of one command
         if isinstance(found, typer.Typer):

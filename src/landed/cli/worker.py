@@ -8,11 +8,12 @@ import os
 import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
-from landed._internal.errors import ConfigurationError, LandedError
+from landed._internal.errors import ConfigurationError
 from landed._internal.process import on_stop_signal, run_coroutine
 from landed.cli.options import (
     AppArgument,
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
 
 # --- ``landed worker``
 
-COUNTED_EVERY_S: Final = 15.0
 STUCK_S: Final = 5.0
 """Seconds after the grace period at which the process exits even if it is blocked."""
 
@@ -85,7 +85,8 @@ def worker(
         typer.Option(
             envvar="LANDED_ADMIN",
             metavar="HOST:PORT",
-            help="Serve /metrics and /healthz at this address. Port 0 picks a free port.",
+            help="Serve /metrics, /healthz and /readyz at this address, without authentication. "
+            "Port 0 picks a free port.",
         ),
     ] = None,
     log_format: Annotated[
@@ -164,52 +165,44 @@ async def _work(app: Landed, options: WorkOptions) -> None:
 
 @asynccontextmanager
 async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
-    """Serve a worker's ``/metrics`` and ``/healthz`` endpoints during the ``async with`` block.
+    """Serve a worker's ``/metrics``, ``/healthz`` and ``/readyz`` during the ``async with`` block.
 
     Does nothing if ``address`` is ``None``.
     """
     if address is None:
         yield
         return
-    from http import HTTPStatus
+    from landed._internal.admin_server import AdminPage, Reply, serve_admin
+    from landed._internal.process import on_thread
+    from landed.ops import endpoints
 
-    from landed._internal.admin_server import PROMETHEUS, Reply, serve_admin
-    from landed.cli.options import parse_address
+    async def check_readiness() -> Reply:
+        if worker.is_stopping:
+            return endpoints.NOT_READY
+        return await on_thread(lambda: endpoints.check_readiness(app.runtime), name="landed admin")
 
-    text = await asyncio.to_thread(read_metrics, app)
-
-    async def count() -> None:
-        nonlocal text
-        while True:
-            await asyncio.sleep(COUNTED_EVERY_S)
-            with suppress(LandedError):  # report the last values while the database is down
-                text = await asyncio.to_thread(read_metrics, app)
-
-    def healthz() -> Reply:
-        is_healthy = bool(worker.health()["is_healthy"])
-        status = HTTPStatus.OK if is_healthy else HTTPStatus.SERVICE_UNAVAILABLE
-        return Reply(status, json.dumps(worker.health()) + "\n", "application/json")
-
-    pages = {
-        "/metrics": lambda: Reply(HTTPStatus.OK, text, PROMETHEUS),
-        "/healthz": healthz,
+    pages: dict[str, AdminPage] = {
+        "/metrics": lambda: on_thread(lambda: endpoints.scrape(app.runtime), name="landed admin"),
+        "/healthz": lambda: (
+            endpoints.ALIVE
+        ),  # served by the event loop, so it fails if that is stuck
+        "/readyz": check_readiness,
     }
     at = parse_address(address, "--admin")
     server = await serve_admin(pages, host=at.host, port=at.port)
     typer.echo(f"landed worker: metrics at http://{server.host}:{server.port}/metrics", err=True)
-    counting = asyncio.create_task(count())
     try:
         yield
     finally:
-        counting.cancel()
         await server.close()
 
 
-def read_metrics(app: Landed) -> str:
-    """Return metrics such as the number of open incidents, in Prometheus' text format."""
-    from landed.ops.incidents import IncidentList, metrics
+def alert_rules() -> None:
+    """Print the Prometheus alert rules for Landed's metrics.
 
-    return app.runtime.query_sync(lambda db: metrics(db, IncidentList(db).total()))
+    Example: landed alert-rules > landed.rules.yml
+    """
+    typer.echo((Path(__file__).parents[1] / "ops/alert_rules.yml").read_text("utf-8"), nl=False)
 
 
 class _Shutdown:

@@ -9,6 +9,7 @@ import logging
 import secrets
 import signal
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, MutableMapping, Sequence
+from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, Final, Literal, TypeVar
@@ -25,9 +26,10 @@ from landed._internal.task_errors import ActionRejectedError
 from landed.dashboard.events import Events
 from landed.db.connection import transact
 from landed.inbox.source import Intake
+from landed.ops import endpoints
 from landed.ops.audit import Action, audit_timelines
 from landed.ops.dry_run import preview_event, replay_event
-from landed.ops.incidents import IncidentList, metrics
+from landed.ops.incidents import IncidentList
 from landed.ops.replay import RunContext
 from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
 from landed.ops.timeline import load_timelines, subjects_named, subjects_of
@@ -135,6 +137,11 @@ _PAGES: Final = {"": "index.html"}
 _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 
+def is_monitoring(path: str, only: str | None) -> bool:
+    """Return whether a path is a health check or the metrics. ``only="webhooks"`` has no metrics."""
+    return path in endpoints.PATHS and (only, path) != ("webhooks", endpoints.METRICS)
+
+
 class Dashboard:
     """The ASGI application that serves the webhook endpoints and the dashboard.
 
@@ -182,6 +189,8 @@ class Dashboard:
         if path in self._intake.sources and self._only != "dashboard":
             receiving = await self._intake.app()
             await receiving(scope, receive, send)
+        elif is_monitoring(path, self._only):
+            await (await self._monitor(Request(scope), path))(scope, receive, send)
         elif self._only == "webhooks":
             await PlainTextResponse("There is no webhook source at this path.", 404)(
                 scope, receive, send
@@ -194,6 +203,13 @@ class Dashboard:
             response.headers.update(PAGE_HEADERS)
             await response(scope, receive, send)
 
+    async def _monitor(self, request: Request, path: str) -> Response:
+        authorization = request.headers.get("authorization", "")
+        respond = partial(endpoints.respond, [self._runtime], request.method, path, authorization)
+        # Liveness must not wait for a thread, since all of them may be waiting for the database.
+        reply = respond() if path == endpoints.LIVENESS else await self._runtime.off_loop(respond)
+        return Response(reply.body, reply.status, reply.headers)
+
     async def _page(self, request: Request, path: str) -> Response:
         actor = await self._authenticate(request)
         if actor is None:
@@ -202,9 +218,6 @@ class Dashboard:
             return await self._post(request, path.split("/"), actor)
         query = request.query_params
         match path.split("/"):
-            case ["metrics"]:
-                text = await self._read(lambda t: metrics(t.db, t.total()))
-                return PlainTextResponse(text, media_type="text/plain; version=0.0.4")
             case ["api", "incidents"]:
                 after = query.get("after", "")
                 return JSONResponse(

@@ -6,8 +6,9 @@ from collections.abc import Callable, MutableMapping
 from typing import Any, Final, Literal, NamedTuple
 
 from landed._internal.process import run_coroutine
-from landed.dashboard.app import Dashboard
+from landed.dashboard.app import Dashboard, is_monitoring
 from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
+from landed.ops import endpoints
 
 _BODY_BYTES_MAX: Final = 2**20
 _POLL: Final = WebhookResponse(
@@ -56,6 +57,11 @@ def respond(
     if path in intake.sources and only != "dashboard":
         source = intake.sources[path]
         return source.respond_sync(request.method, request.headers, request.query, request.read)
+    if is_monitoring(path, only):
+        headers = {name.lower(): value for name, value in request.headers.items()}
+        authorization = headers.get("authorization", "")
+        reply = endpoints.respond([intake.runtime], request.method, path, authorization)
+        return WebhookResponse(reply.status.value, reply.headers, reply.body.encode())
     if only == "webhooks":
         return WebhookResponse(404, {"content-type": "text/plain"}, b"No such webhook source.")
     if path == "api/live":

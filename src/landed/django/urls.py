@@ -1,4 +1,4 @@
-"""The webhook endpoints: ``path("landed/", include("landed.django.urls"))``."""
+"""The webhook, health and metrics endpoints: ``path("landed/", include("landed.django.urls"))``."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from django.urls import re_path
 from django.views.decorators.csrf import csrf_exempt
 
 from landed.django.runtime import applications
+from landed.ops import endpoints
 
 
 def without_atomic_requests(view: Callable[..., Any]) -> Callable[..., Any]:
@@ -36,8 +37,25 @@ def webhook(request: HttpRequest, source: str) -> HttpResponse:
     raise Http404("No webhook source is registered for this URL.")
 
 
-_view = csrf_exempt(without_atomic_requests(webhook))
-_view.login_required = False  # what login_not_required sets, without importing django.contrib.auth
+def monitor(request: HttpRequest, path: str) -> HttpResponse:
+    """Respond to a health check or a scrape, for all of the project's ``Landed`` objects."""
+    runtimes = [landed.runtime for landed in applications()]
+    if not runtimes:
+        raise Http404("The project has no webhooks, jobs or effects to monitor.")
+    authorization = request.headers.get("authorization", "")
+    reply = endpoints.respond(runtimes, request.method, path, authorization)
+    return HttpResponse(reply.body, status=reply.status.value, headers=reply.headers)
+
+
+def _public(view: Callable[..., Any]) -> Any:
+    exempt = csrf_exempt(without_atomic_requests(view))
+    # This is what login_not_required sets, without importing django.contrib.auth.
+    exempt.login_required = False
+    return exempt
+
 
 app_name = "landed"
-urlpatterns = [re_path(r"^(?P<source>[^/]+)/?$", _view, name="webhook")]
+urlpatterns = [
+    re_path(rf"^(?P<path>{'|'.join(endpoints.PATHS)})/?$", _public(monitor), name="monitor"),
+    re_path(r"^(?P<source>[^/]+)/?$", _public(webhook), name="webhook"),
+]

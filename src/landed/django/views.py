@@ -472,6 +472,8 @@ class _Exchange:
         finally:
             vars(self._raw).pop(_ACTIVE, None)
         self._check_first_use(identity, result)
+        if result.is_replayed:
+            once.count_replay()
         response = self._replay(result.response) if result.is_replayed else self._response
         response["Idempotent-Replayed"] = "true" if result.is_replayed else "false"
         return self._send(response)

@@ -378,6 +378,7 @@ def _messages(
             body=json.dumps({"effect_id": str(effect.effect_id), "state": to.value}).encode(),
             queue="handle",
             tenant=effect.tenant,
+            traceparent=effect.traceparent,
         )
         for handler in handlers
     ]
@@ -794,7 +795,9 @@ def alert_age_us(db: AppConnection) -> int:
     """Return the age of the oldest undelivered alert in microseconds, or 0 if there is none."""
     age = db.conn.execute(
         select(db.now - func.min(outbox.c.created_at)).where(
-            outbox.c.kind == "alert", outbox.c.state.in_(sql_literals("queued", "parked"))
+            outbox.c.destination == "alerts",
+            outbox.c.kind == "alert",
+            outbox.c.state.in_(sql_literals("queued", "parked")),
         )
     ).scalar()
     return 0 if age is None else max(0, int(age))

@@ -25,6 +25,7 @@ from sqlalchemy.types import TypeEngine
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Fingerprint
+from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed._internal.task_errors import (
     ActionRejectedError,
@@ -102,6 +103,7 @@ class EffectView(Struct, frozen=True, gc=False):
     supersedes: UUID | None
     superseded_by: UUID | None
     origin: str
+    traceparent: str | None
     created_at: int
     settled_at: int | None
     erased_level: int
@@ -383,6 +385,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         "supersedes": None if intent.after is None else intent.after.effect_id,
         "origin": intent.cause.origin,
         "tenant": intent.tenant,
+        "traceparent": current_traceparent(),
     }
     group = _group(intent.order)
     entry = queue.QueueEntry(
@@ -532,6 +535,7 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "supersedes": ID,
     "origin": TEXT,
     "tenant": TEXT,
+    "traceparent": TEXT,
 }
 _INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
 _CAUSE: Final = Each(

@@ -19,7 +19,7 @@ from sqlalchemy import Connection, select
 from sqlalchemy.exc import InterfaceError, InternalError, OperationalError
 
 from landed._internal.errors import StorageError
-from landed._internal.instrumentation import SpanUpdater, span
+from landed._internal.instrumentation import SpanUpdater, continue_trace
 from landed._internal.keys import UnreadablePayload
 from landed.db.connection import AppConnection
 from landed.db.tables import attempts as attempt_rows
@@ -267,7 +267,8 @@ class Attempts:
                 unknown, the attempt is also recorded as an inconclusive status check.
         """
         effect = begun.effect
-        with span(
+        with continue_trace(
+            effect.traceparent,
             "landed.attempt",
             effect=effect.effect_id,
             key=f"{effect.effect_type}/{effect.effect_key}",

@@ -201,6 +201,7 @@ class Exchange:
         self._cleanup = AsyncExitStack()
         self._transaction: IdempotentTransaction | None = None
         self._replacement: Response | None = None
+        self._is_replayed = False
         """Sent instead of FastAPI's response: a stored response, or a rejection by Landed."""
         self._failure: Exception | None = None
         self._queued_s = 0.0
@@ -469,6 +470,9 @@ class Exchange:
 
     def replay(self, stored: StoredResponse) -> None:
         """Send an earlier request's stored response, with the header ``Idempotent-Replayed: true``."""
+        if not self._is_replayed:
+            self._is_replayed = True
+            self._route.once.count_replay()
         self._replacement = response = Response(stored.body, stored.status)
         if stored.content_type:
             response.headers["content-type"] = stored.content_type

@@ -20,6 +20,7 @@ from landed.flask.database import FlaskDatabase
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.models import FORM_FIELD
 from landed.inbox.source import Intake
+from landed.ops import endpoints
 
 _EXTENSION: Final = "landed"
 _END_REQUEST: Final = "landed.end_request"
@@ -76,7 +77,7 @@ class Extension:
         app.cli.add_command(command)
 
     def _before_request(self) -> Any:
-        """Respond to a webhook before the application's login and CSRF checks can reject it.
+        """Respond to a webhook or a probe before the application's login and CSRF checks reject it.
 
         Return ``None`` for other requests, so that Flask handles them as usual.
         """
@@ -85,6 +86,9 @@ class Extension:
             return None
         if self._database is not None:
             request.environ[_END_REQUEST] = self._database.count_request()
+        path = (request.view_args or {}).get("path", "")
+        if request.endpoint == _EXTENSION and path.strip("/") in endpoints.PATHS:
+            return self.serve(path)
         runtime = self._store.unprepared()
         if runtime is not None and runtime.sessions.kw["bind"].dialect.name == "sqlite":
             # Later, the request may hold the write lock. If the database matters, later() reports a failure.
@@ -96,7 +100,6 @@ class Extension:
             csrf, "exempt"
         ):
             csrf.exempt(_serve)  # the dashboard checks the origin of its requests itself
-        path = (request.view_args or {}).get("path", "")
         return self.serve(path) if path.strip("/") in intake.sources else None
 
     def serve(self, path: str) -> Any:

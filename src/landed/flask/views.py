@@ -155,6 +155,7 @@ class Exchange:
         self._error: Exception | None = None
         self._response = StoredResponse(500)
         self._has_key = self._is_form = False
+        self._count_replay: Callable[[], None] = lambda: None
         self._restore_cookie: Callable[[], None] = lambda: None
         self.outer_sessions: set[Session] = set()
         """Sessions whose transaction began before the request, such as a test's."""
@@ -235,6 +236,7 @@ class Exchange:
                 began = time.monotonic()
                 self._cleanup.enter_context(once.queue_for(request))
                 wait = max(0, wait - (time.monotonic() - began))
+            self._count_replay = once.count_replay
             self._transaction = transaction = IdempotentTransaction(
                 session,
                 auto_migrate=once.store.auto_migrate,
@@ -290,6 +292,7 @@ class Exchange:
         except Rejected as rejected:
             return _problem(rejected)
         if is_replayed:
+            once.count_replay()
             return _from_stored(stored)
         responses[-1].headers["Idempotent-Replayed"] = "false"
         return responses[-1]
@@ -385,6 +388,7 @@ class Exchange:
     def _replay(self) -> Any:
         assert self._transaction is not None
         assert self._transaction.stored is not None
+        self._count_replay()
         return _from_stored(self._transaction.stored)
 
 

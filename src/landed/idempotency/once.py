@@ -42,6 +42,7 @@ from landed.idempotency.transaction import (
     Result,
     is_transient,
 )
+from landed.worker.counters import REPLAY
 from landed.worker.functions import Codec, Encoded, session_class
 from landed.worker.transactions import in_managed_transaction
 
@@ -345,6 +346,11 @@ class OnceFunction:
                     )
         return result
 
+    def count_replay(self) -> None:
+        """Count a call that received a stored response. Without a runtime, there are no metrics."""
+        if self.store.runtime is not None:
+            self.store.runtime.counters.add(REPLAY, self.stable_name)
+
     def queue_for(self, request: IdempotentRequest) -> AbstractContextManager[None]:
         """Return an in-process lock on the request's idempotency key, as a context manager.
 
@@ -383,6 +389,8 @@ class OnceFunction:
             result = self.run(
                 request, arguments, self._render, rejection_response, is_retrying=True
             )
+        if result.is_replayed:
+            self.count_replay()
         return self.value_of(result.response)
 
     async def call_async(
@@ -398,6 +406,8 @@ class OnceFunction:
             result = await self.run_async(
                 request, arguments, self._render, rejection_response, is_retrying=True
             )
+        if result.is_replayed:
+            self.count_replay()
         return self.value_of(result.response)
 
     @contextmanager

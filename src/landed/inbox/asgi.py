@@ -3,7 +3,7 @@
 - ``POST /{source}`` receives deliveries. The size limit applies while the body is read.
 - ``OPTIONS /{source}`` responds to the CloudEvents webhook handshake.
 - ``GET /.well-known/landed`` reports how long duplicates are detected.
-- ``GET /healthz`` reports whether the database is reachable.
+- ``GET /healthz`` always succeeds, and ``GET /readyz`` reports whether the database is reachable.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from landed.worker.registry import Registry
 # The status is never 500, a redirect or 410. Senders treat 410 as a request to stop permanently
 # (rule H6).
 
+_READY_S: Final = 2.0
 MEDIA_TYPE: Final = b"application/problem+json"
 
 TITLES: Final = {
@@ -187,7 +188,9 @@ class WebhookApp:
         if path == ".well-known/landed" and method in ("GET", "HEAD"):
             return await self._described(scope.get("query_string", b""))
         if path == "healthz" and method in ("GET", "HEAD"):
-            return await self._health()
+            return _json(200, {"status": "ok"})
+        if path == "readyz" and method in ("GET", "HEAD"):
+            return await self._check_readiness()
         if method == "OPTIONS":
             return self._handshake(path, scope)
         if method != "POST":
@@ -347,10 +350,11 @@ class WebhookApp:
             return problem(RejectedDelivery(status=404, reason="no_route", detail=detail))
         return _json(200, described)
 
-    async def _health(self) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    async def _check_readiness(self) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
         try:
-            await asyncio.to_thread(ping, self.intake.engine)
-        except LandedError:
+            async with asyncio.timeout(_READY_S):
+                await asyncio.to_thread(ping, self.intake.engine)
+        except (LandedError, TimeoutError):
             return problem(
                 RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
             )

@@ -387,10 +387,10 @@ def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
 
 
 def _checked_name(name: str) -> str:
-    if not _NAME.fullmatch(name) or name in ("dev", "metrics", "healthz"):
+    if not _NAME.fullmatch(name) or name in ("dev", "metrics", "healthz", "readyz"):
         raise ConfigurationError(
             f"{name!r} cannot be the name of a source, because the name is part of a URL. Use up to 64 letters, "
-            'digits, "-" or "_", other than "dev", "metrics" and "healthz".'
+            'digits, "-" or "_", other than "dev", "metrics", "healthz" and "readyz".'
         )
     return name
 

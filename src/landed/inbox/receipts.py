@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
@@ -18,6 +18,7 @@ from sqlalchemy import Connection, case, delete, insert, null, select, update
 from sqlalchemy.sql.dml import ReturningInsert
 
 from landed._internal.fingerprint import RAW, Fingerprint, fingerprint_raw
+from landed._internal.instrumentation import current_traceparent
 from landed._internal.tenants import scoped_order_key
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import ingest_us
@@ -85,6 +86,8 @@ class NewReceipt:
     """The source has tenants, and this event's could not be computed."""
     position: Position | None = None
     """The place that the event held in the quarantine, before it could be parsed."""
+    traceparent: str | None = field(default_factory=current_traceparent)
+    """The span of its delivery. Events of several deliveries are stored together."""
     is_routed: bool = False
     """``handlers`` is complete, so those of other releases are not added."""
 
@@ -515,6 +518,7 @@ def enqueue(
                 origin=a.origin,
                 position=positions.get(id),
                 tenant=a.tenant,
+                traceparent=a.traceparent,
             )
             for id, a in stored
             if isinstance(a.disposition, AcceptedEvent)
@@ -639,6 +643,7 @@ def handling(
     origin: str,
     position: Position | None,
     tenant: str | None = None,
+    traceparent: str | None = None,
 ) -> tasks.OutboxMessage:
     """Return the outbox message that delivers one stored event to one handler."""
     domain, key, seq = position or (None, None, None)
@@ -656,6 +661,7 @@ def handling(
         order_seq=seq,
         origin=origin,
         tenant=tenant,
+        traceparent=traceparent,
     )
 
 

@@ -6,6 +6,7 @@ An acknowledgement means that the event is stored durably. It does not mean that
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import math
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -633,6 +634,7 @@ class Receiver:
             verifier = self.verifier()
             admitted = await loop.run_in_executor(
                 self._verifier_pool,
+                contextvars.copy_context().run,  # for the current span
                 partial(verifier.admit, Delivery(headers=headers, body=body), endpoint),
             )
         except LandedError as e:

@@ -22,6 +22,7 @@ from sqlalchemy.orm import Session
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
+from landed._internal.instrumentation import EventCallback
 from landed._internal.tenants import parse_tenant
 from landed.inbox.admission import Headers, read_provider_events
 from landed.inbox.asgi import (
@@ -43,6 +44,7 @@ from landed.inbox.events import DeliveredEvent, split_query
 from landed.inbox.provider import Provider
 from landed.inbox.receiver import Receiver, unavailable
 from landed.inbox.registry import add_source
+from landed.worker.counters import REJECTION
 from landed.worker.functions import FunctionSpec, LimitOptions, inspect_function
 from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
@@ -621,12 +623,23 @@ class Intake:
                     runtime.engine,
                     runtime.app_context,
                     runtime.registry,
-                    on_event=runtime.on_event,
+                    on_event=partial(self._count_rejections, runtime.on_event),
                     is_grouping=is_grouping,
                     notify=runtime.notify,
                 )
                 self._app = WebhookApp(receiver)
             return self._app
+
+    def _count_rejections(
+        self, forward: EventCallback, name: str, fields: Mapping[str, Any]
+    ) -> None:
+        if name == "intake.rejected":
+            # A sender chooses the path, so only the name of a registered source becomes a label.
+            source = (
+                fields["namespace"] if fields["namespace"] in self.sources else "unknown source"
+            )
+            self.runtime.counters.add(REJECTION, source, fields["reason"])
+        forward(name, fields)
 
     def discard(self) -> None:
         """Drop the cached webhook application, so that the next request creates a new one.

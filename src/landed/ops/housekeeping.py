@@ -29,7 +29,6 @@ from landed.worker import incidents
 from landed.worker.dispatcher import ConditionalLoop
 
 BATCH: Final = 100
-_ALERT_RED_S: Final = 600.0
 
 
 class Housekeeper(ConditionalLoop):
@@ -53,13 +52,6 @@ class Housekeeper(ConditionalLoop):
         self._erased_ms: float | None = None
         self._gauged_ms: float | None = None
         self._page: UUID | None = None
-        self.alert_age_s = 0.0
-        """The age of the oldest unsent alert, in seconds."""
-
-    @property
-    def is_healthy(self) -> bool:
-        """Whether no incident alert has been waiting to be sent for more than ten minutes."""
-        return self.alert_age_s <= _ALERT_RED_S
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true when maintenance may be needed.
@@ -198,8 +190,7 @@ class Housekeeper(ConditionalLoop):
             )
 
         ages, alert_us = await worker_context.transact(_work, is_durable=False)
-        self.alert_age_s = alert_us / 1_000_000
-        worker_context.on_event("landed.alert.age.max", {"seconds": self.alert_age_s})
+        worker_context.on_event("landed.alert.age.max", {"seconds": alert_us / 1_000_000})
         found = {age.recipient: age for age in ages}
         for recipient in sorted({*effects_of(worker_context.registry).recipients, *found}):
             age = found.get(recipient)

@@ -55,7 +55,6 @@ from landed.ops.incident_text import (
 )
 from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
 from landed.providers import get_display_name
-from landed.worker import brokers
 from landed.worker.incidents import IS_OPEN
 from landed.worker.tasks import OUTBOX
 
@@ -383,14 +382,6 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
         "note": None,
         **texts,
     }
-
-
-def metrics(db: AppConnection, total: int) -> str:
-    """Return Prometheus metrics for the open incident count and for the message brokers."""
-    return (
-        "# HELP landed_open_incidents Open incidents: landed incidents list.\n"
-        f"# TYPE landed_open_incidents gauge\nlanded_open_incidents {total}\n"
-    ) + brokers.format_metrics(db.conn, db.now_us())
 
 
 class IncidentList:

@@ -170,9 +170,10 @@ class QueueStats(NamedTuple):
 
 def queues(db: AppConnection) -> list[QueueStats]:
     """Return the queue lengths of the functions that have entries, each at most ``DEPTH_MAX``."""
+    rows: Sequence[Any] = _QUEUES.execute(db).all()
     return [
         QueueStats(queue, name, due, scheduled, max(0, waited_us or 0) / _US)
-        for queue, name, due, scheduled, waited_us in _QUEUES.execute(db)
+        for queue, name, due, scheduled, waited_us in rows
     ]
 
 

@@ -288,15 +288,7 @@ class Worker:
                 await agent.close()
         return total
 
-    def health(self) -> dict[str, object]:
-        """Return the worker's status as a dict, for a health check.
-
-        The keys are ``is_healthy``, ``is_stopping``, ``queues`` and ``alert_age_s``.
-        """
-        housekeeper = next((loop for loop in self.agents if isinstance(loop, Housekeeper)), None)
-        return {
-            "is_stopping": self._worker_run.is_stopping,
-            "queues": [loop.name for loop in self.agents],
-            "is_healthy": housekeeper is None or housekeeper.is_healthy,
-            "alert_age_s": None if housekeeper is None else housekeeper.alert_age_s,
-        }
+    @property
+    def is_stopping(self) -> bool:
+        """Whether ``stop`` has been called."""
+        return self._worker_run.is_stopping

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple, assert_never, cast
 
 from landed._internal.errors import StorageError
-from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.instrumentation import EventCallback, continue_trace, ignore_event
 from landed._internal.keys import UnreadablePayload
 from landed.db.connection import AppConnection, jittered_us
 from landed.db.database import WorkerDatabase
@@ -184,11 +184,7 @@ class Publisher(QueueRunner[_Batch]):
             self._on_event("crash_point", {"point": "crash-9"})
             self._check_dedup_window(claim, row)
             started_ms = self.database.monotonic_ms()
-            try:
-                async with asyncio.timeout(self._settings.timeout_s):
-                    result = await self._sink.send(self._outgoing(row))
-            except Exception as e:  # noqa: BLE001  # an error proves nothing
-                result = NotDelivered(f"{type(e).__name__}: {e}")
+            result = await self._attempt(row)
             if isinstance(result, Unavailable):
                 if self._outage is None:
                     _LOG.warning("%s is paused, and will be retried: %s", self.queue, result.error)
@@ -198,6 +194,17 @@ class Publisher(QueueRunner[_Batch]):
                 self._outage = None
             self._on_event("crash_point", {"point": "crash-10"})
             return _Sent(claim, row, result, (self.database.monotonic_ms() - started_ms) / 1000)
+
+    async def _attempt(self, row: tasks.OutboxRow) -> SendResult:
+        attributes = {"queue": self.queue, "message": row.message_id, "type": row.type}
+        with continue_trace(row.traceparent, "landed.publish", **attributes) as update_span:
+            try:
+                async with asyncio.timeout(self._settings.timeout_s):
+                    result = await self._sink.send(self._outgoing(row))
+            except Exception as e:  # noqa: BLE001  # an error proves nothing
+                result = NotDelivered(f"{type(e).__name__}: {e}")
+            update_span(outcome=type(result).__name__, error=getattr(result, "error", None))
+            return result
 
     def _outgoing(self, row: tasks.OutboxRow) -> OutgoingMessage:
         headers = cast("dict[str, str]", json.loads(row.headers))

@@ -102,22 +102,20 @@ def release(queue: str, owner: str, db: AppConnection) -> None:
     db.conn.execute(update(brokers).where(*is_held).values(lease_owner=None, lease_until=None))
 
 
-def format_metrics(conn: Connection, now_us: int) -> str:
-    """Return the gauges of all brokers that were used in the last day, in Prometheus' text format."""
+class Health(NamedTuple):
+    """The state of one inbox's or outbox's broker, for metrics."""
+
+    queue: str
+    is_down: bool
+    lag: int | None
+
+
+def read_health(db: AppConnection) -> list[Health]:
+    """Return the state of the brokers that were used in the last day."""
+    now_us = db.now_us()
     recent = select(brokers).where(brokers.c.checked_at > now_us - _FORGOTTEN_US)
-    down, lags = [], []
-    for row in conn.execute(recent.order_by(brokers.c.queue)):
+    found = []
+    for row in db.conn.execute(recent.order_by(brokers.c.queue)):
         is_unread = row.queue.startswith(_INBOX) and row.checked_at < now_us - _UNREAD_US
-        is_down = is_unread or row.failing_since is not None
-        down.append(f'{{queue="{row.queue}"}} {int(is_down)}')
-        if row.lag is not None and not is_down:
-            lags.append(f'{{queue="{row.queue}"}} {row.lag}')
-    gauges = (
-        ("landed_broker_down", "1 if the broker fails, or no worker reads the inbox.", down),
-        ("landed_inbox_lag", "Messages that wait at the broker.", lags),
-    )
-    return "".join(
-        f"# HELP {name} {text}\n# TYPE {name} gauge\n" + "".join(f"{name}{s}\n" for s in samples)
-        for name, text, samples in gauges
-        if samples
-    )
+        found.append(Health(row.queue, is_unread or row.failing_since is not None, row.lag))
+    return found

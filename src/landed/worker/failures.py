@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 from msgspec import Struct
 
 from landed._internal.errors import StorageError
-from landed._internal.instrumentation import EventCallback, SpanUpdater, span
+from landed._internal.instrumentation import EventCallback, SpanUpdater, continue_trace
 from landed._internal.task_errors import (
     CeilingReachedError,
     OrderConflictError,
@@ -83,7 +83,9 @@ class LoadedTask(Struct, frozen=True):
 
     def traced(self) -> AbstractContextManager[SpanUpdater]:
         """Return a context manager that records the handler's call as a tracing span."""
-        return span("landed.handle", handler=self.handler.name, **self.call.span)
+        return continue_trace(
+            self.row.traceparent, "landed.handle", handler=self.handler.name, **self.call.span
+        )
 
 
 class Failure(NamedTuple):

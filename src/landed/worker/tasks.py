@@ -6,7 +6,7 @@ A row is written only in the transaction that causes it. All kinds share the ``o
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -14,6 +14,7 @@ from uuid import UUID
 from msgspec import Struct
 from sqlalchemy import ColumnElement, Connection, Update, delete, or_, select, update
 
+from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import (
@@ -60,6 +61,8 @@ class OutboxMessage:
     order_seq: int | None = None
     origin: str = "live"
     tenant: str | None = None
+    traceparent: str | None = field(default_factory=current_traceparent)
+    """The parent of the task's tracing spans."""
 
 
 class OutboxRow(Struct, frozen=True, gc=False):
@@ -86,6 +89,7 @@ class OutboxRow(Struct, frozen=True, gc=False):
     proof: str | None
     not_before: int | None
     tenant: str | None
+    traceparent: str | None
 
 
 # --- Adding and reading ---------------------------------------------------------------------------
@@ -181,6 +185,7 @@ _MESSAGE_COLUMNS: Final[Mapping[str, Any]] = {
     "body": PAYLOAD,
     "origin": TEXT,
     "tenant": TEXT,
+    "traceparent": TEXT,
 }
 _ROW_COLUMNS: Final = [outbox.c[name] for name in OutboxRow.__struct_fields__]
 _ADD: Final = Each(

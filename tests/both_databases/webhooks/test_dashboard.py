@@ -215,7 +215,6 @@ async def test_incident_reaches_the_hook_and_the_metric(
         await api.post("/charges")
 
     async with program, page_of(program) as page, page_of(program, "") as stranger:
-        assert "\nlanded_open_incidents 0\n" in (await page.get("/metrics")).text
         program.answers = lambda _request: httpx.Response(500)
         with program.sessions.begin() as db:
             charge.later(db, 77)
@@ -226,8 +225,8 @@ async def test_incident_reaches_the_hook_and_the_metric(
         ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         await program.work()
         assert heard == ["order/77"], "what it missed comes again, once"
-        assert "\nlanded_open_incidents 1\n" in (await page.get("/metrics")).text
-        assert (await stranger.get("/metrics")).status_code == 403
+        assert (await page.get("/api/incidents")).json()["total"] == 1
+        assert (await stranger.get("/api/incidents")).status_code == 403
 
 
 @pytest.mark.parametrize(

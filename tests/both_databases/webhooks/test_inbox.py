@@ -11,6 +11,7 @@ import httpx
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from prometheus_client import CollectorRegistry
 from sqlalchemy import create_engine, select, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
@@ -109,8 +110,10 @@ class Warehouse(Program):
         await self.work()
         return response.status_code
 
-    async def until_metric(self, line: str) -> None:
-        while line not in (await self.http("GET", "/metrics")).text.splitlines():
+    async def until_metric(self, name: str, value: int, **labels: str) -> None:
+        registry = CollectorRegistry()
+        registry.register(self.landed.metrics_collector())
+        while registry.get_sample_value(name, {"application": "tests", **labels}) != value:
             await asyncio.sleep(0.02)
 
     def quarantined(self) -> list[bytes]:
@@ -362,15 +365,15 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
     broker.error = "refused"
     shop = Warehouse(ledger_db, broker)
     async with shop, shop.landed.lifespan():
-        await shop.until_metric('landed_broker_down{queue="inbox:orders"} 1')
+        await shop.until_metric("landed_broker_down", 1, queue="inbox:orders")
         assert await shop.incidents() == []
         monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.01)
-        await shop.until_metric("landed_open_incidents 1")
+        await shop.until_metric("landed_open_incidents", 1)
         (incident,) = await shop.incidents()
         assert incident["subject"] == "inbox:orders"
         assert "ConnectionError: refused" in incident["description"]
         broker.error, broker.lag = None, 12
-        await shop.until_metric('landed_inbox_lag{queue="inbox:orders"} 12')
+        await shop.until_metric("landed_inbox_lag", 12, queue="inbox:orders")
         assert await shop.incidents() == []
 
 
@@ -386,7 +389,7 @@ async def test_an_outage_pauses_the_outbox_and_uses_up_no_retries(ledger_db, mon
         await settle(shop.landed)
         (incident,) = await shop.incidents()
         assert (incident["subject"], broker.messages) == ("publish:stock", [])
-        await shop.until_metric('landed_broker_down{queue="publish:stock"} 1')
+        await shop.until_metric("landed_broker_down", 1, queue="publish:stock")
         broker.error = None
         await settle(shop.landed)
         assert await shop.incidents() == []

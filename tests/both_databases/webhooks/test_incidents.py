@@ -202,6 +202,5 @@ async def test_worker_serves_the_open_incidents_metric(
         httpx.AsyncClient() as client,
     ):
         url = capsys.readouterr().err.split()[-1]
-        assert "\nlanded_open_incidents 1\n" in (await client.get(url)).text
-        assert (await client.get(url.replace("metrics", "healthz"))).json()["is_healthy"]
+        assert '\nlanded_open_incidents{application="tests"} 1.0\n' in (await client.get(url)).text
     await landed.close()

@@ -15,6 +15,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
+from prometheus_client import CollectorRegistry
 from sqlalchemy import create_engine, func, select, update
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
@@ -28,7 +29,6 @@ from landed.db.tables import receipts as receipt_rows
 from landed.effects.models import EffectState
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops.housekeeping import Housekeeper
 from landed.testing import FaultyRecipient
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -88,7 +88,14 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
     assert count(ledger_db, receipt_rows) == count(ledger_db, quarantine) == events
     assert count(ledger_db, incidents, incidents.c.state == "open") == events
     assert count(ledger_db, outbox, outbox.c.kind == "alert") == len(raised)
-    assert worker.health()["is_healthy"]
+    registry = CollectorRegistry()
+    registry.register(landed.metrics_collector())
+
+    def alert_age_s() -> float:
+        name = "landed_undelivered_alert_oldest_seconds"
+        return registry.get_sample_value(name, {"application": landed.name})
+
+    assert alert_age_s() < 600
 
     an_hour_us = 3_600_000_000
     ledger_db.transact(
@@ -96,20 +103,14 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
             update(outbox).values(created_at=outbox.c.created_at - an_hour_us)
         )
     )
-    later = landed.worker(queues=["alert", "housekeeping"])
-    await later.run_until_idle(rounds_max=5)
-    assert not later.health()["is_healthy"], "nobody was told for an hour"
-    assert later.health()["alert_age_s"] >= 3600
+    assert alert_age_s() >= 3600
 
     pager.is_down = False
     ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
     mended = landed.worker(queues=["alert", "housekeeping"])
     await mended.run_until_idle(rounds_max=50)
     assert [incident["count"] for incident in pager.got] == [events] * len(raised)
-    (housekeeper,) = [agent for agent in mended.agents if isinstance(agent, Housekeeper)]
-    housekeeper._gauged_ms = None
-    await housekeeper.run_once()
-    assert mended.health()["is_healthy"]
+    assert alert_age_s() == 0
     invariants(runtime)
     await landed.close()
 

@@ -497,7 +497,7 @@ async def test_other_endpoints_and_too_many_deliveries_are_rejected(ledger_db: L
         assert refused[statuses.index(429)].headers["retry-after"] == "1"
         assert (await at.client.get("/shop")).status_code == 405
         assert (await at.client.get("/")).status_code == 404
-        assert (await at.client.get("/healthz")).json() == {"status": "ok"}
+        assert (await at.client.get("/readyz")).json() == {"status": "ok"}
 
 
 async def test_webhook_handshake_allows_only_configured_origins(ledger_db: LedgerDb):

@@ -157,7 +157,8 @@ async def test_receiver_returns_503_without_its_database(ledger_db: LedgerDb):
         engine.dispose()
         down = await at.post(at.webhook(INVOICE))
         assert (down.status_code, down.headers["retry-after"]) == (503, "1")
-        assert (await at.client.get("/healthz")).status_code == 503
+        assert (await at.client.get("/readyz")).status_code == 503
+        assert (await at.client.get("/healthz")).status_code == 200
         assert (await at.client.get("/.well-known/landed?producer=shop")).status_code == 503
         unsigned = at.webhook(INVOICE, key=b"the secret of another")
         assert (await at.post(unsigned)).status_code == 401
@@ -225,7 +226,7 @@ async def test_nothing_of_a_receipt_runs_on_the_event_loop(ledger_db: LedgerDb):
         assert (await at.post(at.webhook(INVOICE))).status_code == 200
         assert (await at.post(at.webhook(INVOICE, key=b"x" * 20))).status_code == 401
         await at.intake.flush_rejections()
-        await at.client.get("/healthz")
+        await at.client.get("/readyz")
         await at.client.get("/.well-known/landed?producer=shop")
         assert on_loop == []
 

@@ -118,7 +118,6 @@ async def test_all_queues_together_complete_the_enqueued_work(ledger_db):
                 acme.worker_context.database,
                 on_event=acme.worker_context.on_event,
             )
-            assert worker.health()["is_healthy"]
             running = asyncio.ensure_future(worker.run())
             await until(lambda: _settled(ledger_db) == len(ids), within_s=60)
             worker.stop()

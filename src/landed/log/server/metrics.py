@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from http import HTTPStatus
-from typing import TYPE_CHECKING
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final
 
 from landed._internal.admin_server import PROMETHEUS, AdminPage, Reply
 from landed._internal.instrumentation import EventCallback
+from landed._internal.metrics import Metric
 
 if TYPE_CHECKING:
-    from prometheus_client import Metric
+    import prometheus_client
 
     from landed.log.server.listener import Server
 
@@ -29,9 +31,65 @@ class EventCounts:
         self._on_event(name, fields)
 
 
+_Reader = Callable[["Server", EventCounts], float | Mapping[str, int]]
+
+
+def _gauge(name: str, path: str, help: str) -> tuple[Metric, _Reader]:
+    return Metric(name, "gauge", (), help), lambda server, _: attrgetter(path)(server)
+
+
+def _counter(name: str, field: str, help: str) -> tuple[Metric, _Reader]:
+    return Metric(name, "counter", (), help), lambda server, _: getattr(server.counters, field)
+
+
+_READERS: Final[Mapping[Metric, _Reader]] = dict(
+    [
+        (
+            Metric("landed_start_time_seconds", "gauge", (), "Start time, in Unix seconds."),
+            lambda server, _: server.started_at / 1000,
+        ),
+        _gauge("landed_connections", "connections", "Open connections."),
+        _gauge("landed_ready", "is_ready", "1 if the server accepts connections and writes."),
+        _gauge("landed_log_position", "log_position", "Position of the newest feed entry."),
+        _gauge("landed_admitted_bytes", "admission.held", "Request bytes held in memory."),
+        _gauge("landed_readers_waiting", "admission.waiting", "Connections waiting for memory."),
+        _gauge("landed_unsent_bytes", "unsent_bytes", "Response bytes that clients have not read."),
+        _counter("landed_connections_opened_total", "connections_opened", "Connections accepted."),
+        _counter(
+            "landed_connections_rejected_total",
+            "connections_refused",
+            "Connections over the limit.",
+        ),
+        _counter("landed_responses_total", "responses", "Responses sent."),
+        _counter(
+            "landed_writes_to_sockets_total", "writes", "Socket writes that carried responses."
+        ),
+        _counter("landed_received_bytes_total", "received_bytes", "Bytes received."),
+        _counter("landed_sent_bytes_total", "sent_bytes", "Bytes sent."),
+        _counter(
+            "landed_protocol_violations_total", "violations", "Connections that broke the protocol."
+        ),
+        _counter(
+            "landed_dropped_slow_total", "dropped_slow", "Clients dropped for reading too slowly."
+        ),
+        _counter("landed_dropped_idle_total", "dropped_idle", "Connections closed for being idle."),
+        (
+            Metric("landed_requests_total", "counter", ("operation",), "Requests received."),
+            lambda server, _: {op.name.lower(): n for op, n in server.counters.requests.items()},
+        ),
+        (
+            Metric("landed_events_total", "counter", ("name",), "Log events emitted."),
+            lambda _, events: events.counts,
+        ),
+    ]
+)
+CATALOG: Final = tuple(_READERS)
+"""All metrics of the log server."""
+
+
 def pages(server: Server, events: EventCounts) -> Mapping[str, AdminPage]:
     """Return the handlers of ``/metrics``, ``/healthz`` and ``/readyz``, by path."""
-    from prometheus_client import CollectorRegistry, generate_latest  # noqa: PLC0415  # slow to import
+    from prometheus_client import CollectorRegistry, generate_latest  # noqa: PLC0415  # only --admin needs it
 
     registry = CollectorRegistry()
     registry.register(_ServerCollector(server, events))
@@ -55,39 +113,13 @@ class _ServerCollector:
         self._server = server
         self._events = events
 
-    def collect(self) -> Iterator[Metric]:
-        from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily  # noqa: PLC0415
-
-        server, counters = self._server, self._server.counters
-        for name, value, text in (
-            ("start_time_seconds", server.started_at / 1000, "Start time, in Unix seconds."),
-            ("connections", server.connections, "Open connections."),
-            ("ready", server.is_ready, "1 if the server accepts connections and writes."),
-            ("log_position", server.log_position, "Position of the newest feed entry."),
-            ("admitted_bytes", server.admission.held, "Request bytes held in memory."),
-            ("readers_waiting", server.admission.waiting, "Connections waiting for memory."),
-            ("unsent_bytes", server.unsent_bytes, "Response bytes that clients have not read."),
-        ):
-            yield GaugeMetricFamily(f"landed_{name}", text, value)
-        for name, value, text in (
-            ("connections_opened", counters.connections_opened, "Connections accepted."),
-            ("connections_rejected", counters.connections_refused, "Connections over the limit."),
-            ("responses", counters.responses, "Responses sent."),
-            ("writes_to_sockets", counters.writes, "Socket writes that carried responses."),
-            ("received_bytes", counters.received_bytes, "Bytes received."),
-            ("sent_bytes", counters.sent_bytes, "Bytes sent."),
-            ("protocol_violations", counters.violations, "Connections that broke the protocol."),
-            ("dropped_slow", counters.dropped_slow, "Clients dropped for reading too slowly."),
-            ("dropped_idle", counters.dropped_idle, "Connections closed for being idle."),
-        ):
-            yield CounterMetricFamily(f"landed_{name}", text, value)
-        requests = CounterMetricFamily(
-            "landed_requests", "Requests received.", labels=["operation"]
-        )
-        for operation, count in counters.requests.items():
-            requests.add_metric([operation.name.lower()], count)
-        yield requests
-        events = CounterMetricFamily("landed_events", "Log events emitted.", labels=["name"])
-        for name, count in sorted(self._events.counts.items()):
-            events.add_metric([name], count)
-        yield events
+    def collect(self) -> Iterator[prometheus_client.Metric]:
+        for metric, read in _READERS.items():
+            family = metric.create_family()
+            value = read(self._server, self._events)
+            if isinstance(value, Mapping):
+                for label, count in sorted(value.items()):
+                    family.add_sample(metric.name, {metric.labels[0]: label}, count)
+            else:
+                family.add_sample(metric.name, {}, value)
+            yield family

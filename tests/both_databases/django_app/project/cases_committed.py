@@ -68,6 +68,29 @@ def work(until=lambda: True):
     asyncio.run(run())
 
 
+def test_probes_need_no_login_and_a_scrape_needs_the_token(monkeypatch, settings):
+    settings.MIDDLEWARE = [
+        *settings.MIDDLEWARE,
+        "django.contrib.auth.middleware.LoginRequiredMiddleware",
+    ]
+    monkeypatch.setattr("landed.django.urls.applications", lambda: [landed])  # other tests add more
+    monkeypatch.setenv("LANDED_METRICS_TOKEN", "scraper")
+    client = Client()
+    statuses = [
+        client.get(f"/landed/{path}").status_code for path in ("healthz", "readyz", "metrics")
+    ]
+    assert statuses == [200, 200, 403]
+
+    @landed.once(key=lambda number: number, name="counted")
+    def counted(number: int) -> None: ...
+
+    for _ in range(3):
+        counted(1)
+    asyncio.run(landed.close())
+    scraped = client.get("/landed/metrics", headers={"authorization": "Bearer scraper"}).text
+    assert 'landed_idempotent_replays_total{application="shop",function="counted"} 2.0' in scraped
+
+
 def signed(type, **data):
     events.provider.load(os.environ)
     return events.provider.sign(type, data, f"evt_{data['order']}", now_s=time.time_ns() // 10**9)

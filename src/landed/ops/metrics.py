@@ -1,0 +1,284 @@
+"""The application's Prometheus metrics.
+
+Every value is read from the database, so all processes of an application report the same values. Labels
+are names from the application's code or Landed's own, never values from a request.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import accumulate
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from sqlalchemy import func, select
+
+from landed._internal.metrics import Metric
+from landed.db.connection import AppConnection
+from landed.db.statements import sql_literals
+from landed.db.tables import effects
+from landed.effects import completion
+from landed.effects.records import effect_queue
+from landed.effects.registry import effects_of
+from landed.ops import stats
+from landed.ops.health import SharedRead
+from landed.ops.incidents import IncidentList
+from landed.worker import brokers, counters, tasks
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime
+
+if TYPE_CHECKING:
+    import prometheus_client
+
+TIMEOUT_S: Final = 5.0
+"""Half of Prometheus' default scrape timeout."""
+_US: Final = 1_000_000
+_LOG: Final = logging.getLogger("landed")
+_catalog: Final[list[Metric]] = []
+
+
+def _add(metric: Metric) -> Metric:
+    _catalog.append(metric._replace(labels=("application", *metric.labels)))
+    return _catalog[-1]
+
+
+def _gauge(name: str, help: str, *labels: str) -> Metric:
+    return _add(Metric(name, "gauge", labels, help))
+
+
+def _counter(name: str, help: str, *labels: str) -> Metric:
+    return _add(Metric(name, "counter", labels, help))
+
+
+DATABASE_UP: Final = _gauge(
+    "landed_database_up",
+    "1 if this process read the metrics from the database. If 0, all other metrics are absent.",
+)
+WORKERS: Final = _gauge("landed_workers", "Workers with a heartbeat in the last minute.")
+QUEUE_DEPTH: Final = _gauge(
+    "landed_queue_depth",
+    "Tasks that are due or running. Counting stops at 10,000 for each function.",
+    "queue",
+    "function",
+)
+QUEUE_SCHEDULED: Final = _gauge(
+    "landed_queue_scheduled",
+    "Delayed tasks and retries that are not due yet. Counting stops at 10,000 for each function.",
+    "queue",
+    "function",
+)
+QUEUE_AGE: Final = _gauge(
+    "landed_queue_oldest_due_seconds",
+    "How long the oldest task that is not running has been due, or 0.",
+    "queue",
+    "function",
+)
+ATTEMPTS: Final = _counter(
+    "landed_attempts_total",
+    "Finished attempts of handlers, jobs, effects and publications.",
+    "kind",
+    "function",
+    "outcome",
+)
+DURATION: Final = _add(
+    Metric(
+        "landed_attempt_duration_seconds",
+        "histogram",
+        ("kind", "function"),
+        "The duration of attempts, without their time in the queue.",
+    )
+)
+UNKNOWN: Final = _gauge(
+    "landed_unknown_effects",
+    "Effects whose outcome is unknown now. Counting stops at 10,000 in total.",
+    "api",
+)
+UNKNOWN_AGE: Final = _gauge(
+    "landed_unknown_effect_oldest_seconds",
+    "The time since the oldest effect with an unknown outcome may first have been executed, or 0.",
+    "api",
+)
+REPLAYS: Final = _counter(
+    "landed_idempotent_replays_total",
+    "Retried requests and calls that received a stored response instead of running again.",
+    "function",
+)
+REJECTIONS: Final = _counter(
+    "landed_rejected_deliveries_total",
+    "Webhook deliveries that were rejected, for example because of an invalid signature.",
+    "source",
+    "reason",
+)
+INCIDENTS: Final = _gauge("landed_open_incidents", "Open incidents, as listed in the dashboard.")
+ALERT_AGE: Final = _gauge(
+    "landed_undelivered_alert_oldest_seconds",
+    "The age of the oldest alert that an on_incident function has not accepted yet, or 0.",
+)
+BROKER_DOWN: Final = _gauge(
+    "landed_broker_down",
+    "1 if the broker fails, or no worker has read the inbox for a minute.",
+    "queue",
+)
+INBOX_LAG: Final = _gauge("landed_inbox_lag", "Messages that wait at the broker.", "queue")
+
+CATALOG: Final = tuple(_catalog)
+"""All metrics of an application."""
+
+_POSSIBLE_OUTCOMES: Final = {
+    "handler": ("succeeded", "failed", "unknown", "deferred"),
+    "job": ("succeeded", "failed", "unknown", "deferred"),
+    "effect": ("succeeded", "accepted", "rejected", "failed", "unknown"),
+    "publication": ("succeeded", "rejected", "unknown", "deferred"),
+}
+
+
+class _Snapshot(NamedTuple):
+    workers: int
+    queues: list[stats.QueueStats]
+    totals: counters.Counts
+    unknown: dict[str, tuple[int, float]]
+    """The count and the oldest age in seconds, by API."""
+    incidents: int
+    alert_age_s: float
+    brokers: list[brokers.Health]
+
+
+def _read(db: AppConnection) -> _Snapshot:
+    return _Snapshot(
+        sum(worker.is_alive for worker in stats.workers(db)),
+        stats.queues(db),
+        stats.totals(db),
+        _read_unknown(db),
+        IncidentList(db).total(),
+        completion.alert_age_us(db) / _US,
+        brokers.read_health(db),
+    )
+
+
+def _read_unknown(db: AppConnection) -> dict[str, tuple[int, float]]:
+    since = func.coalesce(effects.c.key_known_since, effects.c.created_at).label("since")
+    # The first condition is that of the partial index.
+    is_unknown = completion.IS_UNRESOLVED, effects.c.state.in_(sql_literals("unknown"))
+    found = select(effects.c.recipient, since).where(*is_unknown).limit(stats.DEPTH_MAX).subquery()
+    query = select(found.c.recipient, func.count(), db.now - func.min(found.c.since))
+    rows = db.conn.execute(query.group_by(found.c.recipient))
+    return {api: (count, max(0, age_us) / _US) for api, count, age_us in rows}
+
+
+_SNAPSHOT: Final = SharedRead(_read)
+
+
+class _Sample(NamedTuple):
+    metric: Metric
+    labels: tuple[str, ...]
+    value: float
+    suffix: str = ""
+    le: str | None = None
+
+
+def _declared(registry: Registry) -> Iterator[tuple[str, str, str]]:
+    """Yield the kind, name and queue of each function.
+
+    Their series start at 0, because ``increase()`` misses the first sample of a new series.
+    """
+    for handler in (*registry.handlers.values(), *registry.done_handlers.values()):
+        yield "handler", handler.name, tasks.HANDLE_QUEUE
+    for job in registry.jobs.values():
+        yield "job", job.name, tasks.HANDLE_QUEUE
+    for api, name in effects_of(registry).effect_types:
+        yield "effect", name, effect_queue(api)
+    for name in registry.destinations:
+        yield "publication", name, tasks.queue_of("event", name)
+
+
+def _gauges(snapshot: _Snapshot, registry: Registry) -> Iterator[_Sample]:
+    yield _Sample(WORKERS, (), snapshot.workers)
+    yield _Sample(INCIDENTS, (), snapshot.incidents)
+    yield _Sample(ALERT_AGE, (), snapshot.alert_age_s)
+    queues = {(queue, name): (0, 0, 0.0) for _, name, queue in _declared(registry)}
+    for one in snapshot.queues:
+        name = one.task_name.removeprefix("handler:")
+        queues[one.queue, name] = one.due, one.scheduled, one.oldest_due_s
+    for labels, values in sorted(queues.items()):
+        for metric, value in zip((QUEUE_DEPTH, QUEUE_SCHEDULED, QUEUE_AGE), values, strict=True):
+            yield _Sample(metric, labels, value)
+    for api in sorted({*effects_of(registry).recipients, *snapshot.unknown}):
+        count, age_s = snapshot.unknown.get(api, (0, 0))
+        yield _Sample(UNKNOWN, (api,), count)
+        yield _Sample(UNKNOWN_AGE, (api,), age_s)
+    for broker in snapshot.brokers:
+        yield _Sample(BROKER_DOWN, (broker.queue,), broker.is_down)
+        if broker.lag is not None and not broker.is_down:
+            yield _Sample(INBOX_LAG, (broker.queue,), broker.lag)
+
+
+def _counters(totals: counters.Counts, registry: Registry) -> Iterator[_Sample]:
+    attempts: Counter[tuple[str, str, str]] = Counter()
+    buckets: defaultdict[tuple[str, str], Counter[int]] = defaultdict(Counter)
+    durations_us: Counter[tuple[str, str]] = Counter()
+    for kind, name, _ in _declared(registry):
+        attempts.update({(kind, name, outcome): 0 for outcome in _POSSIBLE_OUTCOMES[kind]})
+        buckets[kind, name] = Counter()
+    for (kind, name, outcome, bucket_ms, _), (count, duration_us) in sorted(totals.items()):
+        if kind == counters.REPLAY:
+            yield _Sample(REPLAYS, (name,), count)
+        elif kind == counters.REJECTION:
+            yield _Sample(REJECTIONS, (name, outcome), count)
+        else:
+            attempts[kind, name, outcome] += count
+            buckets[kind, name][bucket_ms] += count
+            durations_us[kind, name] += duration_us
+    for labels, count in sorted(attempts.items()):
+        yield _Sample(ATTEMPTS, labels, count)
+    bounds = [*(str(ms / 1000) for ms in counters.BUCKETS_MS), "+Inf"]
+    for function, counts in sorted(buckets.items()):
+        below = list(accumulate(counts[ms] for ms in (*counters.BUCKETS_MS, counters.UNBOUNDED)))
+        for bound, count in zip(bounds, below, strict=True):
+            yield _Sample(DURATION, function, count, "_bucket", bound)
+        yield _Sample(DURATION, function, below[-1], "_count")
+        yield _Sample(DURATION, function, durations_us[function] / _US, "_sum")
+
+
+def _scrape(runtime: Runtime) -> list[_Sample]:
+    try:
+        snapshot = _SNAPSHOT.run(runtime, timeout_s=TIMEOUT_S)
+    except Exception as e:  # noqa: BLE001  # the application's other metrics must still be served
+        _LOG.warning("The metrics of %s could not be read: %s", runtime.name, e)
+        return [_Sample(DATABASE_UP, (), 0)]
+    return [
+        _Sample(DATABASE_UP, (), 1),
+        *_gauges(snapshot, runtime.registry),
+        *_counters(snapshot.totals, runtime.registry),
+    ]
+
+
+class MetricsCollector:
+    """A ``prometheus_client`` collector of Landed's metrics. Get it from ``Landed.metrics_collector``."""
+
+    def __init__(self, runtimes: Sequence[Runtime]) -> None:
+        self._runtimes = runtimes
+
+    def describe(self) -> list[prometheus_client.Metric]:
+        """Return the metrics without samples, so that registering needs no database."""
+        return [metric.create_family() for metric in CATALOG]
+
+    def collect(self) -> list[prometheus_client.Metric]:
+        """Read the metrics from the database. This blocks for at most five seconds, and never raises."""
+        families = {metric: metric.create_family() for metric in CATALOG}
+        for runtime in self._runtimes:
+            for metric, values, value, suffix, le in _scrape(runtime):
+                labels = dict(zip(metric.labels, (runtime.name, *values), strict=True))
+                if le is not None:
+                    labels["le"] = le
+                families[metric].add_sample(metric.name + suffix, labels, value)
+        return list(families.values())
+
+
+def render(*runtimes: Runtime) -> str:
+    """Return the applications' metrics in Prometheus' text format. This blocks."""
+    from prometheus_client import CollectorRegistry, generate_latest  # noqa: PLC0415  # only a scrape needs it
+
+    registry = CollectorRegistry()
+    registry.register(MetricsCollector(runtimes))
+    return generate_latest(registry).decode()

@@ -1,0 +1,79 @@
+"""An application with every kind of work, for the tests of metrics and traces."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+import httpx
+from flask import Flask
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, Landed, ReceivedEvent, Result
+from landed.outbox import Delivered, Undeliverable
+from landed.providers import Stripe
+
+STATUS_OF_ORDER = {4: 402, 5: 500}
+"""The bank's response. It executes all other orders."""
+
+
+class Sink:
+    async def send(self, message: Any) -> Any:
+        return Undeliverable("too large") if message.type == "too.large" else Delivered()
+
+
+class Shop:
+    def __init__(self, sessions: Any) -> None:
+        self.sessions = sessions
+        self.landed = landed = Landed("tests", sessions, caller="anonymous")
+        self.stripe = landed.webhooks(Stripe("whsec_of_the_tests_0123456789"))
+        self.topic = landed.outbox("orders", Sink())
+        bank = Api("bank", "https://bank.example")
+        bank.transport = httpx.MockTransport(
+            lambda request: httpx.Response(STATUS_OF_ORDER.get(int(request.url.path[1:]), 200))
+        )
+
+        @landed.effect(bank)
+        async def charge(api: Any, order: int) -> Any:
+            return await api.post(f"/{order}")
+
+        @charge.done
+        def charged(result: Result, db: Session) -> None: ...
+
+        @landed.job(retries=0)
+        def pack(db: Session, order: int) -> None:
+            if order < 0:
+                raise ValueError("no such order")
+            self.topic.publish(db, "packed", {"order": order})
+
+        @self.stripe.on("paid")
+        def paid(event: ReceivedEvent, db: Session) -> None:
+            charge.later(db, event.object["order"])
+
+        self.charge, self.pack = charge, pack
+
+
+def create_app(url: str | None = None) -> Flask:
+    shop = Shop(sessionmaker(create_engine(url or os.environ["SHOP_DATABASE"])))
+    app = Flask(__name__)
+    app.config["shop"] = shop
+
+    @app.post("/orders/<int:order>")
+    @shop.landed.once(name="place")
+    def place(order: int, db: Session) -> dict[str, int]:
+        shop.pack.later(db, order)
+        db.commit()
+        return {"order": order}
+
+    @app.after_request
+    def add_pid(response: Any) -> Any:
+        response.headers["pid"] = os.getpid()
+        return response
+
+    shop.landed.init_app(app)
+    return app
+
+
+def create_landed() -> Landed:
+    return create_app().config["shop"].landed

@@ -1,0 +1,385 @@
+"""The metrics and health checks, as a scraper and a probe see them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+import subprocess
+import sys
+import threading
+from collections import Counter
+from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, asynccontextmanager
+from datetime import timedelta
+
+import httpx
+import pytest
+from fastapi import FastAPI
+from prometheus_client import REGISTRY
+from prometheus_client.parser import text_string_to_metric_families
+from sqlalchemy import create_engine, event, update
+from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.pool import NullPool
+
+from landed import Landed
+from landed.cli.worker import serve_metrics
+from landed.db import migrations, tables
+from landed.log.server import metrics as server_metrics
+from landed.ops import health, metrics
+from landed.worker import brokers
+from tests.both_databases.monitoring.shop import Shop, create_app
+from tests.support.pages import ROOT, Page
+
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+on_postgres = pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+
+BEARER = {"authorization": "Bearer scraper"}
+
+
+@pytest.fixture(autouse=True)
+def _token(monkeypatch):
+    monkeypatch.setenv("LANDED_METRICS_TOKEN", "scraper")
+
+
+def parse(scraped: str) -> dict[str, dict[str, float]]:
+    """Return the values by sample name, then by the values of their labels, joined with spaces."""
+    found: dict[str, dict[str, float]] = {}
+    catalog = {metric.name.removesuffix("_total"): metric for metric in metrics.CATALOG}
+    for family in text_string_to_metric_families(scraped):
+        for name, labels, value, *_ in family.samples:
+            values = [labels.pop(label) for label in catalog[family.name].labels]
+            assert values[0] == "tests"
+            assert set(labels) <= {"le"}
+            found.setdefault(name, {})[" ".join([*values[1:], *labels.values()])] = value
+    return found
+
+
+def nonzero(samples: dict[str, float]) -> dict[str, float]:
+    return {labels: value for labels, value in samples.items() if value}
+
+
+def sessions_for(url: str) -> sessionmaker:
+    return sessionmaker(create_engine(url, poolclass=NullPool))
+
+
+@asynccontextmanager
+async def serving(landed: Landed, app: FastAPI | None = None) -> AsyncIterator[httpx.AsyncClient]:
+    app = app or FastAPI()
+    landed.install(app, worker=False)
+    try:
+        async with httpx.AsyncClient(
+            transport=httpx.ASGITransport(app), base_url="http://a"
+        ) as client:
+            yield client
+    finally:
+        await landed.close()
+
+
+async def test_every_metric_has_the_value_that_the_work_implies(ledger_db):
+    shop, app = Shop(sessions_for(ledger_db.url)), FastAPI()
+
+    @app.post("/orders/{order}")
+    @shop.landed.once(name="place")
+    def place(order: int, db: Session) -> int:
+        shop.pack.later(db, order)
+        return order
+
+    @shop.landed.once(name="direct")
+    def direct(db: Session) -> None: ...
+
+    async with serving(shop.landed, app) as client:
+        await shop.landed.start()
+        for order in (1, 1, 1, 2, -1):
+            await client.post(f"/orders/{order}", headers={"idempotency-key": f"k{order}"})
+        for _ in range(2):
+            await shop.landed.run(direct, key=1)
+        for order in (1, 2, 3, 4, 5):
+            headers, body = shop.stripe.provider.sign("paid", {"order": order}, f"evt_{order}")
+            await client.post("/landed/stripe", content=body, headers=headers)
+        for forged in (b"{}", b"[]"):
+            await client.post("/landed/stripe", content=forged, headers=headers)
+        with shop.sessions.begin() as db:
+            shop.topic.publish(db, "too.large", {})
+        await shop.landed.worker(queues=["handle", "effect", "publish"]).run_until_idle()
+        with shop.sessions.begin() as db:
+            for order in (10, 11, 12):
+                shop.pack.later(db, order)
+            shop.pack.later(db, 13, after=timedelta(days=1))
+        with ledger_db.engine.begin() as conn:
+            brokers.record(ledger_db.on(conn), "inbox:up", brokers.Status(lag=12))
+            brokers.record(ledger_db.on(conn), "inbox:down", brokers.Status("refused", lag=3))
+            for column in (
+                tables.queue.c.ready_at,
+                tables.effects.c.key_known_since,
+                tables.outbox.c.created_at,
+            ):
+                conn.execute(update(column.table).values({column: column - 500_000_000}))
+        await shop.landed.close()
+        scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
+
+    assert {re.sub("_(bucket|count|sum)$", "", name) for name in scraped} == {
+        metric.name for metric in metrics.CATALOG
+    }
+    attempts = nonzero(scraped.pop("landed_attempts_total"))
+    (done,), (paid,) = ([key for key in attempts if name in key] for name in ("charged", "paid"))
+    assert attempts == {
+        "job pack succeeded": 2,
+        "job pack failed": 1,
+        paid: 5,
+        "effect charge succeeded": 3,
+        "effect charge rejected": 1,
+        "effect charge unknown": 1,
+        done: 4,
+        "publication orders succeeded": 2,
+        "publication orders rejected": 1,
+    }
+    assert re.fullmatch(r"(handler \S+ succeeded ?){2}", f"{paid} {done}")
+    timed = Counter()
+    for labels, count in attempts.items():
+        timed[labels.rpartition(" ")[0]] += count
+    buckets = scraped.pop("landed_attempt_duration_seconds_bucket")
+    assert scraped.pop("landed_attempt_duration_seconds_count") == timed
+    assert {function: buckets[f"{function} 600.0"] for function in timed} == timed
+    assert 0 < scraped.pop("landed_attempt_duration_seconds_sum")["effect charge"] < 300
+    about_500 = pytest.approx(500, abs=100)
+    assert {name: nonzero(samples) for name, samples in scraped.items()} == {
+        "landed_database_up": {"": 1},
+        "landed_workers": {},
+        "landed_queue_depth": {"handle pack": 3, "alert alerts": 3, "reconcile:bank charge": 1},
+        "landed_queue_scheduled": {"handle pack": 1},
+        "landed_queue_oldest_due_seconds": {
+            "handle pack": about_500,
+            "alert alerts": about_500,
+            "reconcile:bank charge": about_500,
+        },
+        "landed_unknown_effects": {"bank": 1},
+        "landed_unknown_effect_oldest_seconds": {"bank": about_500},
+        "landed_idempotent_replays_total": {"place": 2, "direct": 1},
+        "landed_rejected_deliveries_total": {"stripe unauthenticated": 2},
+        # The job, the effect, the message, the signature, and overdue work without a worker.
+        "landed_open_incidents": {"": 5},
+        "landed_undelivered_alert_oldest_seconds": {"": about_500},
+        "landed_broker_down": {"inbox:down": 1},
+        "landed_inbox_lag": {"inbox:up": 12},
+    }
+
+
+def test_the_documents_and_the_rules_name_only_metrics_that_are_served():
+    served = {metric.name for metric in (*metrics.CATALOG, *server_metrics.CATALOG)}
+    guides = [ROOT / "docs/guides/monitoring.md", ROOT / "src/landed/ops/alert_rules.yml"]
+    named = {name for path in guides for name in re.findall(r"\blanded_\w+", path.read_text())}
+    for path in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]:
+        named |= set(re.findall(r"\blanded_\w+(?:_total\b|_seconds\b|(?=\{))", path.read_text()))
+    assert len(named) > 10
+    assert {name.removesuffix("_bucket") for name in named} - served == set()
+
+
+@on_sqlite
+async def test_series_exist_before_their_first_attempt_and_a_sender_cannot_add_any(ledger_db):
+    shop = Shop(sessions_for(ledger_db.url))
+    async with serving(shop.landed) as client:
+        receiver = await shop.landed.intake.app()
+        for n in range(3):
+            await receiver.intake.receive(f"path{n}", {}, b"{}")
+        await shop.landed.close()
+        scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
+    assert scraped["landed_rejected_deliveries_total"] == {"unknown source no_endpoint": 3}
+    assert scraped["landed_attempts_total"]["effect charge unknown"] == 0
+    assert scraped["landed_queue_depth"]["handle pack"] == 0
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("token", "sent", "status"),
+    [
+        ("scraper", "Bearer scraper", 200),
+        ("scraper", "bearer scraper", 200),
+        ("scraper", "Bearer scrape", 403),
+        ("scraper", "Basic scraper", 403),
+        ("scraper", "Bearer \xe9", 403),
+        ("scraper", "", 403),
+        ("", "Bearer ", 403),
+    ],
+)
+async def test_the_metrics_need_the_token(ledger_db, monkeypatch, token, sent, status):
+    monkeypatch.setenv("LANDED_METRICS_TOKEN", token)
+    async with serving(Shop(sessions_for(ledger_db.url)).landed) as client:
+        response = await client.get(
+            "/landed/metrics", headers={b"authorization": sent.encode("latin-1")}
+        )
+    assert (response.status_code, "landed_workers" in response.text) == (status, status == 200)
+
+
+@on_sqlite
+async def test_flask_serves_probes_before_the_login_and_counts_replays(ledger_db):
+    app = create_app(ledger_db.url)
+    shop, client = app.config["shop"], app.test_client()
+    is_locked = False
+    app.before_request(lambda: ("Log in.", 401) if is_locked else None)
+    for _ in range(3):
+        assert client.post("/orders/1", headers={"idempotency-key": "k"}).status_code == 200
+    await shop.landed.close()
+    is_locked = True
+    statuses = [
+        client.get(f"/landed/{path}").status_code for path in ("", "healthz", "readyz", "metrics")
+    ]
+    scraped = parse(client.get("/landed/metrics", headers=BEARER).text)
+    await shop.landed.close()
+    shop.sessions.kw["bind"].dispose()
+    assert statuses == [401, 200, 200, 403]
+    assert scraped["landed_idempotent_replays_total"] == {"place": 2}
+
+
+@on_sqlite
+async def test_an_application_with_only_idempotent_functions_registers_the_collector(ledger_db):
+    landed = Landed("tests", sessions_for(ledger_db.url), caller="anonymous")
+    page = Page("docs/guides/monitoring.md", landed=landed)
+    before = set(REGISTRY._collector_to_names)
+    page.run_sync("REGISTRY.register")
+    collectors = set(REGISTRY._collector_to_names) - before
+
+    @landed.once(name="charge")
+    def charge(db: Session) -> None: ...
+
+    try:
+        for _ in range(3):
+            landed.run_sync(charge, key=1)
+        await landed.close()
+        labels = {"application": "tests", "function": "charge"}
+        assert REGISTRY.get_sample_value("landed_idempotent_replays_total", labels) == 2
+    finally:
+        REGISTRY.unregister(*collectors)
+        await landed.close()
+
+
+async def probe(client: httpx.AsyncClient, prefix: str = "/landed") -> tuple[int, str, float]:
+    """Return the liveness status, the readiness body and ``landed_database_up``."""
+    alive, ready, scraped = [
+        await client.get(f"{prefix}/{path}", headers=BEARER)
+        for path in ("healthz", "readyz", "metrics")
+    ]
+    assert ready.status_code == (200 if ready.text == "ready\n" else 503)
+    return alive.status_code, ready.text, parse(scraped.text)["landed_database_up"][""]
+
+
+async def test_a_process_is_not_ready_with_the_schema_of_a_newer_release(ledger_db, caplog):
+    async with serving(Shop(sessions_for(ledger_db.url)).landed) as client:
+        assert await probe(client) == (200, "ready\n", 1)
+        ledger_db.transact(lambda conn: conn.execute(update(migrations.applied).values(version=0)))
+        assert (await probe(client))[:2] == (200, "not ready\n")
+    assert "migrate" in caplog.text
+
+
+async def test_a_process_without_a_database_is_alive_but_not_ready():
+    with socket.create_server(("127.0.0.1", 0)) as closed:
+        url = f"postgresql+psycopg://ann:secret@127.0.0.1:{closed.getsockname()[1]}/shop"
+    async with serving(Shop(sessions_for(url)).landed) as client:
+        assert await probe(client) == (200, "not ready\n", 0)
+
+
+@on_sqlite
+async def test_probes_of_a_hanging_database_time_out_and_share_one_query(ledger_db, monkeypatch):
+    shop, released, hanging = Shop(sessions_for(ledger_db.url)), threading.Event(), []
+
+    def hang(*_):
+        hanging.append(threading.current_thread())
+        released.wait()
+
+    async with serving(shop.landed) as client:
+        await shop.landed.start()
+        event.listen(shop.landed.runtime.engine, "before_cursor_execute", hang)
+        monkeypatch.setattr(health, "READY_TIMEOUT_S", 0.05)
+        monkeypatch.setattr(metrics, "TIMEOUT_S", 0.05)
+        try:
+            results = await asyncio.gather(*(probe(client) for _ in range(5)))
+        finally:
+            released.set()
+        for thread in set(hanging):
+            thread.join()
+    assert results == [(200, "not ready\n", 0)] * 5
+    assert len(set(hanging)) <= 2
+
+
+@on_sqlite
+async def test_a_worker_serves_its_own_port_and_is_not_ready_while_it_stops(ledger_db, capsys):
+    landed = Shop(sessions_for(ledger_db.url)).landed
+    await landed.start()
+    worker = landed.worker()
+    running = asyncio.create_task(worker.run())
+    async with serve_metrics(landed, worker, "127.0.0.1:0"), httpx.AsyncClient() as client:
+        url = capsys.readouterr().err.split()[-1]
+        while parse((await client.get(url)).text)["landed_workers"] != {"": 1}:
+            assert not running.done()
+        assert await probe(client, url.removesuffix("/metrics")) == (200, "ready\n", 1)
+        worker.stop()
+        assert await probe(client, url.removesuffix("/metrics")) == (200, "not ready\n", 1)
+        await running
+        assert parse((await client.get(url)).text)["landed_workers"] == {"": 0}
+    await landed.close()
+
+
+@pytest.mark.slow
+@on_postgres
+def test_every_gunicorn_worker_reports_the_totals_of_all_processes(ledger_db):
+    pytest.importorskip("gunicorn")
+    module = "tests.both_databases.monitoring.shop"
+    env = {**os.environ, "SHOP_DATABASE": ledger_db.url}
+    with ExitStack() as stack:
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+        def start(*arguments: str) -> subprocess.Popen:
+            command = [sys.executable, "-m", *arguments]
+            process = subprocess.Popen(command, env=env, cwd=ROOT, pass_fds=[listener.fileno()])
+            stack.callback(process.wait, 60)
+            stack.callback(process.terminate)
+            return process
+
+        gunicorn = (
+            "gunicorn",
+            "-w3",
+            "--preload",
+            f"-bfd://{listener.fileno()}",
+            f"{module}:create_app()",
+        )
+        first = start(*gunicorn)
+        start("landed", "worker", f"{module}:create_landed")
+        threads = stack.enter_context(ThreadPoolExecutor(6))
+        client = stack.enter_context(httpx.Client(base_url=url, timeout=60))
+
+        def place(n: int) -> httpx.Response:
+            return client.post(f"/orders/{n % 10}", headers={"idempotency-key": f"k{n % 10}"})
+
+        replays: Counter[str] = Counter()
+        for _ in range(100):
+            for response in threads.map(place, range(20)):
+                replays[response.headers["pid"]] += (
+                    response.headers["idempotent-replayed"] == "true"
+                )
+            if len(+replays) == 3:
+                break
+        assert len(+replays) == 3
+        first.terminate()  # its workers write their counts as they exit
+        first.wait(60)
+        start(*gunicorn)
+
+        def scrape(_: int) -> tuple[str, object]:
+            response = client.get("/landed/metrics", headers=BEARER)
+            scraped = parse(response.text)
+            assert scraped["landed_idempotent_replays_total"] == {"place": replays.total()}
+            return response.headers["pid"], (
+                nonzero(scraped["landed_attempts_total"]),
+                scraped["landed_workers"],
+            )
+
+        expected = {"job pack succeeded": 10, "publication orders succeeded": 10}, {"": 1}
+        seen: dict[str, object] = {}
+        for _ in range(2_000):
+            seen.update(threads.map(scrape, range(6)))
+            if list(seen.values()) == [expected] * 3:
+                break
+        assert list(seen.values()) == [expected] * 3

@@ -1,0 +1,188 @@
+"""OpenTelemetry spans, from a request to everything that it causes."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+from typing import Any
+
+import httpx
+import pytest
+from opentelemetry import trace
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed.db import tables
+from landed.worker.registry import ReceivedEvent
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.monitoring.shop import Shop
+from tests.both_databases.monitoring.test_metrics import sessions_for
+from tests.both_databases.programs import Program
+
+
+@pytest.fixture
+def spans(monkeypatch: pytest.MonkeyPatch) -> InMemorySpanExporter:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    exporter, provider = InMemorySpanExporter(), TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(exporter))
+    monkeypatch.setattr(trace, "_TRACER_PROVIDER", provider)
+    return exporter
+
+
+async def test_spans_lead_from_a_webhook_over_its_function_to_the_attempts_at_its_effect(
+    ledger_db: LedgerDb, spans: InMemorySpanExporter
+) -> None:
+    """Guards against a step between a webhook and its effect that a trace does not show."""
+    program = Program(ledger_db)
+    calls = []
+
+    @program.stripe.on("charge.refunded")
+    def refunded(event: ReceivedEvent, db: Session) -> None:
+        calls.append(event.id)
+        if len(calls) == 1:
+            raise ValueError("not yet")
+        tell.later(db, event.object["id"])
+
+    @program.landed.effect(program.api)
+    async def tell(api: Any, charge: str) -> Any:
+        return await api.post("/tell", json={"charge": charge})
+
+    program.answers = lambda _request: httpx.Response(422, text="no")
+    async with program:
+        assert await program.deliver("charge.refunded", {"id": "ch_1"}) == 200
+        while not program.asked:
+            await program.work()
+
+    received, failed, handled, attempt = spans.get_finished_spans()[:4]  # an alert follows
+    names = [span.name for span in (received, failed, handled, attempt)]
+    assert names == ["landed.receive", "landed.handle", "landed.handle", "landed.attempt"]
+    assert [told(span, "event") for span in (received, failed, handled)] == ["evt_1"] * 3
+    assert told(received, "receipt") == told(handled, "receipt")
+    assert told(received, "outcome") == "accepted"
+    assert told(handled, "outcome") == "returned"
+    assert (failed.events[0].attributes or {})["exception.message"] == "not yet"
+    assert not failed.status.is_ok
+    (asked,) = handled.events
+    assert (asked.attributes or {})["landed.effect"] == told(attempt, "effect")
+    assert (told(attempt, "key"), told(attempt, "outcome")) == ("tell/ch_1", "rejected")
+    assert not attempt.status.is_ok
+
+
+def ancestries(spans: InMemorySpanExporter) -> list[str]:
+    """Return each span's name after those of its ancestors."""
+    by_id = {span.context.span_id: span for span in spans.get_finished_spans()}
+
+    def path(span: ReadableSpan) -> str:
+        if span.parent is None:
+            return span.name
+        parent = by_id[span.parent.span_id]
+        assert parent.context.trace_id == span.context.trace_id
+        return f"{path(parent)} > {span.name.removeprefix('landed.')}"
+
+    return sorted(map(path, by_id.values()))
+
+
+@pytest.mark.real_loop
+async def test_each_request_has_a_trace_with_the_work_that_another_process_does_for_it(
+    ledger_db: LedgerDb, spans: InMemorySpanExporter
+) -> None:
+    web, worker = Shop(sessions_for(ledger_db.url)), Shop(sessions_for(ledger_db.url)).landed
+    tracer = trace.get_tracer("application")
+
+    await web.landed.start()
+    try:
+
+        async def deliver(order: int) -> None:
+            headers, body = web.stripe.provider.sign("paid", {"order": order}, f"evt_{order}")
+            with tracer.start_as_current_span(f"hook{order}"):
+                await web.stripe.receive(headers, body)
+
+        await asyncio.gather(*map(deliver, (1, 2, 3)))  # they share a transaction
+        with tracer.start_as_current_span("checkout"), web.sessions.begin() as db:
+            web.pack.later(db, 1)
+        with web.sessions.begin() as db:
+            web.topic.publish(db, "untraced", {})
+    finally:
+        await web.landed.close()
+    await worker.start()
+    with tracer.start_as_current_span("startup"):
+        await worker.worker().run_until_idle()
+    await worker.close()
+
+    steps = [
+        "",
+        " > receive",
+        " > receive > handle",
+        " > receive > handle > attempt",
+        " > receive > handle > handle",
+    ]
+    assert ancestries(spans) == [
+        "checkout",
+        "checkout > handle",
+        "checkout > handle > publish",
+        *(f"hook{order}{step}" for order in (1, 2, 3) for step in steps),
+        "landed.publish",
+        "startup",
+    ]
+
+
+@pytest.mark.real_loop
+async def test_async_functions_continue_the_trace(
+    ledger_db: LedgerDb, spans: InMemorySpanExporter
+) -> None:
+    program = Program(
+        ledger_db, "postgresql+asyncpg" if ledger_db.is_postgres else "sqlite+aiosqlite"
+    )
+
+    @program.landed.effect(program.api)
+    def notify(api: Any, order: int) -> Any:
+        with trace.get_tracer("application").start_as_current_span("http"):
+            return api.post("/notify")
+
+    @program.landed.job
+    async def ship(db: AsyncSession, order: int) -> None:
+        await notify.later(db, order)
+
+    async with program:
+        with trace.get_tracer("application").start_as_current_span("request"):
+            async with program.sessions.begin() as db:
+                await ship.later(db, 1)
+        await program.work()
+    assert max(ancestries(spans), key=len) == "request > handle > attempt > http"
+
+
+@pytest.mark.real_loop
+@pytest.mark.usefixtures("digest_key")
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+async def test_nothing_is_stored_without_a_tracer_provider(ledger_db: LedgerDb) -> None:
+    shop = Shop(sessions_for(ledger_db.url))
+    await shop.landed.start()
+    with shop.sessions.begin() as db:
+        shop.pack.later(db, 1)
+        shop.charge.later(db, 1)
+        stored = [
+            db.scalars(select(table.c.traceparent)).all()
+            for table in (tables.outbox, tables.effects)
+        ]
+    await shop.landed.close()
+    assert stored == [[None], [None]]
+
+
+def test_application_works_without_opentelemetry() -> None:
+    """Guards against an optional package that everybody needs."""
+    code = (
+        "import sys; sys.modules['opentelemetry'] = None\n"
+        "from landed._internal import instrumentation as tracing\n"
+        "with tracing.span('landed.receive') as tell: tell(outcome='accepted')\n"
+        "tracing.record_effect_enqueued(1, 'tell/1')"
+    )
+    subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
+
+
+def told(span: ReadableSpan, name: str) -> object:
+    return (span.attributes or {})[f"landed.{name}"]
