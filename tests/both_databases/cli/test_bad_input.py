@@ -3,6 +3,7 @@
 The commands are found by walking the CLI, and their arguments come from the example in their help.
 """
 
+import os
 import re
 import shlex
 import sys
@@ -12,6 +13,7 @@ from uuid import uuid4
 import pytest
 
 from landed.cli import app as cli
+from tests.support import forked
 from tests.unit.cli.commands import commands
 
 PASSWORD = "hunter2"
@@ -34,6 +36,28 @@ landed = Landed("shop", engine, caller="anonymous")
 
 async def app(scope, receive, send): ...
 """
+FRAMEWORKS = {
+    "django": """
+SECRET_KEY = "test"
+INSTALLED_APPS = ["landed.django", "orders"]
+DATABASES = {{"default": dict(
+    ENGINE="django.db.backends.postgresql", NAME="postgres", USER="guarded", PASSWORD={password!r}, HOST={host!r}
+)}}
+""",
+    "flask": """
+from flask import Flask
+from flask_sqlalchemy import SQLAlchemy
+from landed import Landed
+
+app = Flask("shop")
+app.config["SQLALCHEMY_DATABASE_URI"] = "postgresql+psycopg://guarded:{password}@/postgres?host={host}"
+landed = Landed("shop", SQLAlchemy(app), caller="anonymous")
+landed.init_app(app)
+
+@landed.job
+def thank(order: int): ...
+""",
+}
 URLS = {
     "malformed": (f"postgresql//app:{PASSWORD}@db/shop", "sqlite:///"),
     "bad port": (f"postgresql://app:{PASSWORD}/shop", "postgresql://|percent-encode"),
@@ -75,6 +99,7 @@ def find_examples():
         text = re.sub(r"0198…|\b(ORG|TYPE|ID)\b", lambda _: str(uuid4()), text).replace("…", "")
         examples[" ".join(path)] = shlex.split(text), {one.name for one in command.params}
     examples["migrate"] = ["migrate", "--app", "shop:landed"], examples["migrate"][1]
+    examples["log copy"][0][-1] = "sqlite:///copy.db"
     return examples
 
 
@@ -94,6 +119,7 @@ WITH_APP = [
 WITH_DATABASE = [name for name, (_, options) in EXAMPLES.items() if "database" in options]
 WITH_LOG = [
     "log append",
+    "log copy",
     "log delete",
     "log list",
     "log read",
@@ -123,6 +149,8 @@ def sockets(postgres_cluster):
 def check(tmp_path, monkeypatch, capsys, caplog):
     """Provide a function that runs a command and returns what is wrong with its error message."""
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("LANDED_ENCRYPTION_KEYS", "A" * 43 + "=")
+    monkeypatch.setenv("PGPASSWORD", PASSWORD)
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     monkeypatch.setattr("uvicorn.run", lambda *_, **__: None)
@@ -196,13 +224,45 @@ def test_a_wrong_database_url_in_the_application(name, check, sockets):
 @pytest.mark.parametrize("name", sampled([*WITH_DATABASE, *WITH_LOG]))
 def test_a_wrong_url_on_the_command_line(name, check, sockets):
     faults = {}
-    for case, url, fix, hidden in list_urls(sockets):
-        arguments = [url if "://" in word else word for word in EXAMPLES[name][0]]
+    for case, given, fix, hidden in list_urls(sockets):
+        url, accepted = given, fix
+        if name in ("log copy", "log projection rebuild", "log serve"):  # they reject passwords
+            url = given.replace(f":{PASSWORD}@", "@")
+            accepted = f"{fix}|PGPASSWORD|postgresql://"
+        arguments = [*EXAMPLES[name][0]]
+        for at in [n for n, word in enumerate(arguments) if "://" in word][:1]:
+            arguments[at] = url
         if name in WITH_DATABASE:
             arguments = replace_target(arguments, "--database", url)
-        is_postgres_only = name == "log projection rebuild"
-        faults[case] = check(arguments, "postgresql://|" * is_postgres_only + fix, hidden=hidden)
+        faults[case] = check(arguments, accepted, hidden=hidden)
     assert_no_faults(faults)
+
+
+@pytest.mark.parametrize(
+    "name", [n for n in EXAMPLES if ".db" in " ".join(EXAMPLES[n][0][1:4]) and n not in WITH_LOG]
+)
+def test_a_missing_file(name, check):
+    assert check(EXAMPLES[name][0], r"\.db") is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["worker", "incidents list"])
+@pytest.mark.parametrize("framework", ["django", "flask"])
+def test_a_wrong_password_in_a_frameworks_settings(framework, command, sockets, tmp_path):
+    (tmp_path / "shop.py").write_text(FRAMEWORKS[framework].format(password=PASSWORD, host=sockets))
+    (tmp_path / "orders").mkdir()
+    (tmp_path / "orders/effects.py").write_text(
+        "from landed import Landed\nlanded = Landed('shop', caller='anonymous')\n"
+        "@landed.job\ndef thank(order: int): ..."
+    )
+    ran = forked.run(
+        [sys.executable, "-m", framework, "landed", *command.split()],
+        cwd=tmp_path,
+        env={**os.environ, "FLASK_APP": "shop", "DJANGO_SETTINGS_MODULE": "shop"},
+        timeout=120,
+    )
+    assert re.fullmatch(r"landed: .+ Check the user and the password.\n", ran.stderr), ran.stderr
+    assert PASSWORD not in ran.stderr
 
 
 @pytest.mark.parametrize("name", ["worker", "receive"])
