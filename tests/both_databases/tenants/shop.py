@@ -140,7 +140,7 @@ class Shop:
         self.published.append((sent["tenant"], sent["partitionkey"], int(sent["sequence"])))
         return Delivered()
 
-    def _flavored(self, function: Callable[..., Any]) -> Any:
+    def flavored(self, function: Callable[..., Any]) -> Any:
         if not self.is_async:
             return function
 
@@ -152,7 +152,7 @@ class Shop:
         return run
 
     def _register(self) -> None:
-        landed, flavored = self.landed, self._flavored
+        landed, flavored = self.landed, self.flavored
         bank = Api("bank", "https://bank.test", idempotency_ttl=timedelta(days=1))
         bank.transport = httpx.MockTransport(self.bank.respond)
         self.stripe = landed.webhooks(

@@ -1,0 +1,432 @@
+"""Missing, hostile and failing tenants, operators' commands, Flask and the harness."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncIterator, Iterator
+from contextvars import ContextVar
+from datetime import UTC, date, datetime, timedelta
+from typing import Any
+from uuid import UUID, uuid4
+
+import flask
+import httpx
+import pytest
+from flask_sqlalchemy import SQLAlchemy
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, ConfigurationError, Contract, Fence, Landed, TenantError, Tenants
+from landed.cli.app import run
+from landed.effects.contracts import EvidenceEvent
+from landed.ops.audit import Action
+from landed.ops.dry_run import preview_event, replay_event
+from landed.ops.replay import RunContext
+from landed.providers import Stripe
+from landed.testing import harness, settle
+from tests.both_databases.tenants.shop import (
+    CLEAN,
+    GUIDE,
+    SETTINGS,
+    TENANTS,
+    Shop,
+    create_tables,
+    selector,
+    stored_notes,
+)
+from tests.support.pages import Page
+
+SECRET = "whsec_" + "a" * 32
+PAIR = ("acme", "globex")
+on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+CURRENT: dict[str, Any] = {}
+"""The application that `landed --app` loads."""
+
+
+def __getattr__(name: str) -> Any:
+    try:
+        return CURRENT[name]
+    except KeyError:
+        raise AttributeError(name) from None
+
+
+class App:
+    """An application whose hook only sets a context variable, so that it also runs on SQLite."""
+
+    def __init__(self, url: str) -> None:
+        self.url, self.engine = url, create_engine(url)
+        self.sessions, self.tenant = sessionmaker(self.engine), ContextVar[str]("tenant")
+        self.broken: set[str] = set()
+        self.ran: list[tuple[str, object]] = []
+        self.requests: list[httpx.Request] = []
+        self.is_losing = False
+        tenants = Tenants(current=self.tenant.get, activate=self.activate)
+        CURRENT["landed"] = self.landed = Landed("tests", self.sessions, tenants=tenants)
+
+    def activate(self, tenant: str) -> Any:
+        if tenant in self.broken:
+            raise LookupError("no such tenant")
+        token = self.tenant.set(tenant)
+        yield
+        self.tenant.reset(token)
+
+    def job(self) -> Any:
+        @self.landed.job(retries=0)
+        def ship(db: Session, order: int) -> None:
+            self.ran.append((self.tenant.get(), order))
+
+        return ship
+
+    def effect(self, api: Api | None = None, **options: Any) -> Any:
+        def respond(request: httpx.Request) -> httpx.Response:
+            self.requests.append(request)
+            if self.is_losing:
+                raise httpx.ReadTimeout("The response was lost.")
+            return httpx.Response(200, json={})
+
+        api = api or Api("bank", "https://bank.test")
+        api.transport = httpx.MockTransport(respond)
+
+        @self.landed.effect(api, retries=0, **options)
+        def charge(api: Any, order: int) -> Any:
+            return api.post("/charges", json={"order": order, "tenant": self.tenant.get()})
+
+        return charge
+
+    def source(self, tenant: Any) -> None:
+        self.stripe = self.landed.webhooks(Stripe(SECRET), tenant=tenant)
+
+        @self.stripe.on("paid")
+        def paid(event: Any, db: Session) -> None:
+            self.ran.append((self.tenant.get(), event.id))
+
+    def deliver(self, data: Any) -> None:
+        self.landed.runtime.load_secrets({}, is_sending=False)
+        headers, body = self.stripe.provider.sign("paid", data, "evt_1")
+        assert self.stripe.receive_sync(headers, body).status_code == 200
+
+    async def enqueue(self, task: Any, *tenants: str) -> None:
+        await self.landed.start()
+        for tenant in tenants:
+            with self.sessions.begin() as db, self.landed.for_tenant(tenant):
+                task.later(db, 7)
+        await settle(self.landed)
+
+
+@pytest.fixture
+def app(ledger_db, digest_key) -> Iterator[App]:
+    made = App(ledger_db.url)
+    yield made
+    asyncio.run(made.landed.close())
+    made.engine.dispose()
+
+
+@pytest.fixture
+def cli(app, capsys):
+    def command(*arguments: str) -> Any:
+        capsys.readouterr()
+        run([*arguments, "--app", f"{__name__}:landed", "--json"])
+        output = capsys.readouterr()
+        return json.loads(output.out) if output.out else output.err
+
+    return lambda *arguments: asyncio.to_thread(command, *arguments)
+
+
+@on_sqlite
+async def test_a_call_without_a_tenant_raises(app):
+    ship, charge, stock = app.job(), app.effect(), app.landed.outbox("stock", "https://stock.test")
+
+    def place(db: Session) -> None: ...
+
+    with app.sessions() as db:
+        for call in (
+            lambda: ship.later(db, 7),
+            lambda: ship.cancel(db, 7),
+            lambda: ship.get_sync(7),
+            lambda: charge.later(db, 7),
+            lambda: charge.reschedule(db, 7, after=timedelta(0)),
+            lambda: stock.publish(db, "changed", {}),
+            lambda: app.landed.run_sync(place, key="k", db=db),
+        ):
+            with pytest.raises(TenantError, match="needs a tenant"):
+                call()
+    with pytest.raises(TenantError, match="now needs a tenant"):
+        await charge.now(7)
+    with app.landed.for_tenant(7), pytest.raises(ConfigurationError, match="without selecting"):
+        app.landed.run_sync(place, key="k")
+
+
+@on_sqlite
+def test_a_configuration_that_cannot_work_is_rejected(app):
+    async def activate(tenant: str) -> AsyncIterator[None]:
+        yield
+
+    with pytest.raises(ConfigurationError, match="defined with `def`"):
+        Tenants(current=app.tenant.get, activate=activate)
+    with pytest.raises(ConfigurationError, match="each event needs one"):
+        app.landed.inbox("orders")
+    with pytest.raises(ConfigurationError, match="names no field"):
+        app.source("account")
+    with pytest.raises(ConfigurationError, match="tenant= needs"):
+        Landed("tests", app.sessions).webhooks(Stripe(SECRET), tenant="{account}")
+
+
+@on_sqlite
+async def test_an_event_with_a_hostile_tenant_is_quarantined(app, cli):
+    app.source(lambda event: event.object["tenant"])
+    hostile = [
+        "a'; DROP TABLE x",
+        "a" * 64,
+        "",
+        "a\n",
+        "a/b",
+        "a\x1fb",
+        "é",
+        None,
+        True,
+        1.5,
+        ["a"],
+    ]
+    for data in [{}, *({"tenant": one} for one in hostile)]:
+        app.deliver(data)
+    await settle(app.landed)
+    (incident,) = (await cli("incidents", "list"))["incidents"]
+    assert (app.ran, incident["count"]) == ([], len(hostile) + 1)
+
+
+async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
+    fields = ["misspelled"]
+    app.source(lambda event: event.object[fields[0]])
+    for tenant in PAIR:
+        app.deliver({"tenant": tenant})
+    fields[0] = "tenant"
+    app.deliver({"tenant": "acme"})  # a redelivery
+    (incident,) = (await cli("incidents", "list"))["incidents"]
+    await cli("incidents", "resolve", incident["id"], "retry", "--reason", "fixed")
+    await settle(app.landed)
+    assert sorted(app.ran) == [("acme", "evt_1"), ("globex", "evt_1")]
+
+    app.ran.clear()
+    fields[0] = "changed"  # a replay uses the stored tenant
+    (timeline,) = await cli("explain", "globex:evt_1")
+    receipt_id = UUID(timeline["id"])
+    context = RunContext(
+        engine=app.landed.runtime.engine,
+        app_context=app.landed.runtime.app_context,
+        registry=app.landed.runtime.registry,
+    )
+    assert (await preview_event(context, receipt_id)).failures == ()
+    await replay_event(context, Action(action_id=uuid4(), actor="ann", reason="again"), receipt_id)
+    await settle(app.landed)
+    assert app.ran == [("globex", "evt_1")] * 2
+
+
+async def test_a_failing_hook_is_an_incident_that_an_operator_retries_per_tenant(app, cli):
+    ship, app.broken = app.job(), set(PAIR)
+    await app.enqueue(ship, *PAIR)
+    (incident,) = (await cli("incidents", "list"))["incidents"]
+    assert sorted(incident["details"][0][1].split(", ")) == ["acme:order/7", "globex:order/7"]
+    app.broken.clear()
+    await cli("incidents", "resolve", "globex:order/7", "retry")
+    await settle(app.landed)
+    assert app.ran == [("globex", 7)]
+    (incident,) = (await cli("incidents", "list"))["incidents"]
+    assert (incident["subject"], incident["tenant"]) == ("acme:order/7", "acme")
+    assert "no such tenant" in incident["error"]["text"]
+    (timeline,) = await cli("explain", "acme:order/7")
+    assert (timeline["tenant"], timeline["state"]) == ("acme", "parked")
+
+
+@on_sqlite
+@pytest.mark.parametrize("mistake", ["raises", "selects another", "does not yield", "is missing"])
+async def test_nothing_runs_unless_its_tenant_is_active(app, mistake):
+    def select_another(_tenant: str) -> Any:
+        app.tenant.set("globex")
+        yield
+
+    ship, charge, app.broken = app.job(), app.effect(), {"acme"}
+    hooks = {"selects another": select_another, "does not yield": app.tenant.set}
+    with app.sessions.begin() as db, app.landed.for_tenant("acme"):
+        ship.later(db, 7), charge.later(db, 7)
+    release = App(app.url)
+    if mistake == "is missing":
+        release.landed = Landed("tests", app.sessions)
+    else:
+        tenants = Tenants(current=app.tenant.get, activate=hooks.get(mistake, app.activate))
+        release.landed = Landed("tests", app.sessions, tenants=tenants)
+    release.tenant = app.tenant
+    release.job(), release.effect()
+    await settle(release.landed)
+    await release.landed.close()
+    with app.landed.for_tenant("acme"):
+        states = (await ship.get(7)).state, (await charge.get(7)).state
+    assert (states, release.ran, release.requests) == (("parked", "parked"), [], [])
+
+
+@on_sqlite
+async def test_a_subject_of_several_tenants_must_name_one(app, cli):
+    charge, app.is_losing = app.effect(), True
+    await app.enqueue(charge, *PAIR)
+    resolve = ("mark-succeeded", "--reason", "seen at the bank", "--no-approver")
+    assert "several tenants" in str(await cli("incidents", "resolve", "order/7", *resolve))
+    await cli("incidents", "resolve", "acme:order/7", *resolve)
+    found = {one["tenant"]: one["state"] for one in await cli("explain", "order/7")}
+    assert found == {"acme": "confirmed", "globex": "unknown"}
+    assert (await cli("erase", "order/7", "--tenant", "acme"))["effects"] == 1
+    assert (await cli("erase", "order/7"))["effects"] == 2
+
+
+async def test_another_tenants_event_does_not_confirm_an_unknown_effect(app):
+    api = Api(
+        "stripe",
+        "https://stripe.test",
+        contract=Contract(evidence_events=(EvidenceEvent("paid", "charge"),)),
+    )
+    charge, app.is_losing = app.effect(api), True
+    app.source("{tenant}")
+    await app.enqueue(charge, *PAIR)
+    app.deliver({"tenant": "globex", "order": 7})
+    await settle(app.landed)
+    states = []
+    for tenant in PAIR:
+        with app.landed.for_tenant(tenant):
+            states.append((await charge.get(7)).state)
+    assert states == ["unknown", "confirmed"]
+
+
+async def test_fences_versions_and_replacements_are_per_tenant(app):
+    api = Api("bank", "https://bank.test", contract=Contract(fence=Fence()))
+    charge = app.effect(api, order_by="stock", version="{order}")
+    await app.landed.start()
+    for tenant in PAIR:
+        with app.sessions.begin() as db, app.landed.for_tenant(tenant):
+            charge.later(db, 7)
+    with app.sessions.begin() as db, app.landed.for_tenant("acme"):
+        charge.later(db, 8, replaces=7)
+    await settle(app.landed)
+    fences = sorted(request.headers[Fence().header] for request in app.requests)
+    assert [("acme" in one, one[-1]) for one in fences] == [(True, "8"), (False, "7")]
+    assert "globex" in fences[1]
+
+
+@pytest.mark.parametrize("style", ["rls", "translate", "permanent"])
+async def test_the_harness_separates_tenants_in_its_one_transaction(empty_postgres, style):
+    create_tables(empty_postgres)
+    shop = Shop(empty_postgres, style, None)
+    with shop.engine.connect() as conn, conn.begin():
+        async with harness(shop.landed, conn) as app:
+            for tenant in TENANTS:
+                data = {"order": 1, "metadata": {"tenant": tenant}}
+                await app.receive(shop.stripe, "order.paid", data, id="evt_1")
+            app.respond(shop.charge, shop.bank.respond)
+            await app.settle()
+            assert conn.execute(SETTINGS).one() == CLEAN
+            assert conn.get_execution_options().get("schema_translate_map") is None
+            await shop.run("acme", lambda db: shop.ship.later(db, 2))
+            await app.settle()
+            assert app.sent(shop.charge, tenant="acme") == [{"order": 1}, {"order": 2}]
+            assert len(shop.bank.charges) == 4
+        conn.rollback()
+    await shop.close()
+
+
+@pytest.mark.parametrize("driver", [None, "asyncpg"])
+async def test_a_task_that_times_out_leaves_no_tenant_behind(empty_postgres, driver):
+    create_tables(empty_postgres)
+    shop = Shop(empty_postgres, "permanent", driver)
+
+    @shop.landed.job(timeout=0.2, retries=0)
+    @shop.flavored
+    def hang(db: Session, order: int) -> None:
+        db.execute(text("SELECT pg_sleep(5)"))
+
+    await shop.landed.start()
+    await shop.run("acme", lambda db: hang.later(db, 1))
+    await shop.landed.worker().run_until_idle()
+    for day in range(1, 9):
+        tick = datetime(2030, 1, day, tzinfo=UTC)
+        await shop.run("acme", lambda db, tick=tick: shop.probe.later(db, tick))
+    await shop.landed.worker().run_until_idle()
+    with shop.landed.for_tenant("acme"):
+        assert (await hang.get(1)).state == "parked"
+    await shop.close()
+    assert set(shop.probes) == {(*CLEAN, None, None)}
+
+
+async def test_the_guides_schedule_source_and_credentials(empty_postgres, monkeypatch):
+    monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", SECRET)
+    create_tables(empty_postgres)
+    engine, bank = create_engine(empty_postgres), Api("bank", "https://bank.test")
+    page = Page(GUIDE, sessions=sessionmaker(engine), current_user="anonymous", bank=bank)
+    page.run_sync("ContextVar(")
+    page.run_sync("regnamespace")
+    page.run_sync("Stripe()")
+    page.run_sync("TOKENS", TOKENS={"acme": "a", "globex": "g"})
+    page.run_sync("def nightly")
+    landed, now = page["landed"], datetime(2030, 1, 1, 2, tzinfo=UTC)
+    with engine.connect() as conn, conn.begin():
+        conn.execute(text("CREATE TABLE tenants AS SELECT unnest(ARRAY['acme', '7']) AS name"))
+        async with harness(landed, conn, now=now) as app:
+            await app.settle(after=timedelta(hours=2))
+            with page["sessions"].begin() as db, landed.for_tenant("unknown"):
+                page["send_invoices"].later(db, date(2030, 1, 1))
+            with pytest.raises(TenantError, match="does not exist"):
+                await app.settle()
+        await page.run("harness(", harness=harness, conn=conn)
+        tokens = {request.headers["authorization"] for request in page["app"].requests}
+        assert tokens == {"Bearer a", "Bearer g"}
+    engine.dispose()
+    assert stored_notes(empty_postgres) == {
+        (one, "invoices 2030-01-01"): 1 for one in ("acme", "7")
+    }
+
+
+async def test_flask_carries_the_tenant_in_g(empty_postgres):
+    create_tables(empty_postgres)
+    app, db, select = flask.Flask(__name__), SQLAlchemy(), selector("rls")
+    app.config["SQLALCHEMY_DATABASE_URI"] = empty_postgres
+    db.init_app(app)
+    page = Page(GUIDE, db=db, Landed=Landed, Tenants=Tenants, select_tenant=select)
+    page.run_sync("from flask import g")
+    landed, called = page["landed"], []
+
+    def note(words: str) -> None:
+        db.session.execute(text("INSERT INTO notes (text) VALUES (:words)"), {"words": words})
+
+    @landed.effect
+    def email(api: Any, order: int) -> None:
+        called.append(("sync", flask.g.tenant))
+
+    @landed.effect
+    async def ping(api: Any, order: int) -> None:
+        called.append(("async", flask.g.tenant))
+
+    @landed.job
+    def ship(order: int) -> None:
+        note("shipped")
+        email.later(db.session, order), ping.later(db.session, order)
+
+    @app.before_request
+    def enter_tenant() -> None:
+        flask.g.tenant = flask.request.headers["tenant"]
+        select(db.session, flask.g.tenant)
+
+    @app.post("/orders")
+    @landed.once
+    def place() -> Any:
+        note("placed")
+        ship.later(db.session, 7)
+        db.session.commit()
+        return {"tenant": flask.g.tenant}
+
+    landed.init_app(app)
+    for tenant in PAIR * 2:
+        headers = {"tenant": tenant, "Idempotency-Key": "k"}
+        assert app.test_client().post("/orders", headers=headers).json == {"tenant": tenant}
+    await settle(landed)
+    await landed.close()
+    with app.app_context():
+        db.engine.dispose()
+    assert stored_notes(empty_postgres) == {(t, w): 1 for t in PAIR for w in ("placed", "shipped")}
+    assert sorted(called) == [(kind, tenant) for kind in ("async", "sync") for tenant in PAIR]
