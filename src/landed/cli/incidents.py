@@ -294,7 +294,7 @@ def _only(found: list[Json], subject: str) -> Json:
     if not found:
         raise ConfigurationError(f"{subject} has no open incident. See `landed incidents list`.")
     if len(found) > 1:
-        ids = ", ".join(f"{one['id']} ({one['summary']})" for one in found)
+        ids = ", ".join(f"{one['id']} ({one['subject']} {one['summary']})" for one in found)
         raise ConfigurationError(f"{subject} has {len(found)} incidents. Name one of them: {ids}.")
     return found[0]
 

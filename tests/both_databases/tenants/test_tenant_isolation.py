@@ -6,13 +6,15 @@ import random
 from collections import Counter
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import httpx
 import pytest
+from sqlalchemy import make_url
 
 from landed.testing import deliver, settle
 from tests.both_databases.tenants.shop import CLEAN, TENANTS, Shop, create_tables, stored_notes
-from tests.support.pooler import pooled
+from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
 
 ORDERS = (1, 2, 3)
 slow = pytest.mark.slow
@@ -75,7 +77,7 @@ async def enqueue_probe(shop: Shop, rng: random.Random) -> None:
     ("style", "driver", "is_pooled"),
     [
         pytest.param("rls", None, False, marks=slow),
-        ("search_path", "asyncpg", False),
+        pytest.param("search_path", "asyncpg", False, marks=slow),
         ("permanent", None, True),
         pytest.param("translate", "psycopg", False, marks=slow),
         pytest.param("listener", "asyncpg", False, marks=slow),
@@ -87,14 +89,18 @@ async def enqueue_probe(shop: Shop, rng: random.Random) -> None:
     ],
 )
 async def test_each_tenant_gets_what_it_would_get_alone(
-    empty_postgres, style, driver, is_pooled, seed
+    empty_postgres, style, driver, is_pooled, seed, postgres_cluster, tmp_path
 ):
     rng, model = random.Random(f"{style} {driver} {seed}"), Model()
     create_tables(empty_postgres)
     with ExitStack() as stack:
         url, options = empty_postgres, {}
         if is_pooled:
-            url = stack.enter_context(pooled(url, servers=12)).url.render_as_string()
+            if PGBOUNCER is None:
+                pytest.skip("pgbouncer is not installed")
+            direct, place = make_url(url), SimpleNamespace(cluster=postgres_cluster)
+            port = stack.enter_context(pooler(place, direct.username, tmp_path, direct.database))
+            url = direct.set(host="127.0.0.1", port=port, query={}).render_as_string()
             options = {"connect_args": {"prepare_threshold": None}}
         shop = Shop(url, style, driver, **options)
         keys = [(tenant, order) for tenant in TENANTS for order in ORDERS]

@@ -97,7 +97,7 @@ class App:
     def source(self, tenant: Any) -> None:
         self.stripe = self.landed.webhooks(Stripe(SECRET), tenant=tenant)
 
-        @self.stripe.on("paid")
+        @self.stripe.on("paid", retries=0)
         def paid(event: Any, db: Session) -> None:
             self.ran.append((self.tenant.get(), event.id))
 
@@ -269,12 +269,22 @@ async def test_a_subject_of_several_tenants_must_name_one(app, cli):
     charge, app.is_losing = app.effect(), True
     await app.enqueue(charge, *PAIR)
     resolve = ("mark-succeeded", "--reason", "seen at the bank", "--no-approver")
-    assert "several tenants" in str(await cli("incidents", "resolve", "order/7", *resolve))
+    assert "globex:order/7" in await cli("incidents", "resolve", "order/7", *resolve)
     await cli("incidents", "resolve", "acme:order/7", *resolve)
     found = {one["tenant"]: one["state"] for one in await cli("explain", "order/7")}
     assert found == {"acme": "confirmed", "globex": "unknown"}
     assert (await cli("erase", "order/7", "--tenant", "acme"))["effects"] == 1
     assert (await cli("erase", "order/7"))["effects"] == 2
+
+
+@on_sqlite
+async def test_one_incident_is_not_resolved_for_two_tenants_by_their_common_key(app, cli):
+    app.source("{tenant}")
+    app.broken = set(PAIR)
+    for tenant in PAIR:
+        app.deliver({"tenant": tenant})
+    await settle(app.landed)
+    assert "several tenants" in await cli("incidents", "resolve", "evt_1", "retry")
 
 
 async def test_another_tenants_event_does_not_confirm_an_unknown_effect(app):
@@ -331,6 +341,7 @@ async def test_the_harness_separates_tenants_in_its_one_transaction(empty_postgr
     await shop.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", [None, "asyncpg"])
 async def test_a_task_that_times_out_leaves_no_tenant_behind(empty_postgres, driver):
     create_tables(empty_postgres)
