@@ -31,7 +31,6 @@ from sqlalchemy.ext.asyncio import AsyncEngine
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
-from landed._internal.retention_periods import InstallationDelays
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.effects import records
 from landed.idempotency.key_store import KeyStore
@@ -47,6 +46,7 @@ from landed.idempotency.once import (
 from landed.inbox.releases import record_release
 from landed.inbox.source import Intake
 from landed.ops.metrics import MetricsCollector
+from landed.ops.retention import policy_of
 from landed.ops.worker import Worker, create_worker
 from landed.registrations import Registrations
 from landed.views import check_not_routed, check_routes, view
@@ -81,8 +81,15 @@ _HOUR_S: Final = 3_600.0
 _LOGGER: Final = logging.getLogger("landed")
 
 
-def _is_positive_duration(value: object) -> bool:
-    return isinstance(value, timedelta) and value > timedelta(0)
+def _check_periods(retention: object, response_ttl: object) -> None:
+    if retention is not None and not (isinstance(retention, timedelta) and retention.days >= 1):
+        raise ConfigurationError(
+            f"retention must be a timedelta of at least 1 day, such as timedelta(days=30), not {retention!r}."
+        )
+    if not isinstance(response_ttl, timedelta | None):
+        raise ConfigurationError(
+            f"response_ttl must be a timedelta, such as timedelta(days=30), not {response_ttl!r}."
+        )
 
 
 def _engine_of(database: object) -> Engine | AsyncEngine | None:
@@ -113,15 +120,16 @@ class Landed(Registrations):
             PostgreSQL database, or a second file next to your SQLite file.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
-        response_ttl: How long stored responses are retained; indefinitely by default. Older ones
-            are erased every hour while ``lifespan`` or ``landed worker`` runs. Their keys stay, so
-            a late retry is not executed again.
+        response_ttl: How long stored responses are retained. Defaults to ``retention`` in your
+            database, and to no limit in the event log. ``timedelta.max`` retains them permanently.
+            Their keys stay, so a late retry is not executed again.
         encryption_keys: Keys that encrypt payloads and stored responses in your database. The first
             key encrypts, and all of them decrypt. Defaults to ``LANDED_ENCRYPTION_KEYS``. Without
             keys, nothing is encrypted.
-        retention: How long webhook bodies, job arguments, and the arguments and results of effects
-            are stored after their work has finished; 14 days by default. A worker erases them.
-            Duplicates are still detected afterwards.
+        retention: How long events, jobs, effects and publications are stored after their work has
+            finished; at least 1 day, and 14 days by default. A worker then deletes them, and keeps a
+            small marker that detects duplicates. Startup fails if a provider retries deliveries or
+            remembers idempotency keys for longer. See docs/guides/retention.md.
         worker_engine: An engine for the same database, whose settings and pool size Landed uses for
             its own connections (worker, webhook intake, migrations, dashboard). By default Landed
             opens a separate pool with the settings of the engine in ``database``.
@@ -157,10 +165,7 @@ class Landed(Registrations):
 
             self._flask_database = FlaskDatabase(database, self._reopen)
             database = self._flask_database.sessions
-        if retention is not None and not _is_positive_duration(retention):
-            raise ConfigurationError(
-                f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."
-            )
+        _check_periods(retention, response_ttl)
         if using is not None and database is not None:
             raise ConfigurationError(
                 f'using= names a Django database. Write Landed("{name}", using="{using}"), without a '
@@ -450,6 +455,8 @@ class Landed(Registrations):
         database = None if isinstance(self._database, str) else self._database
         store = KeyStore(self.name, database, auto_migrate=self._auto_migrate, using=self._using)
         store.tenants = self._tenants
+        ttl = self._retention if self._response_ttl is None else self._response_ttl
+        store.response_ttl = store.response_ttl if ttl is None else ttl
         if (flask_database := self._flask_database) is not None:
             store.scoped, store.has_implicit_session = flask_database.current_session, True
         return store
@@ -495,20 +502,29 @@ class Landed(Registrations):
             erased += await self._aggregates().run(lambda store: store.purge_responses(before_ms))
         return erased
 
+    async def _expire_responses(self) -> None:
+        """Erase expired responses. Those in the event log expire only with ``response_ttl``."""
+        if self._response_ttl is None:
+            await self._key_store.purge_responses(self._key_store.response_ttl)
+        else:
+            await self.purge_responses(self._response_ttl)
+
     @asynccontextmanager
     async def _expiring_responses(self) -> AsyncIterator[None]:
-        """Periodically erase responses that are older than ``response_ttl``, while the block runs."""
-        async with AsyncExitStack() as stack:
-            if self._response_ttl is not None:
-                erasing = asyncio.create_task(self._erase_every_hour(self._response_ttl))
-                stack.push_async_callback(asyncio.wait, [erasing])
-                stack.callback(erasing.cancel)
+        """Erase expired responses every hour, while the block runs."""
+        erasing = asyncio.create_task(self._erase_every_hour())
+        try:
             yield
+        finally:
+            erasing.cancel()
+            await asyncio.wait([erasing])
 
-    async def _erase_every_hour(self, older_than: timedelta) -> None:
+    async def _erase_every_hour(self) -> None:
+        if self._response_ttl is None:  # requests erase responses too, so startup can skip it
+            await asyncio.sleep(_HOUR_S)
         while True:
             try:
-                await self.purge_responses(older_than)
+                await self._expire_responses()
             except Exception:
                 _LOGGER.exception("Expired responses could not be erased. Retrying in one hour.")
             await asyncio.sleep(_HOUR_S)
@@ -621,6 +637,7 @@ class Landed(Registrations):
             StorageError: The database failed.
         """
         self.runtime.load_secrets(os.environ)
+        policy_of(self.runtime.registry)
         await self.runtime.off_loop(self.runtime.prepare)
         if self._feed is not None:
             await self._feed.start()
@@ -763,7 +780,7 @@ class Landed(Registrations):
 
     def _declare_retention(self, registry: Registry) -> None:
         if self._retention is not None:
-            registry.installation = InstallationDelays(operator_s=self._retention.total_seconds())
+            registry.retention_s = self._retention.total_seconds()
 
     @property
     def _has_runtime(self) -> bool:

@@ -16,11 +16,11 @@ from sqlalchemy import Connection, Engine, event, update
 
 from landed.db import migrations
 from landed.db.connection import AppContext, open_engine, transact
-from landed.inbox import retention
 from landed.inbox.classification import EventType, SourceConfig
 from landed.inbox.registry import add_source
 from landed.inbox.source import read_provider_events
 from landed.ops import audit as actions
+from landed.ops import retention
 from landed.ops.replay import DeliveryFile, RunContext, run_replay
 from landed.providers import StandardWebhooks
 from landed.testing import crash_at
@@ -103,11 +103,12 @@ def release(
     )
 
 
-def erase(
-    engine: Engine, app_context: AppContext, policy: retention.RetentionPolicy
-) -> retention.Erased:
-    """The housekeeper erases one batch."""
-    return transact(engine, lambda conn: retention.erase_due(app_context.on(conn), policy))
+def erase(engine: Engine, app_context: AppContext, policy: retention.RetentionPolicy) -> None:
+    """The housekeeper deletes everything that has expired, one batch per transaction."""
+    position: retention.Position | None = retention.Position()
+    while position is not None:
+        batch = partial(retention.sweep, policy=policy, position=position)
+        _, position = transact(engine, lambda conn, batch=batch: batch(app_context.on(conn)))
 
 
 def backfill(

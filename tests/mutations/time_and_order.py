@@ -19,10 +19,8 @@ from landed.effects.attempts import outcome_of
 from landed.effects.models import Certainty, EffectState, TombstoneWritten
 from landed.effects.reconciler import Reconciler
 from landed.effects.records import moved
-from landed.effects.registry import effects_of
-from landed.inbox.registry import sources_of
-from landed.inbox.retention import RetentionPolicy
 from landed.ops import effect_actions, housekeeping
+from landed.ops.retention import RetentionPolicy
 from tests.mutations.hunt_in_shops import SHOP
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 
@@ -158,19 +156,12 @@ def seal_not_placed(swap: Swap) -> None:
 
 
 @_rule(
-    rule="Nothing is erased while a duplicate can still arrive by any path",
+    rule="Nothing is deleted before the retention period has passed",
     patch="completed work is erased after a minute",
     caught_by="nothing_is_erased_too_early",
 )
 def erased_early(swap: Swap) -> None:
-    def at_once(registry: Any) -> RetentionPolicy:
-        return RetentionPolicy(
-            payload_us=_MINUTE_US,
-            receipts_us=dict.fromkeys(sources_of(registry), _MINUTE_US),
-            effects_us=dict.fromkeys(effects_of(registry).recipients, _MINUTE_US),
-        )
-
-    swap(housekeeping, "policy_of", at_once)
+    swap(housekeeping, "policy_of", lambda _registry: RetentionPolicy(age_us=_MINUTE_US))
 
 
 @_rule(

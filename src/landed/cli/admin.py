@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -26,7 +25,6 @@ from landed.cli.options import AppArgument, load_app
 if TYPE_CHECKING:
     from sqlalchemy import Engine
 
-    from landed._internal.retention_periods import InstallationDelays, RetentionPeriod
     from landed.db.migrations import TableSet
     from landed.ops.audit import Action
 
@@ -237,154 +235,46 @@ def _existing_tables(engine: Engine) -> list[TableSet]:
 
 # --- ``landed retention``
 
-DAY_S = 24 * 3600.0
-
 retention = typer.Typer()
-BacklogOption = Annotated[
-    float | None, typer.Option("--backlog-days", min=0, help="How far handlers may lag behind.")
-]
-OperatorOption = Annotated[
-    float | None,
-    typer.Option(
-        "--operator-days", min=0, help="How long an operator may take to resolve an incident."
-    ),
-]
-LookBackOption = Annotated[
-    float | None, typer.Option("--look-back-days", min=0, help="How far back a backfill may reach.")
-]
-AuditOption = Annotated[
-    float | None, typer.Option("--audit-days", min=0, help="The minimum retention for audits.")
-]
-LegalOption = Annotated[
-    float | None,
-    typer.Option("--legal-days", min=0, help="The minimum retention that the law requires."),
-]
 
 
 @command(retention)
-def explain(
-    target: AppArgument,
-    backlog: BacklogOption = None,
-    operator: OperatorOption = None,
-    look_back: LookBackOption = None,
-    audit: AuditOption = None,
-    legal: LegalOption = None,
-) -> CommandResult:
-    """Show each retention period and how it is computed.
+def explain(target: AppArgument) -> CommandResult:
+    """Show how long finished work is retained, and the lower limits of that period.
 
-    Example: landed retention explain shop:landed --operator-days 30
+    Example: landed retention explain shop:landed
     """
-    from landed.inbox.retention import periods_of
+    from landed.ops.retention import days, minimums_of, policy_of
 
-    registry = load_app(target).runtime.registry
-    delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
-    periods = periods_of(registry, delays)
-    lines: list[str] = []
-    for kind, found in (("receipts of", periods.receipts), ("effects at", periods.effects)):
-        for name, period in sorted(found.items()):
-            lines += _lines(f"{kind} {name}", period, delays)
+    app = load_app(target)
+    registry = app.runtime.registry
+    retention_s = policy_of(registry).age_us / 1_000_000
+    response_s = app._key_store.response_ttl.total_seconds()
+    reasons = [reason for _, reason in minimums_of(registry)]
     return CommandResult(
-        {
-            "margin_s": delays.margin_s,
-            "receipts": {name: _period_json(period) for name, period in periods.receipts.items()},
-            "effects": {name: _period_json(period) for name, period in periods.effects.items()},
-        },
-        lines or ["The application has no webhook sources or effects."],
-    )
-
-
-@command(retention)
-def check(
-    target: AppArgument,
-    receipts: Annotated[
-        float | None,
-        typer.Option("--receipts-days", min=0, help="Erase event identities after this."),
-    ] = None,
-    effects: Annotated[
-        float | None, typer.Option("--effects-days", min=0, help="Erase effect keys after this.")
-    ] = None,
-    payloads: Annotated[
-        float | None, typer.Option("--payloads-days", min=0, help="Erase payloads after this.")
-    ] = None,
-    backlog: BacklogOption = None,
-    operator: OperatorOption = None,
-    look_back: LookBackOption = None,
-    audit: AuditOption = None,
-    legal: LegalOption = None,
-) -> CommandResult:
-    """Check whether retention limits are safe. Exits with 1 if one is too short.
-
-    Example: landed retention check shop:landed --receipts-days 60 --effects-days 90
-    """
-    from landed.inbox.retention import unsafe
-
-    registry = load_app(target).runtime.registry
-    limits = replace(
-        registry.limits,
-        **_given(receipts_s=receipts, effects_s=effects, payloads_s=payloads),
-    )
-    delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
-    problems = list(unsafe(registry, delays, limits))
-    return CommandResult(
-        {"is_safe": not problems, "errors": problems},
-        [f"unsafe: {reason}" for reason in problems] or ["safe"],
-        is_success=not problems,
-    )
-
-
-def _delays(
-    declared: InstallationDelays,
-    backlog: float | None,
-    operator: float | None,
-    look_back: float | None,
-    audit: float | None,
-    legal: float | None,
-) -> InstallationDelays:
-    """Return the delays in ``declared``, overridden by the command-line options.
-
-    Retention periods are calculated from these delays, such as how late an operator may replay an
-    event. The options are in days and are converted to seconds. ``None`` overrides nothing.
-    """
-    return replace(
-        declared,
-        **_given(
-            backlog_s=backlog,
-            operator_s=operator,
-            look_back_s=look_back,
-            audit_s=audit,
-            legal_s=legal,
-        ),
-    )
-
-
-def _given(**days: float | None) -> dict[str, float]:
-    return {name: span * DAY_S for name, span in days.items() if span is not None}
-
-
-def _lines(what: str, period: RetentionPeriod, delays: InstallationDelays) -> list[str]:
-    from landed.inbox.retention import days
-
-    length = "indefinitely" if period.length_s is None else f"for {days(period.length_s)}"
-    lines = [f"{what}: retained {length}"]
-    for path in period.paths:
-        if path.total_s == 0:
-            continue
-        parts = " + ".join(f"{name} {days(span)}" for name, span in path.parts)
-        star = "*" if path == period.binding else " "
-        total = "unbounded" if path.total_s is None else days(path.total_s)
-        lines.append(f"  {star} {path.name}: {total} = {parts}")
-    lines.append(f"    margin: {days(delays.margin_s)}")
-    lines += [f"  unknown: {name}" for name in period.unknown_inputs]
-    return lines
-
-
-def _period_json(period: RetentionPeriod) -> dict[str, Any]:
-    return {
-        "length_s": period.length_s,
-        "binding": period.binding.name,
-        "paths": [
-            {"name": path.name, "total_s": path.total_s, "parts": dict(path.parts)}
-            for path in period.paths
+        {"retention_s": retention_s, "response_ttl_s": response_s, "lower_limits": reasons},
+        [
+            f"Finished events, jobs, effects and publications are deleted after {days(retention_s)}.",
+            *(f"  lower limit: {reason}" for reason in reasons),
+            f"Stored responses are erased after {days(response_s)}.",
+            "Duplicates are detected permanently.",
         ],
-        "unknown_inputs": list(period.unknown_inputs),
-    }
+    )
+
+
+@command(retention)
+def usage(db: OpenedDatabase) -> CommandResult:
+    """Show the rows and bytes of each table, including its indexes, and what bounds it.
+
+    It counts every row, so it may take a while on a large database.
+
+    Example: landed retention usage --app shop:landed
+    """
+    from landed.ops import usage
+
+    tables = db.read(usage.usage)
+    lines = [f"{'table':<28}{'rows':>12}{'bytes':>16}{'per row':>9}  policy"]
+    for table, rows, size, policy in tables:
+        total, each = ("?", "?") if size is None else (f"{size:,}", f"{size // max(rows, 1):,}")
+        lines += [f"{table:<28}{rows:>12,}{total:>16}{each:>9}  {policy}"] if rows else []
+    return CommandResult([one._asdict() for one in tables], lines)

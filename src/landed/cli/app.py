@@ -50,7 +50,7 @@ COMMANDS: Final = {
         ),
         "erase": ("erase", "Erase the stored data about a customer or other subject."),
         "admin": ("admin", "Encrypt, audit, rebuild the queue, remove a handler."),
-        "retention": ("admin", "Compute how long receipts and effects are retained."),
+        "retention": ("admin", "Show how long finished work is retained, and the space it uses."),
         "doctor": ("doctor", "Check a database and its settings."),
         "alert-rules": ("worker", "Print the Prometheus alert rules."),
         "version": ("app", "Print the version."),

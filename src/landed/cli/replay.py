@@ -254,6 +254,7 @@ def create(
         )
     if dry:
         if again:
+            db.read(lambda conn: runs.check_retained(conn, plan))
             return _dry_run(db, plan)
         if source is None:
             raise ConfigurationError(

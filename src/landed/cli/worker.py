@@ -145,8 +145,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
         if options.is_once:
             done = await worker.run_until_idle()
             await worker._close()
-            if app._response_ttl is not None:
-                await app.purge_responses(app._response_ttl)
+            await app._expire_responses()
             typer.echo(
                 json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
             )

@@ -1,4 +1,4 @@
-"""A worker's access to the database, and the ingest clock."""
+"""A worker's access to the database, and the stored time."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
-from typing import Final, TypeVar
+from typing import TypeVar
 
-from sqlalchemy import ColumnElement, Connection, Engine, and_, case, func, select
+from sqlalchemy import Connection, Engine
 
 from landed.db.connection import (
     AppConnection,
@@ -124,43 +124,17 @@ class WorkerDatabase:
         return transact(self.engine, work, is_durable=is_durable)
 
 
-# --- The ingest clock
-#
-# It measures the total time during which events could be received (rule H38). It stops during
-# downtime, so that a week of downtime does not use up the week in which late deliveries may arrive.
-
-HEARTBEAT_GAP_MAX_US: Final = 60_000_000
-"""A longer gap between two heartbeats counts as downtime."""
+# --- The stored time
 
 
-def ingest_us() -> ColumnElement[int]:
-    """Return an SQL expression for how long the application has been able to receive events.
-
-    The value is a running total in microseconds. It does not grow while all receiving processes are
-    down.
-    """
-    ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
-    return func.coalesce(ticked, 0)
-
-
-def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
-    """Record a heartbeat, which shows that this process is able to receive events.
-
-    The time since the previous heartbeat is added to the application's total uptime, which
-    ``ingest_us`` reads. A gap of more than ``gap_max_us`` microseconds is not added.
-    """
-    at = db.now
-    statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)
-    passed = statement.excluded.heartbeat_at - ingest_clock.c.heartbeat_at
+def beat(db: AppConnection) -> None:
+    """Store the current time, so that a restarted process never uses an earlier one on SQLite."""
+    statement = insert_into(db.conn, ingest_clock).values(id=1, heartbeat_at=db.now)
+    new = statement.excluded.heartbeat_at
     db.conn.execute(
         statement.on_conflict_do_update(
             index_elements=["id"],
-            set_={
-                "elapsed_us": ingest_clock.c.elapsed_us
-                + case((and_(passed > 0, passed <= gap_max_us), passed), else_=0),
-                "heartbeat_at": case(
-                    (passed > 0, statement.excluded.heartbeat_at), else_=ingest_clock.c.heartbeat_at
-                ),
-            },
+            set_={"heartbeat_at": new},
+            where=new > ingest_clock.c.heartbeat_at,
         )
     )

@@ -198,7 +198,7 @@ WHERE n.nspname = '{SCHEMA}' AND NOT pg_catalog.has_table_privilege(c.oid, neede
 UNION ALL
 SELECT pg_catalog.quote_ident(current_user), 'EXECUTE', 'FUNCTION {SCHEMA}.' || p.proname
 FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_proc p ON p.pronamespace = n.oid
-WHERE n.nspname = '{SCHEMA}' AND p.proname = :function
+WHERE n.nspname = '{SCHEMA}' AND p.proname LIKE :function
   AND NOT pg_catalog.has_function_privilege(p.oid, 'EXECUTE')
 """)  # noqa: S608  # Landed's own names
 _GRANTS_SHOWN: Final = 3

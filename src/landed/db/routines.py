@@ -1,10 +1,10 @@
-"""The PostgreSQL function that claims tasks.
+"""The PostgreSQL functions that claim tasks and detect duplicates.
 
-It is a stored function because only a function can fix its planner settings without an extra statement. The
+They are stored functions because only a function can fix its planner settings without an extra statement. The
 queue grows from empty to millions of rows faster than its statistics are updated, so every query here must use
 its index whatever the statistics say. PostgreSQL also caches the plans, even behind a connection pooler.
 
-``landed.worker.queue.claim_all`` documents the arguments, and has the equivalent for SQLite.
+``landed.worker.queue.claim_all`` and ``landed.db.markers.is_new`` call them, and have the equivalents for SQLite.
 """
 
 from typing import Final
@@ -99,3 +99,26 @@ BEGIN
   END IF;
 END
 $$"""
+
+
+# STABLE makes both lookups use the snapshot of the calling statement.
+_HAS_ROW_OR_MARKER: Final = """
+CREATE OR REPLACE FUNCTION landed.landed_has_{kind}(marker bytea, {parameters})
+RETURNS boolean
+LANGUAGE plpgsql STABLE
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan
+AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM landed.landed_{table} t WHERE {condition})
+    OR EXISTS (SELECT FROM landed.landed_markers m WHERE m.digest = marker);
+END
+$$"""
+DUPLICATE_FUNCTIONS: Final = [
+    _HAS_ROW_OR_MARKER.format(kind=kind, table=table, parameters=parameters, condition=condition)
+    for kind, table, parameters, condition in (
+        ("receipt", "receipts", "bytea", "t.identity_digest = $2"),
+        ("effect", "effects", "uuid", "t.idempotency_key = $2"),
+        ("task", "outbox", "text, text", "t.destination = $2 AND t.message_id = $3"),
+    )
+]

@@ -161,15 +161,15 @@ class StatementParts:
         # small.
         return element.in_(bindparam(f"its_{name}", type_=ID, expanding=True))
 
-    def insert(self, table: Table, **values: Any) -> Insert:
+    def insert(self, table: Table, *conditions: ColumnElement[bool], **values: Any) -> Insert:
         """Return an INSERT that fills each column from the parameter of the same name.
 
-        ``values`` adds or overrides columns.
+        A row is inserted only if it meets ``conditions``. ``values`` adds or overrides columns.
         """
         own = {name: value for name, value in self._columns.items() if name in table.c}
         columns = {**own, **values}
         # Without a WHERE, SQLite parses the ON of ON CONFLICT as part of a join.
-        source = select(*columns.values()).where(text("1 = 1"))
+        source = select(*columns.values()).where(text("1 = 1"), *conditions)
         if self._insert_if is not None:
             source = source.where(self._insert_if)
         insert: Insert = postgresql.insert(table) if self.is_postgres else sqlite.insert(table)

@@ -17,7 +17,7 @@ from sqlalchemy import (
     text,
 )
 
-from landed.db.routines import CLAIM_FUNCTION
+from landed.db.routines import CLAIM_FUNCTION, DUPLICATE_FUNCTIONS
 from landed.db.types import (
     PREFIX,
     blob,
@@ -52,6 +52,7 @@ __all__ = [
     "gap_reports",
     "incidents",
     "ingest_clock",
+    "markers",
     "meta",
     "metadata",
     "order_heads",
@@ -104,7 +105,6 @@ receipts: Final = Table(
     string("sequence", nullable=True),
     string("tenant", nullable=True),
     time("settled_at", nullable=True),
-    number("settled_ingest_us", nullable=True),
     number("erased_level", default=0),
     UniqueConstraint("identity_digest", name=PREFIX + "receipts_identity"),
     CheckConstraint(
@@ -117,18 +117,7 @@ Index(
     receipts.c.received_at,
     **only("settled_at IS NULL"),
 )
-# Payloads have one retention period. Identities have one per namespace.
-Index(
-    PREFIX + "receipts_to_erase",
-    receipts.c.settled_at,
-    **only("settled_at IS NOT NULL AND erased_level = 0"),
-)
-Index(
-    PREFIX + "receipts_to_purge",
-    receipts.c.namespace,
-    receipts.c.settled_at,
-    **only("settled_at IS NOT NULL AND erased_level = 1"),
-)
+Index(PREFIX + "receipts_finished", receipts.c.settled_at, **only("settled_at IS NOT NULL"))
 # Finds the events of one source and type that may prove an effect's outcome.
 Index(PREFIX + "receipts_evidence", receipts.c.namespace, receipts.c.type, receipts.c.received_at)
 
@@ -212,7 +201,7 @@ Index(
     quarantine.c.opened_at,
     **only("decision = 'open'"),
 )
-forbid_deletes(quarantine)
+forbid_deletes(quarantine, when="OLD.decision = 'open'")
 forbid_column_updates(
     quarantine,
     ["receipt_id", "reason", "owner", "opened_at"],
@@ -273,10 +262,9 @@ ingest_clock: Final = Table(
     PREFIX + "ingest_clock",
     metadata,
     Column("id", Integer, primary_key=True, autoincrement=False),
-    number("elapsed_us", default=0),
     time("heartbeat_at"),
 )
-"""A single row with the total time during which events could be received."""
+"""A single row with the latest time that a process saw. On SQLite, the clock never starts below it."""
 
 cursors: Final = Table(
     PREFIX + "feed_cursors",
@@ -352,11 +340,8 @@ Index(
     outbox.c.created_at,
     **only("state = 'queued' AND last_error IS NOT NULL"),
 )
-ERASABLE_MESSAGES: Final = (
-    "kind IN ('job','event','alert') AND state IN ('done','cancelled') AND body IS NOT NULL"
-)
-"""Finished rows whose body is not erased together with a receipt or an effect."""
-Index(PREFIX + "outbox_erasable", outbox.c.done_at, **only(ERASABLE_MESSAGES))
+FINISHED_TASKS: Final = "state IN ('done','cancelled')"
+Index(PREFIX + "outbox_finished", outbox.c.done_at, **only(FINISHED_TASKS))
 # Serves every filter of the dashboard, which merges the newest rows of each function and state.
 Index(PREFIX + "outbox_activity", *outbox.c["destination", "state", "done_at", "outbox_id"])
 store(outbox, "fillfactor = 85")
@@ -408,7 +393,6 @@ effects: Final = Table(
     string("origin", default="live"),
     time("created_at"),
     time("settled_at", nullable=True),
-    number("settled_ingest_us", nullable=True),
     number("erased_level", default=0),
     UniqueConstraint("idempotency_key", name=PREFIX + "effects_key"),
     CheckConstraint(
@@ -462,18 +446,7 @@ Index(
     effects.c.not_after,
     **only("not_after IS NOT NULL AND state IN ('pending','retry','parked')"),
 )
-# Payloads have one retention period. Identities have one per recipient.
-Index(
-    PREFIX + "effects_to_erase",
-    effects.c.settled_at,
-    **only("settled_at IS NOT NULL AND erased_level = 0"),
-)
-Index(
-    PREFIX + "effects_to_purge",
-    effects.c.recipient,
-    effects.c.settled_at,
-    **only("settled_at IS NOT NULL AND erased_level = 1"),
-)
+Index(PREFIX + "effects_finished", effects.c.settled_at, **only("settled_at IS NOT NULL"))
 Index(PREFIX + "effects_activity", *effects.c["effect_type", "state", "settled_at", "effect_id"])
 forbid_column_updates(
     effects,
@@ -554,6 +527,9 @@ order_heads: Final = Table(
     string("order_key"),
     number("last_seq", default=0),
     number("last_version", nullable=True),
+    # The highest version among the confirmed effects that retention has deleted, and its time.
+    number("confirmed_version", nullable=True),
+    time("confirmed_at", nullable=True),
     PrimaryKeyConstraint("order_domain", "order_key"),
 )
 
@@ -650,6 +626,7 @@ Index(
 )
 Index(PREFIX + "incidents_oldest", incidents.c.opened_at, **_NOT_CLOSED)
 Index(PREFIX + "incidents_subject", incidents.c.subject_id)
+Index(PREFIX + "incidents_closed", incidents.c.closed_at, **only("state = 'closed'"))
 
 alerts: Final = Table(
     PREFIX + "alerts",
@@ -660,6 +637,7 @@ alerts: Final = Table(
     time("last_at"),
     number("count"),
 )
+Index(PREFIX + "alerts_oldest", alerts.c.last_at)
 
 audit_log: Final = Table(
     PREFIX + "audit_log",
@@ -687,6 +665,22 @@ erasure_reports: Final = Table(
     string("counts"),
     blob("ids_digest"),
 )
+Index(PREFIX + "erasure_reports_oldest", erasure_reports.c.created_at)
+
+markers: Final = Table(
+    PREFIX + "markers",
+    metadata,
+    number("due_at", nullable=True),  # first, because PostgreSQL would pad the row to align it
+    Column("digest", LargeBinary, primary_key=True),
+    blob("fingerprint"),
+    string("state"),
+    string("details", nullable=True),
+    sqlite_with_rowid=False,
+)
+"""What deduplication needs of the events, effects and jobs that retention has deleted."""
+forbid_deletes(markers)
+for _function in DUPLICATE_FUNCTIONS:
+    create_function(markers, _function)
 
 brokers: Final = Table(
     PREFIX + "brokers",

@@ -217,8 +217,11 @@ def withhold(table: Table, *privileges: str) -> None:
     table.info["withheld"] = (*table.info.get("withheld", ()), *privileges)
 
 
-def forbid_deletes(table: Table) -> None:
-    """Add a trigger that rejects deleting a row."""
+def forbid_deletes(table: Table, *, when: str | None = None) -> None:
+    """Add a trigger that rejects deleting a row. ``when`` limits it with an SQL condition on ``OLD``."""
+    if when is not None:
+        _add_trigger(table, "no_delete", "DELETE", f"WHEN ({when})", "open rows are never deleted")
+        return
     _add_trigger(table, "no_delete", "DELETE", "", "rows are never deleted")
     withhold(table, "DELETE")
 

@@ -29,7 +29,6 @@ from sqlalchemy import (
 
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.connection import AppConnection, is_postgres
-from landed.db.database import ingest_us
 from landed.db.statements import (
     BYTES,
     FLAG,
@@ -387,7 +386,9 @@ def end_late(
     )
     for _ in range(_READS_MAX):
         effect = view(db.conn, effect_id)
-        assert effect is not None, "effects are never deleted"
+        assert effect is not None, (
+            "an effect outlives its attempts and lookups by the retention period"
+        )
         state = _apply(db, effect, contract, outcome, attempt_no, delays)
         if state is not None:
             return state
@@ -724,7 +725,6 @@ def _moving(each: StatementParts) -> Update:
             result=func.coalesce(each["result"], effects.c.result),
             result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
             settled_at=case((is_terminal, each.at), else_=effects.c.settled_at),
-            settled_ingest_us=case((is_terminal, ingest_us()), else_=effects.c.settled_ingest_us),
         )
         .returning(effects.c.effect_id)
     )

@@ -13,7 +13,6 @@ from sqlalchemy import ColumnElement, Connection, and_, exists, func, select, up
 
 from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
 from landed.db.connection import AppConnection
-from landed.db.database import ingest_us
 from landed.db.statements import sql_literals
 from landed.db.tables import attempts, effect_causes, effects, order_heads, outbox
 from landed.db.tables import effects as effect_rows
@@ -85,7 +84,6 @@ def terminal_values(
     """Return the column values to write when an effect finishes, such as its end time."""
     values: dict[str, object] = {
         "settled_at": db.now,
-        "settled_ingest_us": ingest_us(),
         "certainty": certainty.value,
         "first_unknown_attempt": None,
     }
@@ -544,6 +542,8 @@ def replace_effect(
         raise EffectInProgressError(
             f"{prefix} it is {old.state.value} and may have been executed. Wait for its result."
         )
+    if old.is_compacted:
+        return records.revise_compacted(db, old, request)
     cancel(db, recipient, name, old_key, tenant=request.tenant)
     incidents.close_subject(db, subject_id=old.effect_id, note="replaced")
     return records.revise(db, old.effect_id, request)
@@ -559,7 +559,7 @@ def _locked(
     # An update, because SQLite has no FOR UPDATE and its driver begins a transaction only to write.
     is_it = effect_rows.c.effect_id == found.effect_id
     db.conn.execute(update(effect_rows).where(is_it).values(reason=effect_rows.c.reason))
-    return view(db.conn, found.effect_id)
+    return view(db.conn, found.effect_id) or view_by_key(db, recipient, name, key, tenant)
 
 
 # --- Deadlines and unresolved effects
@@ -686,7 +686,21 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
             _IS_CONFIRMED,
         )
     ).scalar()
-    return since
+    return min(filter(None, (since, _deleted_newer_us(conn, effect))), default=None)
+
+
+def _deleted_newer_us(conn: Connection, effect: EffectView) -> int | None:
+    """Return when a newer effect succeeded that retention has deleted since, or ``None``.
+
+    Call this after reading the effects, so that it includes one that is deleted in between.
+    """
+    return conn.scalar(
+        select(order_heads.c.confirmed_at).where(
+            order_heads.c.order_domain == effect.order_domain,
+            order_heads.c.order_key == effect.order_key,
+            order_heads.c.confirmed_version > effect.version,
+        )
+    )
 
 
 def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
@@ -707,14 +721,16 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
         or contract.fence is not None
     ):
         return False
-    conn.execute(
-        select(order_heads.c.last_version)
+    deleted_version = conn.scalar(
+        select(order_heads.c.confirmed_version)
         .where(
             order_heads.c.order_domain == effect.order_domain,
             order_heads.c.order_key == effect.order_key,
         )
         .with_for_update()
     )
+    if deleted_version is not None and deleted_version > effect.version:
+        return True
     may_have_executed = and_(
         _IS_UNSETTLED,
         effects.c.key_known_since.is_not(None),

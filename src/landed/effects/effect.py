@@ -98,8 +98,8 @@ class Result:
             ``None`` if the outcome is not known, so do not enqueue it under a new key. ``done``
             receives ``None`` only if an operator gave up on an unknown outcome.
         value: The function's return value. If the function returned ``None`` or an HTTP response,
-            this is the JSON body of the provider's response.
-        arguments: The arguments by name, as their annotated types. Empty after they are erased.
+            this is the JSON body of the provider's response. ``None`` after the retention period.
+        arguments: The arguments by name, as their annotated types. Empty after the retention period.
         state: For a finished effect, ``confirmed``, ``rejected``, ``cancelled`` or ``fenced``
             (superseded by a newer version). Otherwise ``pending``, ``sending``, ``retry``,
             ``accepted``, ``unknown`` or ``parked``.
@@ -423,7 +423,7 @@ class Effect(Task[Result], Generic[P]):
 
     def _find(self, key: str, tenant: str | None, db: AppConnection) -> Result | None:
         found = view_by_key(db, self.recipient, self.name, key, tenant)
-        return None if found is None else self.result(found)
+        return None if found is None else replace(self.result(found), key=key)
 
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         has_tombstone = self._tombstone is not None

@@ -28,10 +28,11 @@ from sqlalchemy import (
 
 from landed._internal.fingerprint import Json, parse_json
 from landed._internal.keys import if_readable
+from landed.db import markers
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.tables import effects, payloads, receipts, reconciliations
 from landed.db.types import is_protected
-from landed.effects import completion
+from landed.effects import compacted, completion
 from landed.effects.contracts import Contract
 from landed.effects.models import (
     TERMINAL,
@@ -121,7 +122,9 @@ def record_lookup(
         values |= {"is_absence_final": True, "key_known_since": None, "certainty": certainty.value}
     if not moved(db.conn, effect, to, values):
         now = view(db.conn, effect.effect_id)
-        assert now is not None, "effects are never deleted"
+        assert now is not None, (
+            "an effect outlives its attempts and lookups by the retention period"
+        )
         return CheckResult(now.state, is_terminal=now.state in TERMINAL)
     completion.after_move(db, effect, contract, to, delays=delays)
     return CheckResult(to, is_terminal=to in TERMINAL)
@@ -312,7 +315,8 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
     """
     if not types or effect.first_started_at is None:
         return None
-    is_shared = conn.execute(_SHARING, _identity(effect)).first() is not None
+    digest = compacted.correlation_digest(effect)
+    is_shared = conn.execute(_SHARING, _identity(effect)).first() or markers.find(conn, digest)
     wanted: Mapping[str, str] = {} if is_shared else json.loads(effect.correlation or "{}")
     # Filter in the database, so that only a few events are parsed here.
     sought = [str(effect.idempotency_key), *list(wanted.values())[:1]]

@@ -12,10 +12,12 @@ from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import (
     ColumnElement,
     Connection,
     Row,
+    exists,
     insert,
     literal,
     select,
@@ -30,9 +32,11 @@ from landed._internal.keys import StoredPayload
 from landed._internal.task_errors import (
     ActionRejectedError,
     EffectInProgressError,
+    NotReplaceableError,
     OrderConflictError,
     PayloadMismatchError,
 )
+from landed.db import markers
 from landed.db.connection import AppConnection, insert_into
 from landed.db.migrations import installation
 from landed.db.statements import (
@@ -47,11 +51,11 @@ from landed.db.statements import (
     StatementParts,
     Step,
     insert_and_run,
-    run_steps,
     sql_literals,
 )
 from landed.db.tables import contracts, effect_causes, effects, order_heads, order_versions
 from landed.db.types import PAYLOAD
+from landed.effects import compacted
 from landed.effects.contracts import Contract, contract_of, idempotency_key, key_after
 from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
 from landed.effects.registry import effects_of
@@ -110,6 +114,11 @@ class EffectView(Struct, frozen=True, gc=False):
     tenant: str | None
 
     @property
+    def is_compacted(self) -> bool:
+        """Whether retention has deleted the effect, so that only its state and fingerprint are known."""
+        return self.erased_level == _COMPACTED
+
+    @property
     def is_given_up(self) -> bool:
         """Whether an operator abandoned the effect while its outcome was unknown."""
         return self.reason == EffectReason.GIVEN_UP.value
@@ -127,6 +136,7 @@ class EffectView(Struct, frozen=True, gc=False):
         )
 
 
+_COMPACTED: Final = 3
 _COLUMNS: Final = EffectView.__struct_fields__
 _STATE: Final = _COLUMNS.index("state")
 _STATES: Final = {state.value: state for state in EffectState}
@@ -181,16 +191,33 @@ def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[st
 
 
 def view_by_identity(conn: Connection, identity: UUID) -> EffectView | None:
-    """Return an effect by idempotency key.
+    """Return an effect by idempotency key, even if only its marker remains.
 
     If it was rejected and retried, return the latest retry.
     """
     row = _BY_IDENTITY.execute(conn, identity=identity).first()
-    if row is None:
+    found = _view_of_marker(conn, identity) if row is None else _view(row)
+    if found is None:
         return None
-    found = _view(row)
     again = found.superseded_by and view_by_identity(conn, key_after(identity))
     return again or found
+
+
+def _view_of_marker(conn: Connection, identity: UUID) -> EffectView | None:
+    marker = markers.find(conn, identity.bytes)
+    if marker is None:
+        return None
+    links = {name: UUID(id) for name, id in marker.details.items()}
+    unknown: dict[str, Any] = dict.fromkeys(_COLUMNS)
+    return replace(
+        EffectView(**unknown),
+        effect_id=links.get("id", identity),
+        idempotency_key=identity,
+        fingerprint=marker.fingerprint,
+        state=_STATES[marker.state],
+        superseded_by=links.get("superseded_by"),
+        erased_level=_COMPACTED,
+    )
 
 
 def _view(row: Row[Any]) -> EffectView:
@@ -265,6 +292,9 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
         ).first()
         is not None
     )
+    if not is_taken and head is not None and version <= head:
+        digest = compacted.version_digest(order.domain, order.key, version)
+        is_taken = markers.find(conn, digest) is not None
     taken = classify_version(version, head_version=head, is_version_taken=is_taken)
     if isinstance(taken, SameVersion):
         raise OrderConflictError(
@@ -373,6 +403,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         "payload_form": intent.fingerprint.form,
         "fingerprint": _fingerprint(db, intent),
         "idempotency_key": identity,
+        "marker": identity.bytes,
         "contract_digest": intent.contract_digest,
         "order_domain": None if intent.order is None else intent.order.domain,
         "order_key": None if intent.order is None else intent.order.key,
@@ -444,6 +475,27 @@ def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRe
     return requested
 
 
+def revise_compacted(db: AppConnection, previous: EffectView, intent: EffectRequest) -> EffectRef:
+    """Enqueue an effect that replaces one of which only the marker remains.
+
+    Raises:
+        NotReplaceableError: Another transaction replaced it first. The caller must roll back.
+    """
+    requested = request(db, intent)
+    marker = markers.find(db.conn, previous.idempotency_key.bytes)
+    assert marker is not None, "markers are never deleted"
+    if "superseded_by" in marker.details or not markers.amend(
+        db.conn, marker, superseded_by=requested.effect_id
+    ):
+        raise NotReplaceableError(
+            f"{intent.effect_type} {intent.effect_key!r} cannot replace an effect that already has "
+            "a replacement. Pass the replacement's key as replaces= instead."
+        )
+    is_new = effects.c.effect_id == requested.effect_id
+    db.conn.execute(update(effects).where(is_new).values(supersedes=previous.effect_id))
+    return requested
+
+
 def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
     """Enqueue a copy of an effect that the provider rejected, and return a reference to the copy.
 
@@ -464,7 +516,9 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
             "erased or it has an order key (order_by=). Enqueue it again with a new key."
         )
     mine = effects.c.effect_id == rejected.effect_id
-    form = db.conn.execute(select(effects.c.payload_form).where(mine)).scalar_one()
+    form = db.conn.execute(
+        select(effects.c.payload_form).where(mine).with_for_update(key_share=True)
+    ).scalar_one()
     intent = EffectRequest(
         recipient=rejected.recipient,
         effect_type=rejected.effect_type,
@@ -504,6 +558,7 @@ def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
 def _inserting(shape: StatementParts) -> Insert:
     return shape.insert(
         effects,
+        markers.is_new(shape, "effect", shape["idempotency_key"]),
         state=literal(EffectState.PENDING.value, TEXT),
         is_absence_final=literal(value=False),
         has_late_success=literal(value=False),
@@ -523,6 +578,7 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "payload_form": TEXT,
     "fingerprint": BYTES,
     "idempotency_key": ID,
+    "marker": BYTES,
     "contract_digest": BYTES,
     "order_domain": TEXT,
     "order_key": TEXT,
@@ -538,26 +594,39 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "traceparent": TEXT,
 }
 _INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
+_CAUSE_COLUMNS: Final[Mapping[str, TypeEngine[Any]]] = {
+    "effect_id": ID,
+    "cause_kind": TEXT,
+    "cause_id": TEXT,
+    "handler": TEXT,
+    "origin": TEXT,
+}
 _CAUSE: Final = Each(
     lambda each: each.insert(effect_causes, requested_at=each.at).on_conflict_do_nothing(),
-    effect_id=ID,
-    cause_kind=TEXT,
-    cause_id=TEXT,
-    handler=TEXT,
-    origin=TEXT,
+    **_CAUSE_COLUMNS,
 )
+
+
+def _adding_cause(shape: StatementParts) -> Insert:
+    # The lock keeps retention from deleting the effect without its new cause.
+    effect = select(effects.c.effect_id).where(effects.c.effect_id == shape["effect_id"])
+    is_stored = exists(effect.with_for_update(read=True, key_share=True))
+    return shape.insert(effect_causes, is_stored, requested_at=shape.at).on_conflict_do_nothing()
+
+
+_LATER_CAUSE: Final = Prepared(_adding_cause, **_CAUSE_COLUMNS)
 
 
 def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> EffectRef:
     fingerprint = _fingerprint(db, intent)
-    if found.fingerprint != fingerprint:
+    if not fingerprint.startswith(found.fingerprint):  # a marker has only a prefix
         raise PayloadMismatchError(
             intent.effect_type,
             intent.effect_key,
             recorded=found.fingerprint,
             requested=fingerprint,
         )
-    run_steps(db, _cause_step(found.effect_id, intent.cause))
+    _LATER_CAUSE.execute(db, **_cause_step(found.effect_id, intent.cause).rows[0])
     return EffectRef(
         found.effect_id,
         intent.effect_key,

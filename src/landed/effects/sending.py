@@ -445,7 +445,9 @@ class Attempts:
         checks open an incident.
         """
         fresh = view(db.conn, finished.effect.effect_id)
-        assert fresh is not None, "effects are never deleted"
+        assert fresh is not None, (
+            "an effect outlives its attempts and lookups by the retention period"
+        )
         outcome, delays = finished.outcome, finished.delays
         if (wait_s := getattr(outcome, "retry_after_s", None)) is not None:
             checked_us = int(wait_s * 1_000_000)

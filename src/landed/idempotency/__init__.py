@@ -4,7 +4,7 @@
 """
 
 from landed.effects.contracts import FenceText
-from landed.idempotency.guard import Guard, GuardedOperation, StoredResponse, guard
+from landed.idempotency.guard import Guard, GuardedOperation, StoredResponse, erase, guard
 from landed.idempotency.models import (
     IdempotencyError,
     KeyedRequest,
@@ -20,7 +20,6 @@ from landed.idempotency.status import (
     KeyStatus,
     contract_from,
     describe,
-    erase,
     key_status,
     tombstone,
 )

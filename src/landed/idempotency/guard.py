@@ -8,10 +8,23 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
+from contextlib import nullcontext
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sqlalchemy import ColumnElement, Connection, Row, and_, bindparam, insert, select, update
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Row,
+    Update,
+    and_,
+    bindparam,
+    func,
+    insert,
+    select,
+    update,
+)
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.orm import Session
@@ -23,6 +36,8 @@ from landed._internal.idempotency_key import KEY_LENGTH_MAX
 from landed._internal.keys import if_readable
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.roles import as_login_role
+from landed.db.connection import is_among
+from landed.db.markers import FINGERPRINT_BYTES
 from landed.effects.contracts import FenceText
 from landed.effects.transitions import FenceVerdict, compare_fence
 from landed.idempotency.locks import (
@@ -49,6 +64,8 @@ if TYPE_CHECKING:
 
 WAIT_S: Final = 5.0
 """Seconds that a duplicate waits for the original request before it is rejected."""
+ERASE_EVERY: Final = 64
+"""One in so many requests erases expired responses, so that an application needs no worker for that."""
 
 # A cookie is a secret of the first client's session. The server adds the others to every response.
 _NOT_STORED: Final = frozenset(
@@ -243,7 +260,7 @@ class Guard:
                     "with it can run. Use a new key for a new operation."
                 ),
             )
-        if bytes(row.fingerprint) != self._fingerprint:
+        if not self._fingerprint.startswith(bytes(row.fingerprint)):  # erasure leaves a prefix
             raise IdempotencyError(
                 RejectionReason.KEY_REUSED,
                 (
@@ -287,7 +304,12 @@ class Guard:
     # --- After ----------------------------------------------------------------------------------
 
     def store(
-        self, conn: Connection, response: StoredResponse, *, check_role: bool = False
+        self,
+        conn: Connection,
+        response: StoredResponse,
+        *,
+        check_role: bool = False,
+        erase_older_than: timedelta | None = None,
     ) -> None:
         """Store the response under the idempotency key, in the transaction of the request's writes.
 
@@ -298,6 +320,7 @@ class Guard:
             conn: the connection that ``acquire`` was called with.
             response: the response for retries.
             check_role: the application may have run ``SET ROLE`` since ``acquire``.
+            erase_older_than: also erase a small batch of the responses that are older than this.
 
         Raises:
             RetryTransactionError: a concurrent request stored the key or a version first.
@@ -310,8 +333,21 @@ class Guard:
                 insert_key(conn, self._clock, self._record(response))
                 if self._fence is not None:
                     self._advance_fence(conn, self._fence, now_us(conn, self._clock))
+                if erase_older_than is not None:
+                    self._erase_expired(conn, erase_older_than)
         except IntegrityError as e:
             raise _duplicate_was_first() from e
+
+    def _erase_expired(self, conn: Connection, ttl: timedelta) -> None:
+        at = now_us(conn, self._clock)
+        before_us = max(0, at - ttl // timedelta(microseconds=1))
+        try:
+            with conn.begin_nested() if self._info.has_snapshot else nullcontext():
+                erase(conn, older_than_us=before_us, now_us=at, rows_max=4 * ERASE_EVERY)
+        except DBAPIError as e:
+            # Above READ COMMITTED, another request may have erased the same rows since the snapshot.
+            if not (self._info.has_snapshot and sqlstate(e) == "40001"):
+                raise
 
     def _store_response(self, conn: Connection) -> None:
         if self._operation.response is None:
@@ -370,6 +406,43 @@ def insert_key(conn: Connection, clock: Clock, record: Mapping[str, object]) -> 
         conn.execute(_INSERT_ON_POSTGRES, record)
     else:
         conn.execute(_INSERT, {**record, "recorded_at": now_us(conn, clock)})
+
+
+def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 1000) -> int:
+    """Erase old response bodies and headers.
+
+    The keys remain, so a retry is still not executed. It receives the stored status without a body.
+    See rule K13 in docs/development/rules.
+
+    Args:
+        conn: A connection in a transaction that you commit.
+        older_than_us: Erase responses stored before this time, in microseconds since 1970.
+        now_us: The current time, which is recorded as the time of erasure.
+        rows_max: The batch size. Call again until the result is smaller.
+
+    Returns:
+        The number of erased responses.
+    """
+    due = (
+        select(keys.c.key_digest)
+        .where(keys.c.recorded_at < older_than_us, keys.c.erased_at.is_(None))
+        .order_by(keys.c.recorded_at)
+        .limit(rows_max)
+        .with_for_update(skip_locked=True)
+    )
+    return conn.execute(erasing_keys(now_us).where(is_among(conn, keys.c.key_digest, due))).rowcount
+
+
+def erasing_keys(now_us: int) -> Update:
+    """Return an UPDATE, without a condition, that reduces idempotency keys to markers."""
+    return update(keys).values(
+        body=None,
+        headers=None,
+        content_type="",
+        scope_digest=b"",
+        fingerprint=func.substr(keys.c.fingerprint, 1, FINGERPRINT_BYTES),
+        erased_at=now_us,
+    )
 
 
 def guard(

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from functools import cached_property
+from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
@@ -20,9 +21,10 @@ from sqlalchemy.orm import InstanceState, Session, scoped_session, sessionmaker
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts, keyed_digest
 from landed._internal.keys import load_digest_key
+from landed.db.types import schema_on
+from landed.idempotency.guard import ERASE_EVERY, erase
 from landed.idempotency.locks import KeyQueue
-from landed.idempotency.models import check_tables, create_tables
-from landed.idempotency.status import erase
+from landed.idempotency.models import check_tables, create_tables, keys
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import Tenants, resolve_tenant
 from landed.worker.transactions import session_factory
@@ -138,6 +140,9 @@ class KeyStore:
                 "sessionmaker with one engine."
             )
         self.sessions = database
+        self.response_ttl = timedelta(days=14)
+        """How long responses are stored."""
+        self._requests = count(1)
         self.queue = KeyQueue()
         self.tenants: Tenants | None = None
         self.runtime: Runtime | None = None
@@ -236,15 +241,21 @@ class KeyStore:
             elif isinstance(engine, Engine):
                 await asyncio.to_thread(check_on, engine)
 
+    def next_erasure(self) -> timedelta | None:
+        """Count a request. Return ``response_ttl`` if it is its turn to erase expired responses."""
+        return None if next(self._requests) % ERASE_EVERY else self.response_ttl
+
     async def purge_responses(self, older_than: timedelta) -> int:
         """Erase the stored responses that are older than ``older_than``, and return the count.
 
         The idempotency keys remain, so a late retry is still not executed.
         """
         now_us = time.time_ns() // 1_000
-        before_us = now_us - older_than // timedelta(microseconds=1)
+        before_us = max(0, now_us - older_than // timedelta(microseconds=1))
 
         def _erase(conn: Connection) -> int:
+            if not inspect(conn).has_table(keys.name, schema_on(conn)):
+                return 0
             (create_tables if self.auto_migrate else check_tables)(conn)
             return erase(conn, older_than_us=before_us, now_us=now_us, rows_max=_ERASED_MAX)
 

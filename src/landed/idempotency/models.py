@@ -16,6 +16,7 @@ from sqlalchemy import (
     CheckConstraint,
     Column,
     Connection,
+    Index,
     Integer,
     LargeBinary,
     MetaData,
@@ -28,7 +29,7 @@ from landed._internal.fingerprint import NotExactError, canonical_json, digest_p
 from landed._internal.idempotency_key import BadKeyError, key_in_path, parse_key_header
 from landed._internal.keys import get_encryption_keys
 from landed.db.migrations import TableSet, check_version, migrate_within
-from landed.db.types import PAYLOAD, SCHEMA
+from landed.db.types import PAYLOAD, SCHEMA, only
 from landed.effects.contracts import FenceText, parse_expires, parse_fence
 
 # --- Errors -------------------------------------------------------------------------------------
@@ -285,17 +286,25 @@ keys: Final = Table(
     "landed_idempotency_keys",
     metadata,
     Column("key_digest", LargeBinary, primary_key=True),  # of scope and key; never erased
-    Column("scope_digest", LargeBinary, nullable=False),  # identifies the caller
+    Column(
+        "scope_digest", LargeBinary, nullable=False
+    ),  # identifies the caller; empty after erasure
     Column("state", Text, CheckConstraint("state IN ('completed', 'tombstoned')"), nullable=False),
     Column("fingerprint", LargeBinary),  # keyed with the idempotency key
     Column("status", Integer),
     Column("content_type", Text),
     Column("headers", PAYLOAD),  # JSON; NULL after erasure
     Column("body", PAYLOAD),  # NULL after erasure
-    Column("recorded_at", BigInteger, nullable=False, index=True),
+    Column("recorded_at", BigInteger, nullable=False),
     Column("erased_at", BigInteger),
+    # In key order, so that new rows reuse the space of erased responses.
+    sqlite_with_rowid=False,
 )
-"""Completed keys and tombstones. A row's state never changes."""
+"""Completed keys and tombstones. A row's state never changes.
+
+Erasing its response reduces a row to a marker: the key's digest, the status and a prefix of the fingerprint.
+"""
+Index("landed_idempotency_keys_to_erase", keys.c.recorded_at, **only("erased_at IS NULL"))
 
 fences: Final = Table(
     "landed_fences",

@@ -188,6 +188,7 @@ class OnceFunction:
             self.store.protect(fingerprint),
             None if arguments is None else fence or self._derive_fence(arguments),
             read_expiry(lines),
+            self.store.next_erasure(),
         )
 
     def replays_despite(self, status: int) -> bool:
@@ -234,6 +235,7 @@ class OnceFunction:
             text,
             self.store.protect(digest_parts(self.stable_name.encode(), _to_json(values))),
             self._derive_fence({**defaults, **arguments}),
+            erase_older_than=self.store.next_erasure(),
         )
 
     def _field_defaults(self) -> dict[str, Any]:

@@ -8,13 +8,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, overload
 
-from sqlalchemy import Connection, select, update
+from sqlalchemy import Connection, select
 from sqlalchemy.orm import Session
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.idempotency_key import KEY_LENGTH_MAX
 from landed._internal.keys import UnreadablePayload, if_readable
-from landed.db.connection import is_among
 from landed.effects.contracts import (
     Contract,
     Expiry,
@@ -28,7 +27,7 @@ from landed.effects.contracts import (
     Tombstone,
 )
 from landed.effects.models import Finality
-from landed.idempotency.guard import WAIT_S, StoredResponse, insert_key
+from landed.idempotency.guard import WAIT_S, StoredResponse, erasing_keys, insert_key
 from landed.idempotency.locks import acquire_lock, connection_of, is_free
 from landed.idempotency.models import STATUS_OF, RejectionReason, key_digest, keys, scope_digest
 
@@ -137,34 +136,6 @@ def key_status(
     return _run_on(conn, _status)
 
 
-def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 1000) -> int:
-    """Erase old response bodies and headers.
-
-    The keys remain, so a retry is still not executed. It receives the stored status without a body.
-    See rule K13 in docs/development/rules.
-
-    Args:
-        conn: A connection in a transaction that you commit.
-        older_than_us: Erase responses stored before this time, in microseconds since 1970.
-        now_us: The current time, which is recorded as the time of erasure.
-        rows_max: The batch size. Call again until the result is smaller.
-
-    Returns:
-        The number of erased responses.
-    """
-    due = (
-        select(keys.c.key_digest)
-        .where(keys.c.recorded_at < older_than_us, keys.c.erased_at.is_(None))
-        .limit(rows_max)
-    )
-    done = conn.execute(
-        update(keys)
-        .where(is_among(conn, keys.c.key_digest, due))
-        .values(body=None, headers=None, erased_at=now_us)
-    )
-    return done.rowcount
-
-
 def find_responses(
     conn: Connection, sought: re.Pattern[bytes] | None, *, scopes: Collection[str] = ()
 ) -> tuple[list[bytes], int]:
@@ -206,9 +177,7 @@ def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) 
     """
     return sum(
         conn.execute(
-            update(keys)
-            .where(keys.c.key_digest.in_(digests[start : start + _PAGE]))
-            .values(body=None, headers=None, erased_at=now_us)
+            erasing_keys(now_us).where(keys.c.key_digest.in_(digests[start : start + _PAGE]))
         ).rowcount
         for start in range(0, len(digests), _PAGE)
     )

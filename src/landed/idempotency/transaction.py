@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 from contextlib import AbstractContextManager
+from datetime import timedelta
 from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
 from weakref import WeakSet
 
@@ -47,6 +48,8 @@ class IdempotentRequest(NamedTuple):
     fingerprint: bytes
     fence: FenceText | None = None
     expires_us: int | None = None
+    erase_older_than: timedelta | None = None
+    """Set on the few requests that also erase expired responses."""
 
 
 class Result(NamedTuple):
@@ -116,6 +119,7 @@ class KeyedTransaction(Generic[H]):
         self._auto_migrate = auto_migrate
         self._guard: Guard | None = None
         self._lost_key: Exception | None = None
+        self._erase_older_than: timedelta | None = None
         self.held = held
         self.stored: StoredResponse | None = None
         """The response of an earlier or concurrent request with this key. It replaces this call's own."""
@@ -131,6 +135,7 @@ class KeyedTransaction(Generic[H]):
                 an outdated version of the resource that it changes.
             ConfigurationError: the connection is in autocommit mode.
         """
+        self._erase_older_than = request.erase_older_than
         if request.key is not None:
             self._guard = guard(
                 self.held.conn,
@@ -261,7 +266,12 @@ class KeyedTransaction(Generic[H]):
             if self.stored is None:
                 with held.internal() as conn:
                     if self._guard is not None:
-                        self._guard.store(conn, response, check_role=held.may_have_changed_role)
+                        self._guard.store(
+                            conn,
+                            response,
+                            check_role=held.may_have_changed_role,
+                            erase_older_than=self._erase_older_than,
+                        )
                     elif conn.dialect.name == "postgresql":
                         # Also fails in an aborted transaction, where COMMIT would roll back silently.
                         conn.execute(_MAKE_DURABLE)

@@ -23,7 +23,7 @@ from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.provider import Provider
 from landed.inbox.receiver import Acknowledged, DeliveryResponse, Receiver, disposition_name
 from landed.inbox.registry import sources_of
-from landed.inbox.retention import periods_of, replay_floor
+from landed.inbox.retention import replay_floor
 from landed.worker.registry import Registry
 
 # --- Error responses (RFC 9457)
@@ -86,8 +86,6 @@ def describe(
     """Return the JSON document that tells a webhook sender how long duplicates are detected.
 
     In the document, ``replay_floor_us`` is the oldest event time that the source accepts.
-    ``retention_s`` is the minimum time for which a handled event's id is stored, or null for no
-    limit.
 
     Returns ``None`` if no webhook source is called ``name``.
     """
@@ -100,15 +98,12 @@ def describe(
         return max((floor for floor in floors if floor is not None), default=None)
 
     floor = transact(engine, work, is_durable=False)
-    period = periods_of(registry, registry.installation).receipts[name]
     return {
         "acknowledgement": "202 means that the event is stored durably, not that it was handled",
         "erased_levels": list(LEVELS),
         "producer": name,
         "replay_floor_us": floor,
         "recognises_repeats": "always" if floor is None else "since the replay floor",
-        "retention_s": period.length_s,
-        "retention_rests_on": period.binding.name,
         "body_bytes_max": source_config.body_bytes_max,
     }
 

@@ -82,14 +82,7 @@ class SourceConfig:
     """The origins that the CloudEvents webhook handshake allows."""
     has_signed_event_time: bool = False
     retry_s: float | None = None
-    """How long the sender retries a delivery.
-
-    If ``None`` (unknown), event identities are never erased.
-    """
-    transit_s: float | None = 3600.0
-    """How long a delivery may be in transit."""
-    replay_s: float | None = 0.0
-    """How far back the provider's dashboard can resend events."""
+    """How long the sender retries a delivery, if that is known. Retention must be at least as long."""
     max_age_s: float | None = None
     """Deliveries of events that are older than this are rejected."""
 

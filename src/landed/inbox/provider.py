@@ -79,6 +79,8 @@ class Provider:
     time_member: ClassVar[str] = ""
     """The body's member with the event's time, in seconds since 1970 or as RFC 3339."""
     time_header: ClassVar[str] = ""
+    retry_s: ClassVar[float | None] = None
+    """Seconds for which the provider retries a delivery, if it documents that."""
     stored_headers: tuple[str, ...] = ()
     """Request headers that handlers may need. Never a signature or a credential."""
     ignored: ClassVar[tuple[str, ...]] = ()

@@ -10,7 +10,6 @@ from sqlalchemy import Connection, RowMapping, insert, select, update
 
 from landed._internal.task_errors import ActionRejectedError, TooOldError
 from landed.db.connection import AppConnection
-from landed.db.database import ingest_us
 from landed.db.tables import payloads, quarantine, receipt_conflicts, receipts
 from landed.inbox.classification import (
     AcceptedEvent,
@@ -231,7 +230,6 @@ def _settle(db: AppConnection, receipt_id: UUID, *, disposition: str, reason: st
             disposition=disposition,
             disposition_reason=reason,
             settled_at=db.now,
-            settled_ingest_us=ingest_us(),
         )
     )
 
@@ -253,7 +251,6 @@ _OWN: Final = (
     "receipt_id",
     "identity_digest",
     "settled_at",
-    "settled_ingest_us",
     "erased_level",
     "headers",
 )

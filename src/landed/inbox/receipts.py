@@ -14,17 +14,18 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, case, delete, insert, null, select, update
+from sqlalchemy import Connection, case, insert, null, select, update
 from sqlalchemy.sql.dml import ReturningInsert
 
-from landed._internal.fingerprint import RAW, Fingerprint, fingerprint_raw
+from landed._internal.fingerprint import JCS, RAW, Fingerprint, fingerprint_raw
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.tenants import scoped_order_key
+from landed.db import markers
 from landed.db.connection import AppConnection, insert_into
-from landed.db.database import ingest_us
 from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts, Step
 from landed.db.tables import cursors, payloads, quarantine, receipt_conflicts, receipts, rejections
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, storable
+from landed.inbox import compacted
 from landed.inbox.classification import (
     TYPE_IGNORED,
     AcceptedEvent,
@@ -240,7 +241,9 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     ids = [db.new_id() for _ in arrivals]
     inserted = _insert_receipts(db, arrivals, digests, ids)
     fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
-    known = _known(db.conn, [digests[i] for i in range(len(ids)) if ids[i] not in inserted])
+    repeated = [digests[i] for i in range(len(ids)) if ids[i] not in inserted]
+    known = _known(db.conn, repeated)
+    deleted = markers.find_all(db.conn, [digest for digest in repeated if digest not in known])
     positions = take_positions(db, fresh)
     _quarantine(db, fresh, positions)
     enqueue(db, fresh, positions, _payload_step(fresh))
@@ -248,8 +251,10 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
             taken.append(StoredReceipt(ids[index], _disposition_name(arrival.disposition)))
+        elif (digest := digests[index]) in known:
+            taken.append(_classify_redelivery(db, arrival, known[digest]))
         else:
-            taken.append(_classify_redelivery(db, arrival, known[digests[index]]))
+            taken.append(_classify_deleted(db, arrival, digest, deleted[digest]))
     return taken
 
 
@@ -271,6 +276,7 @@ class _Known(NamedTuple):
     digest: bytes
     schema_version: str | None
     reason: str | None
+    identity: bytes
 
 
 def _insert_receipts(
@@ -279,85 +285,92 @@ def _insert_receipts(
     digests: Sequence[bytes],
     ids: Sequence[UUID],
 ) -> set[UUID]:
-    rows = [
-        {
-            "receipt_id": receipt_id,
-            "namespace": a.verified.namespace,
-            "identity_digest": digest,
-            "source": a.event.source,
-            "event_id": a.event.id,
-            "identity_rule": a.event.identity_rule.value,
-            "type": a.event.type,
-            "schema_version": a.event.schema_version,
-            "subject": a.event.subject,
-            "occurred_at": a.event.occurred_us,
-            "signed_at": a.verified.signed_us,
-            "fingerprint_form": a.fingerprint.form,
-            "fingerprint": db.context.content_digest(a.fingerprint.digest),
-            "size_bytes": len(a.event.data),
-            "content_type": a.event.content_type,
-            "auth_method": a.verified.method,
-            "auth_key_id": a.verified.key_id,
-            "auth_result": a.verified.result,
-            "transport": a.transport,
-            "transport_ref": a.transport_ref,
-            "disposition": _disposition_name(a.disposition),
-            "disposition_reason": _reason(a.disposition),
-            "origin": a.origin,
-            "sequence": a.event.sequence,
-            "tenant": a.tenant,
-            "is_over": isinstance(a.disposition, IgnoredEvent),
-        }
-        for a, digest, receipt_id in zip(arrivals, digests, ids, strict=True)
-    ]
+    rows = [_values_of(db, *one) for one in zip(arrivals, digests, ids, strict=True)]
     # A consistent order prevents a deadlock between two groups that share events.
     rows.sort(key=lambda row: str(row["identity_digest"]))
     return {row.receipt_id for row in _RECEIVE.returned(db, rows)}
 
 
-def _receiving(each: StatementParts) -> ReturningInsert[Any]:
+def _values_of(db: AppConnection, a: NewReceipt, digest: bytes, receipt_id: UUID) -> dict[str, Any]:
+    return {
+        "receipt_id": receipt_id,
+        "namespace": a.verified.namespace,
+        "identity_digest": digest,
+        "marker": digest[: markers.DIGEST_BYTES],
+        "source": a.event.source,
+        "event_id": a.event.id,
+        "identity_rule": a.event.identity_rule.value,
+        "type": a.event.type,
+        "schema_version": a.event.schema_version,
+        "subject": a.event.subject,
+        "occurred_at": a.event.occurred_us,
+        "signed_at": a.verified.signed_us,
+        "fingerprint_form": a.fingerprint.form,
+        "fingerprint": db.context.content_digest(a.fingerprint.digest),
+        "size_bytes": len(a.event.data),
+        "content_type": a.event.content_type,
+        "auth_method": a.verified.method,
+        "auth_key_id": a.verified.key_id,
+        "auth_result": a.verified.result,
+        "transport": a.transport,
+        "transport_ref": a.transport_ref,
+        "disposition": _disposition_name(a.disposition),
+        "disposition_reason": _reason(a.disposition),
+        "origin": a.origin,
+        "sequence": a.event.sequence,
+        "tenant": a.tenant,
+        "is_over": isinstance(a.disposition, IgnoredEvent),
+    }
+
+
+def _receiving(each: StatementParts, *conditions: Any) -> ReturningInsert[Any]:
     is_over = each["is_over"]
     return (
         each.insert(
             receipts,
+            *conditions,
             received_at=each.at,
             settled_at=case((is_over, each.at), else_=null()),
-            settled_ingest_us=case((is_over, ingest_us()), else_=null()),
         )
         .on_conflict_do_nothing(index_elements=["identity_digest"])
         .returning(receipts.c.receipt_id)
     )
 
 
+_COLUMNS: Final[Mapping[str, Any]] = {
+    "receipt_id": ID,
+    "namespace": TEXT,
+    "identity_digest": BYTES,
+    "source": TEXT,
+    "event_id": TEXT,
+    "identity_rule": TEXT,
+    "type": TEXT,
+    "schema_version": TEXT,
+    "subject": TEXT,
+    "occurred_at": NUMBER,
+    "signed_at": NUMBER,
+    "fingerprint_form": TEXT,
+    "fingerprint": BYTES,
+    "size_bytes": NUMBER,
+    "content_type": TEXT,
+    "auth_method": TEXT,
+    "auth_key_id": TEXT,
+    "auth_result": TEXT,
+    "transport": TEXT,
+    "transport_ref": TEXT,
+    "disposition": TEXT,
+    "disposition_reason": TEXT,
+    "origin": TEXT,
+    "sequence": TEXT,
+    "tenant": TEXT,
+    "is_over": FLAG,
+    "marker": BYTES,
+}
 _RECEIVE: Final = Each(
-    _receiving,
-    receipt_id=ID,
-    namespace=TEXT,
-    identity_digest=BYTES,
-    source=TEXT,
-    event_id=TEXT,
-    identity_rule=TEXT,
-    type=TEXT,
-    schema_version=TEXT,
-    subject=TEXT,
-    occurred_at=NUMBER,
-    signed_at=NUMBER,
-    fingerprint_form=TEXT,
-    fingerprint=BYTES,
-    size_bytes=NUMBER,
-    content_type=TEXT,
-    auth_method=TEXT,
-    auth_key_id=TEXT,
-    auth_result=TEXT,
-    transport=TEXT,
-    transport_ref=TEXT,
-    disposition=TEXT,
-    disposition_reason=TEXT,
-    origin=TEXT,
-    sequence=TEXT,
-    tenant=TEXT,
-    is_over=FLAG,
+    lambda each: _receiving(each, markers.is_new(each, "receipt", each["identity_digest"])),
+    **_COLUMNS,
 )
+_RESTORE: Final = Each(_receiving, **_COLUMNS)
 _STORE_PAYLOAD: Final = Each(
     lambda each: each.insert(payloads), receipt_id=ID, body=PAYLOAD, headers=PAYLOAD_TEXT
 )
@@ -375,9 +388,12 @@ def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
             receipts.c.fingerprint,
             receipts.c.schema_version,
             receipts.c.disposition_reason,
-        ).where(receipts.c.identity_digest.in_(set(digests)))
+        )
+        .where(receipts.c.identity_digest.in_(set(digests)))
+        # Keeps retention from deleting an event that is about to get a task or an incident.
+        .with_for_update(read=True, key_share=True)
     )
-    return {row.identity_digest: _Known(*row[1:]) for row in rows}
+    return {row[0]: _Known._make((*row[1:], row[0])) for row in rows}
 
 
 _Stored = Sequence[tuple[UUID, NewReceipt]]
@@ -608,7 +624,6 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
             disposition="accepted",
             disposition_reason=None,
             settled_at=None,
-            settled_ingest_us=None,
             erased_level=0,
         )
     )
@@ -673,23 +688,20 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
         new payload is then stored for review. A ``StoredReceipt`` if they match and the event,
         which could not be handled before, has now been enqueued.
     """
-    again = (
-        arrival.fingerprint
-        if arrival.fingerprint.form == known.form
-        else arrival.fingerprint_under(known.form)
-    )
-    if again is not None and db.context.content_digest(again.digest) == known.digest:
+    form, fingerprint = _fingerprint_in(db, arrival, known.form)
+    if form == known.form and fingerprint.startswith(known.digest):  # a marker has only a prefix
         if _handle_resent(db, arrival, known):
             return StoredReceipt(known.receipt_id, "accepted")
         return DuplicateReceipt(known.receipt_id, known.disposition)
-    differing = arrival.fingerprint if again is None else again
+    if markers.find(db.conn, compacted.conflict_digest(known.identity, fingerprint)):
+        return ConflictingReceipt(known.receipt_id, is_new=False)
     recorded = db.conn.execute(
         insert_into(db.conn, receipt_conflicts)
         .values(
             conflict_id=db.new_id(),
             receipt_id=known.receipt_id,
-            fingerprint_form=differing.form,
-            fingerprint=db.context.content_digest(differing.digest),
+            fingerprint_form=form,
+            fingerprint=fingerprint,
             body=arrival.event.data,
             schema_version=arrival.event.schema_version,
             auth_key_id=arrival.verified.key_id,
@@ -701,6 +713,40 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
     if recorded is not None:
         incidents.open_incident(db, _conflict_incident(arrival, known))
     return ConflictingReceipt(known.receipt_id, is_new=recorded is not None)
+
+
+def _classify_deleted(
+    db: AppConnection, arrival: NewReceipt, identity: bytes, marker: markers.Marker
+) -> ReceiptResult:
+    """Compare a redelivered event with the marker of the deleted event that has the same id.
+
+    If the delivery needs a handler or an incident, the receipt is first restored without its payload.
+    """
+    stored_form, is_unhandled = marker.details.get("form", JCS), marker.state == compacted.UNHANDLED
+    disposition = "ignored" if is_unhandled else marker.state
+    form, fingerprint = _fingerprint_in(db, arrival, stored_form)
+    is_same = form == stored_form and fingerprint.startswith(marker.fingerprint)
+    if is_same and not (is_unhandled and isinstance(arrival.disposition, AcceptedEvent)):
+        return DuplicateReceipt(UUID(bytes=marker.digest), disposition)
+    if not is_same and markers.find(db.conn, compacted.conflict_digest(identity, fingerprint)):
+        return ConflictingReceipt(UUID(bytes=marker.digest), is_new=False)
+    row = _values_of(db, arrival, identity, db.new_id()) | {
+        "fingerprint_form": stored_form,
+        "fingerprint": marker.fingerprint,
+        "disposition": disposition,
+        "disposition_reason": TYPE_IGNORED.reason if is_unhandled else None,
+        "is_over": True,
+    }
+    _RESTORE.returned(db, [row])
+    return _classify_redelivery(db, arrival, _known(db.conn, [identity])[identity])
+
+
+def _fingerprint_in(db: AppConnection, arrival: NewReceipt, form: str) -> tuple[str, bytes]:
+    """Return a payload's scheme and keyed hash, under the scheme ``form`` if that is possible."""
+    found = arrival.fingerprint
+    if found.form != form:
+        found = arrival.fingerprint_under(form) or found
+    return found.form, db.context.content_digest(found.digest)
 
 
 def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncident:
@@ -787,7 +833,6 @@ def save(db: AppConnection, name: str, position: str) -> None:
 UNVERIFIED: Final = "unverified"
 """The namespace for rejections without a known source. A name from the request is never used."""
 SAMPLE_CHARS_MAX: Final = 200
-KEPT_US: Final = 90 * 24 * 3_600_000_000
 HOUR_US: Final = 3_600_000_000
 
 
@@ -817,8 +862,3 @@ def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times:
             set_={"count": rejections.c.count + times, "last_at": statement.excluded.last_at},
         )
     )
-
-
-def forget_old(db: AppConnection) -> None:
-    """Delete the hourly counts of rejected webhook requests that are older than 90 days."""
-    db.conn.execute(delete(rejections).where(rejections.c.hour < db.now - KEPT_US))

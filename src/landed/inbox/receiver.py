@@ -537,7 +537,7 @@ def bounded_waits(conn: Connection, wait_ms: int) -> Iterator[None]:
 # --- The receiver
 
 BEAT_S: Final = 20.0
-"""Seconds between heartbeats of the ingest clock. It must be well below ``database.HEARTBEAT_GAP_MAX_US``."""
+"""Seconds between updates of the stored time."""
 FLUSH_REJECTIONS_S: Final = 1.0
 
 

@@ -1,51 +1,35 @@
-"""Retention periods, and erasure of the payloads and identities that have passed them.
+"""Erasure of payloads and identities in place, the end of an event's work, and replay floors.
 
 Erasure has two levels: payloads (1) and readable identities (2). Digests and fingerprints are
-retained, so duplicate detection does not depend on erased data (rule H39).
+retained, so duplicate detection does not depend on erased data (rule H39). Expired rows are deleted
+by ``ops/retention.py``.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Final
 from uuid import UUID
 
 from sqlalchemy import (
     Column,
     ColumnElement,
     Connection,
-    Table,
-    and_,
     exists,
     insert,
-    literal_column,
     or_,
     select,
     text,
     update,
 )
 
-from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json, digest_parts, fingerprint_json
-from landed._internal.retention_periods import (
-    DAY_S,
-    InstallationDelays,
-    RecipientDelays,
-    RetentionLimits,
-    RetentionPeriod,
-    SourceDelays,
-    effect_retention,
-    receipt_retention,
-)
 from landed._internal.task_errors import ActionRejectedError
 from landed.db import migrations
 from landed.db.connection import AppConnection, is_among, uuid_text
-from landed.db.database import ingest_us
 from landed.db.tables import (
-    ERASABLE_MESSAGES,
     attempts,
     effect_causes,
     effects,
@@ -58,13 +42,8 @@ from landed.db.tables import (
     receipts,
     reconciliations,
 )
-from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL
-from landed.effects.registry import effects_of
 from landed.inbox.classification import SourceConfig
-from landed.inbox.registry import sources_of
-from landed.worker.incidents import IS_OPEN
-from landed.worker.registry import Registry
 
 # --- Erasing rows in place
 
@@ -139,7 +118,7 @@ def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
     conn.execute(
         update(effects)
         .where(effects.c.effect_id.in_(ids), effects.c.erased_level < 1, *_STANDING)
-        .values(payload=None, result=None, erased_level=1)
+        .values(payload=None, result=None, traceparent=None, erased_level=1)
     )
     conn.execute(update(attempts).where(attempts.c.effect_id.in_(ids)).values(error=None))
     conn.execute(
@@ -182,7 +161,9 @@ def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
     """
     if ids:
         conn.execute(
-            update(outbox).where(outbox.c.outbox_id.in_(ids)).values(body=None, last_error=None)
+            update(outbox)
+            .where(outbox.c.outbox_id.in_(ids))
+            .values(body=None, last_error=None, traceparent=None)
         )
 
 
@@ -223,62 +204,12 @@ def _passed_on(conn: Connection, cause_ids: Sequence[UUID]) -> None:
     )
 
 
-# --- Scheduled erasure
-#
-# Only completed work is erased (rule H37), and each batch is reported.
-
-DAY_US: Final = 24 * 3_600_000_000
-BATCH: Final = 500
+# --- Finished events
 
 _TERMINAL = [state.value for state in TERMINAL]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RetentionPolicy:
-    """The ages at which data is erased, in microseconds. ``None`` or no entry means never.
-
-    ``policy_of`` computes them from the application's configuration.
-    """
-
-    payload_us: int | None = 14 * DAY_US
-    """The age for payloads and results. It covers the time in which an operator may need them."""
-    receipts_us: Mapping[str, int | None] = field(default_factory=dict)
-    """Identities of receipts, by namespace."""
-    effects_us: Mapping[str, int | None] = field(default_factory=dict)
-    """Identities of effects, by recipient."""
-
-    def declaration(self) -> bytes:
-        """Return the retention policy as canonical JSON, for the audit report of an erasure."""
-        return canonical_json(
-            {
-                "payload_us": self.payload_us,
-                "receipts_us": dict(self.receipts_us),
-                "effects_us": dict(self.effects_us),
-            }
-        )
-
-
-class Erased(NamedTuple):
-    """The number of rows that one batch of a cleanup erased.
-
-    ``receipts`` are received events, and ``effects`` are calls to external APIs. Fields ending in
-    ``_1`` count erased payloads, and fields ending in ``_2`` count erased identifiers.
-    """
-
-    receipts_1: int
-    receipts_2: int
-    effects_1: int
-    effects_2: int
-    messages: int = 0
-    """Bodies of jobs, outbox messages and alerts."""
-
-    @property
-    def total(self) -> int:
-        """The total number of erased rows."""
-        return sum(self)
-
-
-def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
+def settle_receipts(db: AppConnection, *, limit: int = 500) -> int:
     """Record the completion time of events whose work has finished. Return their number.
 
     This starts their retention period. An event's work has finished when its handler tasks are done
@@ -290,49 +221,33 @@ def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
             receipts.c.settled_at.is_(None),
             receipts.c.disposition.in_(["accepted", "released"]),
             ~_has_open_outbox(receipts.c.receipt_id),
-            ~exists(
-                select(1)
-                .select_from(
-                    effect_causes.join(effects, effects.c.effect_id == effect_causes.c.effect_id)
-                )
-                .where(
-                    effect_causes.c.cause_kind == "receipt",
-                    effect_causes.c.cause_id == uuid_text(db.conn, receipts.c.receipt_id),
-                    effects.c.state.not_in(_TERMINAL),
-                )
-            ),
+            ~has_open_effect(db.conn),
         )
         .order_by(receipts.c.received_at)
         .limit(limit)
+        .with_for_update(key_share=True, skip_locked=True)
     )
     settled = db.conn.execute(
         update(receipts)
         .where(is_among(db.conn, receipts.c.receipt_id, due), receipts.c.settled_at.is_(None))
-        .values(settled_at=db.now, settled_ingest_us=ingest_us())
+        .values(settled_at=db.now)
     )
     return settled.rowcount
 
 
-def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH) -> Erased:
-    """Erase one batch of the events, API calls and messages that ``policy`` says have expired.
-
-    Only their payloads and identifiers are erased. Returns the row counts; call again until they
-    are zero. An audit report is stored in the same transaction.
-    """
-    first = _due_receipts(db, [(None, policy.payload_us)], level=0, limit=limit)
-    second = _due_receipts(db, list(policy.receipts_us.items()), level=1, limit=limit)
-    third = _due_effects(db, [(None, policy.payload_us)], level=0, limit=limit)
-    fourth = _due_effects(db, list(policy.effects_us.items()), level=1, limit=limit)
-    fifth = _due_messages(db, policy.payload_us, limit=limit)
-    message_bodies(db.conn, fifth)
-    receipt_payloads(db, first)
-    receipt_identities(db.conn, second)
-    effect_payloads(db.conn, third)
-    effect_identities(db.conn, fourth)
-    erased = Erased(len(first), len(second), len(third), len(fourth), len(fifth))
-    if erased.total:
-        report(db, policy.declaration(), erased, [*first, *second, *third, *fourth, *fifth])
-    return erased
+def has_open_effect(conn: Connection) -> ColumnElement[bool]:
+    """Return an SQL condition on the receipts table: the event caused an unfinished effect."""
+    state = select(effects.c.state).where(effects.c.effect_id == effect_causes.c.effect_id)
+    return (
+        select(1)
+        .where(
+            effect_causes.c.cause_kind == "receipt",
+            effect_causes.c.cause_id == uuid_text(conn, receipts.c.receipt_id),
+            state.scalar_subquery().not_in(_TERMINAL),
+        )
+        .offset(text("0"))  # keeps PostgreSQL from scanning the causes for a join
+        .exists()
+    )
 
 
 def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID], list[UUID]]:
@@ -366,7 +281,7 @@ def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID
     effect_payloads(db.conn, caused)
     effect_identities(db.conn, caused)
     notes(db.conn, [*ids, *caused])
-    done = Erased(len(ids), len(ids), len(caused), len(caused))
+    done = {"events": len(ids), "effects": len(caused)}
     report(db, canonical_json({"erasure": namespace}), done, [*ids, *caused])
     return ids, caused
 
@@ -382,8 +297,6 @@ def replay_floor(conn: Connection, namespace: str) -> int | None:
 
 def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) -> None:
     """Advance the cutoff time before which a source's events are rejected as too old.
-
-    Duplicate-detection records may be deleted only for events before the cutoff.
 
     Raises:
         ActionRejectedError: The source signs no event time, or the new cutoff is earlier.
@@ -403,7 +316,9 @@ def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) ->
     migrations.write(conn, f"replay_floor/{source_config.namespace}", str(floor_us))
 
 
-def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
+def report(
+    db: AppConnection, policy: bytes, counts: Mapping[str, int], ids: Sequence[UUID]
+) -> None:
     """Store an audit report of an erasure: the retention policy, row counts and a hash of the ids.
 
     See rule H41 in docs/development/rules.
@@ -414,109 +329,10 @@ def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]
             created_at=db.now,
             policy_digest=fingerprint_json(json.loads(policy)).digest,
             policy=policy.decode(),
-            counts=json.dumps(counts._asdict()),
+            counts=json.dumps(counts),
             ids_digest=digest_parts(*(str(id).encode() for id in sorted(ids))),
         )
     )
-
-
-_Ages = Sequence[tuple[str, int | None]] | Sequence[tuple[None, int | None]]
-"""Ages by name. The age for ``None`` applies to every name."""
-_Age = Callable[[int], ColumnElement[bool]]
-
-
-def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
-    """Return a function that builds the SQL condition "completed at least ``age_us`` ago".
-
-    Pass ``level=0`` to measure the age in wall-clock time, as for erasing payloads. Any other
-    value counts only the time in which webhooks could be received. Use that for erasing event ids,
-    because senders may still retry after an outage.
-    """
-    at = db.now
-
-    def holds(age_us: int) -> ColumnElement[bool]:
-        if level == 0:
-            return table.c.settled_at <= at - age_us
-        return and_(
-            table.c.settled_at <= at - age_us,
-            ingest_us() - table.c.settled_ingest_us >= age_us,
-        )
-
-    return holds
-
-
-def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElement[bool]]:
-    """Return SQL conditions that select the rows that are old enough to be erased.
-
-    ``ages`` has (name, age in microseconds) pairs, and each pair gives one condition: ``column``
-    equals the name, and the row has reached the age. A name of ``None`` matches any row. Pairs with
-    an age of ``None`` (never erase) are skipped.
-    """
-    return [
-        old_enough(age) if name is None else and_(column == name, old_enough(age))
-        for name, age in ages
-        if age is not None
-    ]
-
-
-def _due_receipts(db: AppConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
-    waits = exists().where(
-        quarantine.c.receipt_id == receipts.c.receipt_id, quarantine.c.decision == "open"
-    )
-    due = _ages(ages, receipts.c.namespace, _old_enough(db, receipts, level))
-    return _due(db.conn, receipts, receipts.c.receipt_id, due, ~waits, level=level, limit=limit)
-
-
-def _due_effects(db: AppConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
-    id = effects.c.effect_id
-    is_over = and_(
-        effects.c.state.in_(_TERMINAL),
-        effects.c.held_by.is_(None),
-        effects.c.is_contradicted.is_(False),
-        ~_has_open_outbox(id),
-    )
-    due = _ages(ages, effects.c.recipient, _old_enough(db, effects, level))
-    return _due(db.conn, effects, id, due, is_over, level=level, limit=limit)
-
-
-def _due_messages(db: AppConnection, age_us: int | None, *, limit: int) -> list[UUID]:
-    """Return finished jobs and messages whose bodies are old enough to be erased."""
-    if age_us is None:
-        return []
-    id, finished = outbox.c.outbox_id, text(ERASABLE_MESSAGES)
-    # A cancellation stores no time, so the age of a cancelled row starts here.
-    cancelled = select(id).where(finished, outbox.c.done_at.is_(None)).limit(limit)
-    db.conn.execute(update(outbox).where(is_among(db.conn, id, cancelled)).values(done_at=db.now))
-    is_old = outbox.c.done_at <= db.now_us() - age_us
-    due = select(id).where(finished, is_old, _has_no_open_incident(db.conn, id))
-    return list(db.conn.execute(due.order_by(outbox.c.done_at).limit(limit)).scalars())
-
-
-def _due(
-    conn: Connection,
-    table: Table,
-    id: Column[UUID],
-    ages: Sequence[ColumnElement[bool]],
-    condition: ColumnElement[bool],
-    *,
-    level: int,
-    limit: int,
-) -> list[UUID]:
-    """Return the ids of the completed rows in ``table`` that are due for erasure.
-
-    A row is due if it matches ``condition`` and one of ``ages``, and has no open incident.
-    """
-    settled = select(id).where(
-        table.c.settled_at.is_not(None),
-        table.c.erased_level == literal_column(str(level)),  # a literal, to match the index
-        _has_no_open_incident(conn, id),
-        condition,
-    )
-    found: list[UUID] = []
-    for is_old in ages:  # a combined query would scan the rows that are too young
-        oldest = settled.where(is_old).order_by(table.c.settled_at).limit(limit - len(found))
-        found += conn.execute(oldest).scalars()
-    return found
 
 
 def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
@@ -526,10 +342,6 @@ def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
     scanning the partial index of all unfinished rows.
     """
     return exists().where(outbox.c.cause_id == cause, outbox.c.state.not_in(["done", "cancelled"]))
-
-
-def _has_no_open_incident(conn: Connection, column: Column[UUID]) -> ColumnElement[bool]:
-    return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, column))
 
 
 def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:
@@ -553,161 +365,3 @@ def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:
             .distinct()
         ).scalars()
     )
-
-
-# --- Retention periods
-#
-# Data is erased after its computed period, or at a configured limit. A limit that is too short is
-# rejected.
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RetentionPeriods:
-    """How long records must be kept to detect duplicates, by event source and by external API."""
-
-    receipts: Mapping[str, RetentionPeriod] = field(default_factory=dict)
-    """By namespace."""
-    effects: Mapping[str, RetentionPeriod] = field(default_factory=dict)
-    """By recipient."""
-
-
-def periods_of(registry: Registry, installation: InstallationDelays) -> RetentionPeriods:
-    """Compute how long to keep the records of each source's events and each external API's calls.
-
-    Any source is assumed to cause calls to any API, because that is known only when handlers run.
-    """
-    sources = {
-        name: spans_of(source_config) for name, source_config in sources_of(registry).items()
-    }
-    return RetentionPeriods(
-        receipts={name: receipt_retention(spans, installation) for name, spans in sources.items()},
-        effects={
-            name: effect_retention(memory_of(contract), sources.values(), installation)
-            for name, contract in effects_of(registry).recipients.items()
-        },
-    )
-
-
-def spans_of(source_config: SourceConfig) -> SourceDelays:
-    """Return how long after its first delivery a source's event can arrive again, in seconds.
-
-    The result has three maximum delays: the sender's retries, time in transit, and manual replays.
-    """
-    return SourceDelays(
-        retry_s=source_config.retry_s,
-        transit_s=source_config.transit_s,
-        replay_s=source_config.replay_s,
-    )
-
-
-def memory_of(contract: Contract) -> RecipientDelays:
-    """Return the durations that determine how long to keep records of calls to an external API.
-
-    The result has three durations in seconds: how long Landed retries a call, how long the API
-    stores idempotency keys (zero if it has none), and how long the API keeps rejecting requests
-    that were cancelled or replaced by a newer version.
-    """
-    controls = [
-        control.retention_s
-        for control in (contract.fence, contract.tombstone)
-        if control is not None
-    ]
-    known = [span for span in controls if span is not None]
-    return RecipientDelays(
-        series_s=contract.retry_window_s,
-        key_retention_s=0.0 if contract.key is None else contract.key.retention_s,
-        control_retention_s=max(known, default=0.0) if len(known) == len(controls) else None,
-    )
-
-
-def policy_of(registry: Registry) -> RetentionPolicy:
-    """Return the application's retention policy: the ages at which stored data is erased.
-
-    Ages that the application does not configure get a default. For event and call records, the
-    default depends on how long duplicates can still arrive.
-    """
-    installation, limits = registry.installation, registry.limits
-    periods = periods_of(registry, installation)
-    return RetentionPolicy(
-        payload_us=_us(limits.payloads_s, installation.operator_s),
-        receipts_us={n: _us(limits.receipts_s, p.length_s) for n, p in periods.receipts.items()},
-        effects_us={n: _us(limits.effects_s, p.length_s) for n, p in periods.effects.items()},
-    )
-
-
-def check_retention(registry: Registry) -> None:
-    """Check that no retention limit erases a record while a duplicate can still arrive.
-
-    See rule H36 in docs/development/rules.
-
-    Raises:
-        ConfigurationError: A limit is too short. The message lists all such limits.
-    """
-    problems = list(unsafe(registry, registry.installation, registry.limits))
-    if problems:
-        raise ConfigurationError(
-            f"Landed would erase records too early: {'; '.join(problems)}. Change these "
-            "settings. `landed retention explain` shows how each period is computed."
-        )
-
-
-def unsafe(
-    registry: Registry, installation: InstallationDelays, limits: RetentionLimits
-) -> Iterator[str]:
-    """Yield an error message for each retention limit that would erase records too early."""
-    periods = periods_of(registry, installation)
-    for kind, limit, found in (
-        ("receipts of", limits.receipts_s, periods.receipts),
-        ("effects at", limits.effects_s, periods.effects),
-    ):
-        if limit is None:
-            continue
-        for name, period in sorted(found.items()):
-            yield from _below(f"{kind} {name}", limit, period)
-    for name, source_config in sorted(sources_of(registry).items()):
-        if None not in (limits.receipts_s, source_config.retry_s) and (
-            source_config.retry_s > limits.receipts_s  # type: ignore[operator]  # neither is None here
-        ):
-            yield (
-                f"{name} retries for {days(source_config.retry_s)}, but its receipts would be "
-                f"retained for only {days(limits.receipts_s)}"
-            )
-    operator_s = 0.0 if installation.operator_s is None else installation.operator_s
-    if limits.payloads_s is not None and limits.payloads_s < operator_s:
-        yield (
-            f"payloads would be erased after {days(limits.payloads_s)}, but an operator may "
-            f"need them for {days(operator_s)}"
-        )
-    for name, contract in sorted(effects_of(registry).recipients.items()):
-        retention_s = None if contract.key is None else contract.key.retention_s
-        if retention_s is not None and contract.retry_window_s > retention_s:
-            yield (
-                f"{name} retains idempotency keys for {days(retention_s)}, but retries "
-                f"continue for {days(contract.retry_window_s)}"
-            )
-
-
-def days(seconds: float | None) -> str:
-    """Format seconds as days, such as ``1.50 days``, or ``None`` as ``an unknown time``."""
-    if seconds is None:
-        return "an unknown time"
-    return f"{seconds / DAY_S:.2f} days"
-
-
-def _us(limit_s: float | None, computed_s: float | None) -> int | None:
-    seconds = computed_s if limit_s is None else limit_s
-    return None if seconds is None else int(seconds * 1_000_000)
-
-
-def _below(what: str, limit: float, period: RetentionPeriod) -> Iterator[str]:
-    if period.length_s is None:
-        unknown = ", ".join(period.unknown_inputs)
-        yield (
-            f"{what} cannot be erased after {days(limit)}, because these values are unknown: "
-            f"{unknown}"
-        )
-    elif limit < period.length_s:
-        yield (
-            f"{what} would be erased after {days(limit)}, but the path "
-            f"{period.binding.name!r} needs {days(period.length_s)}"
-        )

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Final
 from uuid import UUID
 
@@ -19,9 +20,11 @@ from landed._internal.task_errors import (
     ActionRejectedError,
     ApprovalMissingError,
     CeilingReachedError,
+    TooOldError,
 )
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.tables import replays
+from landed.inbox.compacted import deleted_until
 from landed.inbox.receipts import ConflictingReceipt, DuplicateReceipt, ReceiptResult
 
 BACKFILL: Final = "backfill"
@@ -94,12 +97,31 @@ class RunPlan:
         return fingerprint_raw(self.declaration()).digest
 
 
+def check_retained(conn: Connection, plan: RunPlan) -> None:
+    """Check that retention has deleted no event in the time range of a rerun.
+
+    Raises:
+        TooOldError: The rerun would silently omit events.
+    """
+    since_us = plan.selection.get("since_us")
+    if plan.kind != RERUN or "event" in plan.selection or not isinstance(since_us, int):
+        return
+    until_us = deleted_until(conn, plan.namespace)
+    if until_us is not None and since_us <= until_us:
+        first = datetime.fromtimestamp(until_us // 1_000_000 + 1, UTC).isoformat()
+        raise TooOldError(
+            f"The replay starts beyond the retention boundary of {plan.namespace}, so some of its "
+            f"events have been deleted. Use --since {first} or later."
+        )
+
+
 def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     """Store a replay of past events as a draft, and return its id. It runs only after approval."""
     if plan.kind not in (BACKFILL, REPROCESS, RERUN):
         raise ActionRejectedError(
             f"A replay's kind must be {BACKFILL}, {REPROCESS} or {RERUN}, not {plan.kind!r}."
         )
+    check_retained(db.conn, plan)
     replay_id = db.new_id()
     at = db.now
     db.conn.execute(

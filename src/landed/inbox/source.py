@@ -376,7 +376,7 @@ class Source:
             webhook_origins=provider.origins,
             has_signed_event_time=bool(provider.time_member),
             max_age_s=self._max_age_s,
-            retry_s=self._max_age_s,  # no later retry is accepted
+            retry_s=provider.retry_s,
         )
         add_source(registry, source_config)
         registry.subscriptions += self._subscriptions()

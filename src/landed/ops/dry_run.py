@@ -240,7 +240,9 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
     mine = query.where(receipts.c.receipt_id == receipt_id)
     row = read(run_context.engine, lambda conn: conn.execute(mine).first())
     if row is None:
-        raise ActionRejectedError(f"There is no event with the receipt id {receipt_id}.")
+        raise ActionRejectedError(
+            f"There is no event with the receipt id {receipt_id}. It may be beyond the retention period."
+        )
     since_us = (receipt_id.int >> 80) * 1000  # a UUIDv7 starts with its time in milliseconds
     plan = runs.RunPlan(
         kind=runs.RERUN,

@@ -10,6 +10,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, insert, select
 
+from landed.db import markers
 from landed.db.connection import AppConnection
 from landed.db.tables import gap_reports, receipts
 
@@ -116,6 +117,7 @@ def _compare(db: AppConnection, namespace: str, manifest: Sequence[tuple[str, st
                 select(receipts.c.identity_digest).where(receipts.c.identity_digest.in_(page))
             ).scalars()
         )
+        held |= set(markers.find_all(db.conn, page.keys() - held))
         absent = [item for digest, item in page.items() if digest not in held]
         # A manifest names no tenants, which are part of the digest.
         of_tenants = select(receipts.c.source, receipts.c.event_id).where(

@@ -22,9 +22,10 @@ from landed.effects.models import EffectReason, EffectState
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.records import EffectView, view, views
 from landed.effects.registry import effects_of
-from landed.inbox import receipts, releases, retention, runs
+from landed.inbox import releases, runs
 from landed.inbox.registry import sources_of
-from landed.inbox.retention import policy_of
+from landed.ops import retention
+from landed.ops.retention import policy_of
 from landed.worker import incidents
 from landed.worker.dispatcher import ConditionalLoop
 
@@ -34,7 +35,7 @@ BATCH: Final = 100
 class Housekeeper(ConditionalLoop):
     """A worker loop that runs periodic database maintenance.
 
-    It cancels expired outgoing calls, opens incidents and erases data past its retention period.
+    It cancels expired outgoing calls, opens incidents and deletes data past its retention period.
     """
 
     name = "housekeeping"
@@ -50,6 +51,7 @@ class Housekeeper(ConditionalLoop):
         handlers = worker_context.registry.all_handlers()
         self._destinations = [name for handler in handlers for name in handler.destinations]
         self._erased_ms: float | None = None
+        self._position = retention.Position()
         self._gauged_ms: float | None = None
         self._page: UUID | None = None
 
@@ -157,23 +159,20 @@ class Housekeeper(ConditionalLoop):
     # --- Retention
 
     async def _erase(self) -> int:
-        """Erase one batch of data that has passed its retention period. Return the row count.
+        """Continue the retention sweep until a batch deletes something. Return how many records.
 
-        Any remaining data is erased by later calls.
+        The worker calls this again at once, until the sweep has reached its end.
         """
-        worker_context = self._worker_context
-
-        def _work(db: AppConnection) -> tuple[int, int]:
-            receipts.forget_old(db)
-            settled = retention.settle_receipts(db, limit=retention.BATCH)
-            return settled, retention.erase_due(db, self._policy).total
-
-        settled, erased = await worker_context.transact(_work)
-        if erased:
-            worker_context.on_event("retention.erased", {"rows": erased})
-        elif settled < retention.BATCH:  # after a full batch, the next poll continues
-            self._erased_ms = self._now_ms()
-        return erased
+        worker_context, deleted = self._worker_context, 0
+        while not deleted:
+            batch = partial(retention.sweep, policy=self._policy, position=self._position)
+            deleted, position = await worker_context.transact(batch)
+            self._position = position or retention.Position()
+            if position is None:
+                self._erased_ms = self._now_ms()
+                return 0
+        worker_context.on_event("retention.erased", {"rows": deleted})
+        return deleted
 
     # --- Gauges
 

@@ -353,6 +353,7 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
         select(
             before.c.idempotency_key.label("rejected_key"),
             effects.c.effect_id,
+            effects.c.supersedes,
             effects.c.recipient,
             effects.c.effect_type,
             effects.c.effect_key,
@@ -376,7 +377,8 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
                     "E3", str(row.effect_id), "the payload does not match its fingerprint"
                 )
             )
-        if row.effect_key is not None:
+        # The key of a retry derives from that of the rejected effect, which may have been deleted.
+        if row.effect_key is not None and (row.supersedes is None or row.rejected_key is not None):
             named = (row.recipient, row.effect_type, row.effect_key, row.tenant)
             keys = [idempotency_key(installation(db), *named)]
             if row.rejected_key is not None:  # it is the retry of a rejected effect

@@ -321,7 +321,7 @@ class _Resolver:
     def _effects(self, ids: Sequence[UUID], do: str) -> None:
         for id in ids:
             effect = view(self._db.conn, id)
-            assert effect is not None, "effects are never deleted"
+            assert effect is not None, "an effect with an open incident is never deleted"
             self._effect(effect, do)
 
     def _effect(self, effect: EffectView, do: str) -> None:

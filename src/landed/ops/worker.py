@@ -24,10 +24,10 @@ from landed.effects.rate_limit import RateLimiter
 from landed.effects.reconciler import AttemptRecovery, Reconciler
 from landed.effects.registry import effects_of
 from landed.inbox.reader import ReaderLoop
-from landed.inbox.retention import check_retention
 from landed.inbox.tasks import load_events
 from landed.ops.housekeeping import Housekeeper
 from landed.ops.replay import ReplayAgent
+from landed.ops.retention import policy_of
 from landed.ops.stats import HEARTBEAT_S, Heartbeat, count_attempts
 from landed.outbox.publisher import publishers
 from landed.worker.dispatcher import Dispatcher
@@ -94,7 +94,7 @@ def create_loops(
     Raises:
         ConfigurationError: A queue does not exist, or a retention period is too short.
     """
-    check_retention(worker_context.registry)
+    policy_of(worker_context.registry)
     agents: list[Loop] = [
         HandlerRunner(
             worker_context.database,

@@ -27,6 +27,7 @@ class Stripe(Provider):
     object_path = ("data", "object")
     version_member = "api_version"
     time_member = "created"
+    retry_s = 3 * 86_400.0
     subjects = ("{client_reference_id}", "{metadata.order_id}")
     volatile_paths = (("pending_webhooks",),)
 

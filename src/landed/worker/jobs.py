@@ -306,7 +306,7 @@ class Job(Task[JobStatus], Generic[P]):
 
     def _find(self, key: str, tenant: str | None, db: AppConnection) -> JobStatus | None:
         row = tasks.find(
-            db.conn, destination=f"handler:{self.name}", message_id=scoped(key, tenant)
+            db, destination=f"handler:{self.name}", message_id=scoped(key, tenant)
         )
         if row is None:
             return None
@@ -334,7 +334,7 @@ def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
     """Enqueue a cron job for one scheduled time (in UTC), unless that run exists or was cancelled."""
     key, document = Arguments(job, _TICK).encode([tick], {})
     # Another worker may have enqueued the tick, or an operator by hand and with a delay.
-    if tasks.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:
+    if tasks.find(tx.db, destination=f"handler:{job}", message_id=key) is None:
         _enqueue(tx, job, key, canonical_json(document), after=None, tenant=None)
 
 
@@ -376,11 +376,11 @@ def _enqueue(
     if tx.run(lambda: tasks.add_once(tx.db, message, after_us=after_us or None)):
         return "pending", True
     found = tx.run(
-        lambda: tasks.find(tx.conn, destination=message.destination, message_id=message.message_id)
+        lambda: tasks.find(tx.db, destination=message.destination, message_id=message.message_id)
     )
-    assert found is not None, "the row that prevented the insert is visible to this transaction"
+    assert found is not None, "the row or marker that prevented the insert is visible"
     first = json.loads(found.headers)
-    if first["digest"] != digest.hex():
+    if not digest.hex().startswith(first["digest"]):  # a marker has only a prefix
         recorded = bytes.fromhex(first["digest"])
         raise PayloadMismatchError(job, key, recorded=recorded, requested=digest)
     if first["after_us"] != after_us and found.state in ("queued", "cancelled"):
@@ -430,7 +430,7 @@ def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
 
 def _cancel(tx: Tx, job: str, key: str) -> bool:
     """Cancel a job. Return ``False`` if it does not exist or has already completed."""
-    found = tasks.find(tx.conn, destination=f"handler:{job}", message_id=key)
+    found = tasks.find(tx.db, destination=f"handler:{job}", message_id=key)
     if found is None or found.state == "done":
         return False
     if found.state != "cancelled":

@@ -15,7 +15,6 @@ from zoneinfo import ZoneInfo
 from cronsim import CronSim, CronSimError
 
 from landed._internal.errors import ConfigurationError
-from landed._internal.retention_periods import InstallationDelays, RetentionLimits
 from landed.worker.functions import Limits
 from landed.worker.tasks import Subscription
 
@@ -221,10 +220,8 @@ class Registry:
     """The schedules of cron jobs, by job name."""
     agent_factories: list[Callable[[Any], Any]] = field(default_factory=list)
     """Each builds a further worker loop from a ``WorkerContext``."""
-    installation: InstallationDelays = field(default_factory=InstallationDelays)
-    """The longest delays of this installation, from which retention periods are computed."""
-    limits: RetentionLimits = field(default_factory=RetentionLimits)
-    """Explicit retention periods. A worker does not start if one is too short."""
+    retention_s: float | None = None
+    """How long finished work is retained, in seconds. ``None`` selects the default."""
     subscriptions: list[Subscription] = field(default_factory=list)
     """The handlers, in the form in which other releases learn of them."""
     key_subjects: dict[str, str] = field(default_factory=dict)

@@ -5,6 +5,7 @@ A row is written only in the transaction that causes it. All kinds share the ``o
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import itemgetter
@@ -12,12 +13,14 @@ from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Update, delete, or_, select, update
+from sqlalchemy import ColumnElement, Connection, Row, Update, delete, or_, select, update
 
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
+from landed.db import markers
 from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import (
+    BYTES,
     ID,
     NUMBER,
     TEXT,
@@ -113,14 +116,16 @@ def add(db: AppConnection, messages: Sequence[OutboxMessage], *others: Step) -> 
 
 
 def add_once(db: AppConnection, message: OutboxMessage, *, after_us: int | None = None) -> bool:
-    """Store a task unless its message id already exists, and return whether it was stored.
+    """Store a task unless its message id has a row or a marker, and return whether it was stored.
 
     ``after_us`` is the delay before the task runs, in microseconds.
     """
-    outbox_id = db.new_id()
+    outbox_id, marker = db.new_id(), _marker_digest(db, message.destination, message.message_id)
     return insert_and_run(
         db,
-        Step(_ADD_ONCE, [{**_values_of(outbox_id, message), "after_us": after_us}]),
+        Step(
+            _ADD_ONCE, [{**_values_of(outbox_id, message), "after_us": after_us, "marker": marker}]
+        ),
         task_queue.put_step(db, [_entry_of(outbox_id, message, after_us or 0)]),
     )
 
@@ -141,14 +146,60 @@ def _entry_of(outbox_id: UUID, message: OutboxMessage, delay_us: int = 0) -> tas
     )
 
 
-def find(conn: Connection, *, destination: str, message_id: str) -> OutboxRow | None:
-    """Return the task with this destination and message id, or ``None``."""
-    row = conn.execute(
+def find(db: AppConnection, *, destination: str, message_id: str) -> OutboxRow | None:
+    """Return the task with this destination and message id, or ``None``.
+
+    For a job that retention has deleted, the row is rebuilt from its marker. It then has only the
+    state, the times, the attempts and the headers, whose digest is shortened.
+    """
+    row = db.conn.execute(
         select(*_ROW_COLUMNS).where(
             outbox.c.destination == destination, outbox.c.message_id == message_id
         )
     ).first()
-    return None if row is None else OutboxRow(*row)
+    if row is not None:
+        return OutboxRow(*row)
+    marker = markers.find(db.conn, _marker_digest(db, destination, message_id))
+    if marker is None:
+        return None
+    details = marker.details
+    values: dict[str, Any] = dict.fromkeys(OutboxRow.__struct_fields__) | {
+        "destination": destination,
+        "message_id": message_id,
+        "type": destination.removeprefix("handler:"),
+        "state": marker.state,
+        "headers": json.dumps(
+            {"digest": marker.fingerprint.hex(), "after_us": details.get("after_us", 0)}
+        ),
+        "created_at": details.get("created_at", marker.due_at),
+        "not_before": marker.due_at,
+        "attempts": details.get("attempts", 0),
+    }
+    return OutboxRow(**values)
+
+
+MARKER_COLUMNS: Final = [
+    *outbox.c["outbox_id", "kind", "destination", "message_id", "headers", "state", "attempts"],
+    *outbox.c["created_at", "not_before"],
+]
+
+
+def marker_of(db: AppConnection, row: Row[Any]) -> markers.Marker:
+    """Return the marker that replaces a finished job. ``row`` has ``MARKER_COLUMNS``."""
+    headers, details = json.loads(row.headers), {"attempts": row.attempts or None}
+    if row.state == "cancelled":  # enqueuing it again for another time remains an error
+        details |= {"after_us": headers["after_us"], "created_at": row.created_at}
+    return markers.Marker(
+        _marker_digest(db, row.destination, row.message_id),
+        row.state,
+        bytes.fromhex(headers["digest"]),
+        row.not_before or row.created_at,
+        details,
+    )
+
+
+def _marker_digest(db: AppConnection, destination: str, message_id: str) -> bytes:
+    return db.context.identity_digest("job marker", destination, message_id)[: markers.DIGEST_BYTES]
 
 
 def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
@@ -193,12 +244,18 @@ _ADD: Final = Each(
 )
 _ADD_ONCE: Final = Prepared(
     lambda parts: (
-        parts.insert(outbox, created_at=parts.at, not_before=parts.at + parts["after_us"])
+        parts.insert(
+            outbox,
+            markers.is_new(parts, "task", parts["destination"], parts["message_id"]),
+            created_at=parts.at,
+            not_before=parts.at + parts["after_us"],
+        )
         .on_conflict_do_nothing(index_elements=["destination", "message_id"])
         .returning(outbox.c.outbox_id)
     ),
     outbox_id=ID,
     after_us=NUMBER,
+    marker=BYTES,
     **_MESSAGE_COLUMNS,
 )
 _ROWS: Final = Prepared(
@@ -284,6 +341,7 @@ def handler_group(domain: str | None, key: str) -> str:
 # partial index of open tasks instead of using the primary key.
 _IS_QUEUED: Final[ColumnElement[bool]] = outbox.c.state.concat("") == "queued"
 _IS_OPEN: Final[ColumnElement[bool]] = outbox.c.state.concat("").in_(["queued", "parked"])
+IS_FINISHED: Final[ColumnElement[bool]] = ~_IS_OPEN
 
 
 def mark_done(db: AppConnection, row: OutboxRow) -> bool:

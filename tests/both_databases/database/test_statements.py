@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import patch
 from uuid import UUID
 
 import pytest
@@ -31,9 +32,10 @@ from landed.effects import records as effects
 from landed.effects.models import Absent, Ambiguous, EffectState, Method, NotSent, Present, Success
 from landed.effects.transitions import OrderPolicy
 from landed.idempotency import models as idempotency_tables
-from landed.idempotency.status import erase as forget_keys
+from landed.idempotency.guard import erase as forget_keys
 from landed.inbox import quarantine, receipts, retention
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops import retention as expiry
 from landed.worker import queue as schedule
 from landed.worker import tasks as outbox
 from landed.worker.transactions import Cause
@@ -214,11 +216,11 @@ _MANY = {
         (
             "receipt_id, namespace, identity_digest, identity_rule, type, received_at,"
             " fingerprint_form, fingerprint, size_bytes, auth_method, auth_key_id, auth_result,"
-            " transport, disposition, settled_at, settled_ingest_us, erased_level"
+            " transport, disposition, settled_at, erased_level"
         ),
         (
             "{id}, 'shop', {digest}, 'webhook-id', 't', n, 'jcs-1', {digest}, 1, 'hmac', 'k',"
-            " 'verified', 'http', 'accepted', n, 0, {level}"
+            " 'verified', 'http', 'accepted', n, {level}"
         ),
     ),
     "landed_outbox": (
@@ -233,11 +235,11 @@ _MANY = {
             "effect_id, recipient, effect_type, payload_form, fingerprint,"
             " idempotency_key, contract_digest, order_domain, order_key, version, is_behind_head,"
             " state, is_absence_final, has_late_success, is_contradicted, is_cancel_requested,"
-            " created_at, settled_at, settled_ingest_us, erased_level, send_deadline"
+            " created_at, settled_at, erased_level, send_deadline"
         ),
         (
             "{id}, 'acme', 'collect', 'jcs-1', {digest}, {id}, {digest}, 'd', 'k', n, {no},"
-            " 'confirmed', {no}, {no}, {no}, {no}, n, n, 0, {level}, n"
+            " 'confirmed', {no}, {no}, {no}, {no}, n, n, {level}, n"
         ),
     ),
     "landed_effect_causes": (
@@ -348,24 +350,8 @@ _TIMED = {
     "settle receipts": lambda app_context: (
         lambda conn: retention.settle_receipts(app_context.on(conn))
     ),
-    "erase": lambda app_context: (
-        lambda conn: retention.erase_due(
-            app_context.on(conn),
-            retention.RetentionPolicy(
-                payload_us=1, receipts_us={"shop": 1}, effects_us={"acme": 1}
-            ),
-        )
-    ),
-    "nothing to erase": lambda app_context: (
-        lambda conn: retention.erase_due(
-            app_context.on(conn),
-            retention.RetentionPolicy(
-                payload_us=AGES_US,
-                receipts_us={"shop": AGES_US, "bank": 1},
-                effects_us={"acme": AGES_US, "mail": 1},
-            ),
-        )
-    ),
+    "retention": lambda app_context: lambda conn: _sweep(app_context.on(conn), 1),
+    "nothing to delete": lambda app_context: lambda conn: _sweep(app_context.on(conn), AGES_US),
     "deadlines": lambda app_context: lambda conn: _look_at_time(app_context.on(conn)),
     "versions": lambda app_context: lambda conn: _look_at_versions(app_context.on(conn)),
     "quarantine": lambda app_context: quarantine.open_events,
@@ -373,6 +359,15 @@ _TIMED = {
         lambda conn: evidence.proof_of(conn, _doubted(app_context.on(conn)), ("paid",))
     ),
 }
+
+
+def _sweep(db, age_us):
+    """Run one small batch of each stage."""
+    policy = expiry.RetentionPolicy(age_us=age_us, evidence={"acme": ["paid"]})
+    with patch.object(expiry, "BATCH", 20):
+        for stage in expiry._STAGES:
+            with patch.object(expiry, "_STAGES", [stage]):
+                expiry.sweep(db, policy, expiry.Position())
 
 
 def _send_several(db):

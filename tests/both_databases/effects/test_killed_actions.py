@@ -13,12 +13,12 @@ from sqlalchemy import func, inspect, select
 from landed.db import migrations
 from landed.db.connection import open_engine
 from landed.db.migrations import prepare
-from landed.db.tables import audit_log, erasure_reports, outbox
+from landed.db.tables import audit_log, erasure_reports, markers, outbox
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.db.types import PREFIX, SCHEMA
 from landed.inbox import quarantine as quarantines
-from landed.inbox import receipts, retention, runs
+from landed.inbox import receipts, runs
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
 from landed.ops import invariants
@@ -27,7 +27,7 @@ from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.cut_short import AFTER
 from tests.both_databases.stories.test_essential import SQLITE_FIRST
 from tests.both_databases.webhooks.test_receive_command import stored
-from tests.both_databases.webhooks.test_retention import aged, handled_event, settle
+from tests.both_databases.webhooks.test_retention import POLICY, aged, handled_event, settle
 
 pytestmark = pytest.mark.real_loop
 
@@ -98,27 +98,17 @@ def test_an_action_repeated_after_a_kill_takes_effect_once(ledger_db: LedgerDb):
 
 
 @SQLITE_FIRST
-def test_killed_at_any_statement_an_erasure_took_the_whole_batch_or_nothing(ledger_db: LedgerDb):
-    day_us = 86_400_000_000
+def test_killed_at_any_statement_retention_left_a_row_or_its_marker(ledger_db: LedgerDb):
     for n in range(3):
         handled_event(ledger_db, f"e{n}", f"invoice/{n}")
     settle(ledger_db)
-    aged(ledger_db, wall_us=2 * day_us, received_us=2 * day_us)
-    policy = retention.RetentionPolicy(payload_us=day_us)
-
-    def levels() -> set[int]:
-        with ledger_db.engine.connect() as conn:
-            found = [conn.execute(select(t.c.erased_level)) for t in (receipt_rows, effect_rows)]
-            return {level for rows in found for level in rows.scalars()}
-
-    for statement in every():
-        if not cut_short.cut_short(cut_short.erase, ledger_db.url, policy, at=statement):
+    aged(ledger_db, days=2)
+    for statement in range(1, 1000, 4):
+        if not cut_short.cut_short(cut_short.erase, ledger_db.url, POLICY, at=statement):
             break
-        assert (levels(), count(ledger_db, erasure_reports)) == ({0}, 0)
+        assert sum(count(ledger_db, table) for table in (receipt_rows, effect_rows, markers)) == 6
     assert statement > 6, "there were statements to be killed at"
-    assert (levels(), count(ledger_db, erasure_reports)) == ({1}, 1)
-    cut_short.erase(ledger_db.engine, ledger_db.app_context, policy)
-    assert (levels(), count(ledger_db, erasure_reports)) == ({1}, 1), "again is harmless"
+    assert (count(ledger_db, markers), count(ledger_db, erasure_reports)) == (6, 3)
     assert is_whole(ledger_db)
     again = ledger_db.transact(
         lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e0")])

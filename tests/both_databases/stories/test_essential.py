@@ -25,7 +25,7 @@ from landed.testing import FaultyRecipient
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.stories.billing import MAX_EVENT_AGE, Billing, billing, bills
 from tests.both_databases.stories.mortal import killed
-from tests.both_databases.webhooks.test_receiving_memory import age as age_receipts
+from tests.both_databases.webhooks.test_retention import aged
 
 pytestmark = pytest.mark.real_loop
 
@@ -195,7 +195,6 @@ async def test_a_retained_event_replayed_is_a_repeat_and_beyond_the_boundary_is_
         async with httpx.AsyncClient(transport=receiver) as client:  # as `landed receive` serves it
             published = (await client.get("http://billing/.well-known/landed?producer=shop")).json()
         assert published["replay_floor_us"] > datetime.fromisoformat(old).timestamp() * 1e6
-        assert published["retention_s"] > MAX_EVENT_AGE.total_seconds()
 
 
 async def test_an_event_whose_identity_was_erased_is_rejected_and_not_charged_again(
@@ -209,8 +208,8 @@ async def test_an_event_whose_identity_was_erased_is_rejected_and_not_charged_ag
         await service.invoice("e1", time=old)
         await service.work()
         await service.work()
-        for days, stored_ids in ((MAX_EVENT_AGE.days, ["e1"]), (400, [None])):
-            age_receipts(ledger_db, days)  # the database's clock cannot be set
+        for days, stored_ids in ((13, ["e1"]), (2, [])):
+            aged(ledger_db, days=days)  # the database's clock cannot be set
             await service.work()
             with service.sessions() as db:
                 assert db.scalars(select(receipts.c.event_id)).all() == stored_ids

@@ -17,7 +17,7 @@ from starlette.responses import RedirectResponse
 
 from landed import ConfigurationError, Landed
 from landed._internal.task_errors import PayloadMismatchError
-from landed.db.tables import effects, ingest_clock, outbox
+from landed.db.tables import effects, outbox
 from landed.providers.services import Stripe
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 
@@ -125,7 +125,6 @@ async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_web
             assert not mail.later(db, "sent", "ann@example.com").created
             with pytest.raises(PayloadMismatchError):
                 export.later(db, "done", "ben@example.com")
-            assert db.scalar(select(ingest_clock.c.id)) == 1, "the keys of effects age too"
         await stored_after(0)
         assert sorted(runs) == ["done", "sent"]
     finally:
@@ -136,7 +135,7 @@ async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_web
     ("database", "retention"),
     [
         (create_engine("sqlite://"), 30),
-        (create_engine("sqlite://"), timedelta(0)),
+        (create_engine("sqlite://"), timedelta(hours=23)),
         ("memory:", timedelta(1)),
     ],
 )

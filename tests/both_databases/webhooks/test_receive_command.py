@@ -351,16 +351,19 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_short_retention_limits_are_rejected_with_the_numbers(cli: Cli):
-    told = cli.json("retention", "explain", cli.target)
-    shop = told["receipts"]["shop"]
-    assert (shop["length_s"], shop["unknown_inputs"]) == (None, ["source retry"])
-    assert told["effects"]["acme"]["length_s"] is None
-    code, out, _ = cli("retention", "check", cli.target, "--receipts-days", "2")
-    assert (code, "receipts of shop cannot be erased after 2.00 days" in out) == (1, True)
-    assert cli("retention", "check", cli.target, "--payloads-days", "14")[:2] == (0, "safe\n")
-    code, out, _ = cli("retention", "check", cli.target, "--payloads-days", "1")
-    assert (code, "14.00 days" in out) == (1, True)
+def test_retention_explain_shows_the_period_and_its_lower_limits(cli: Cli):
+    assert cli.json("retention", "explain", cli.target) == {
+        "retention_s": 14 * 86_400,
+        "response_ttl_s": 14 * 86_400,
+        "lower_limits": ["acme remembers an idempotency key for 1 day"],
+    }
+
+
+def test_retention_usage_shows_the_rows_and_bytes_of_each_table(cli: Cli):
+    tables = {one["table"]: one for one in cli.json("retention", "usage", "--database", cli.url)}
+    assert (tables["landed_receipts"]["rows"], tables["landed_meta"]["rows"] >= 2) == (0, True)
+    assert tables["landed_meta"]["bytes"] >= 8192
+    assert "landed_meta" in cli("retention", "usage", "--database", cli.url)[1]
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)

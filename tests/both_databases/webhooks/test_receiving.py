@@ -380,11 +380,9 @@ async def test_discovery_document_describes_only_the_requested_source(
     bank = landed.webhooks(cloudevents(), name="bank", max_event_age=timedelta(days=60))
     bank.on(TYPE)(ignore)
     async with door(ledger_db, landed=landed) as at:
-        spans = {}
         for name in ("shop", "bank"):
             answer = await at.client.get(f"/.well-known/landed?producer={name}")
-            told = answer.json()
-            spans[name] = (told["retention_s"], told["retention_rests_on"])
+            assert answer.json()["producer"] == name
             assert ("shop" in answer.text, "bank" in answer.text) == (
                 name == "shop",
                 name == "bank",
@@ -393,8 +391,6 @@ async def test_discovery_document_describes_only_the_requested_source(
             answer = await at.client.get(f"/.well-known/landed{unknown}")
             assert answer.status_code == 404
             assert "shop" not in answer.text
-        assert spans["shop"] == (None, "redelivery"), "nobody knows how long it retries"
-        assert 60 * DAY_S < spans["bank"][0] < 90 * DAY_S
 
 
 async def test_signature_is_verified_over_the_raw_body(ledger_db: LedgerDb, signed_time):

@@ -6,11 +6,10 @@ import random
 from uuid import UUID
 
 import pytest
-from sqlalchemy import func, select, update
+from sqlalchemy import update
 
 from landed.db.database import WorkerDatabase
-from landed.db.tables import incidents, receipts
-from landed.inbox import retention
+from landed.db.tables import incidents
 from landed.inbox.registry import routes_of, sources_of
 from landed.ops import audit as actions
 from landed.ops.audit import Action
@@ -18,11 +17,11 @@ from landed.ops.worker import LOADERS
 from landed.worker.handlers import HandlerRunner
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import TYPE, door
+from tests.both_databases.webhooks.test_retention import event_ids, expire
 
 pytestmark = pytest.mark.real_loop
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
-DAY_US = 24 * 3_600_000_000
 
 
 async def handle(at) -> int:
@@ -41,73 +40,29 @@ async def handle(at) -> int:
     return seen
 
 
-def age(db: LedgerDb, days: int) -> None:
-    """Let everything that is settled be older by so many days, on both clocks."""
-
-    def work(conn) -> None:
-        conn.execute(
-            update(receipts)
-            .where(receipts.c.settled_at.is_not(None))
-            .values(
-                settled_at=receipts.c.settled_at - days * DAY_US,
-                settled_ingest_us=receipts.c.settled_ingest_us - days * DAY_US,
-            )
-        )
-
-    db.transact(work)
-
-
-def erase(db: LedgerDb, policy: retention.RetentionPolicy) -> None:
-    def work(conn) -> int:
-        retention.settle_receipts(db.on(conn))
-        return retention.erase_due(db.on(conn), policy).total
-
-    while db.transact(work):
-        pass
-
-
-def levels(db: LedgerDb) -> dict[str | None, int]:
-    with db.engine.connect() as conn:
-        return dict(
-            conn.execute(
-                select(receipts.c.erased_level, func.count()).group_by(receipts.c.erased_level)
-            ).all()  # type: ignore[arg-type]
-        )
-
-
-async def test_redelivery_is_a_duplicate_at_every_erasure_level(ledger_db: LedgerDb):
+async def test_redelivery_is_a_duplicate_before_and_after_deletion(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
-        first = await at.post(at.webhook(INVOICE))
+        await at.post(at.webhook(INVOICE))
         assert await handle(at) == 1
-        policy = retention.RetentionPolicy(
-            payload_us=14 * DAY_US, receipts_us={"shop": 45 * DAY_US}
-        )
-        for days, level in ((0, 0), (20, 1), (40, 2)):
-            erase(ledger_db, policy)
-            age(ledger_db, days)
-            erase(ledger_db, policy)
-            assert levels(ledger_db) == {level: 1}
+        for days, stored in ((0, 1), (2, 0), (2, 0)):
+            expire(ledger_db, days=days)
+            assert len(event_ids(ledger_db)) == stored
             again = await at.post(at.webhook(INVOICE))
             assert again.headers["landed-disposition"] == "duplicate"
-            assert again.headers["landed-receipt"] == first.headers["landed-receipt"]
-            other = await at.post(at.webhook(INVOICE | {"data": {"cents": level}}))
+            other = await at.post(at.webhook(INVOICE | {"data": {"cents": stored}}))
             assert other.headers["landed-disposition"] == "conflict"
             close_reviews(ledger_db)
             assert await handle(at) == 0
 
 
 async def test_quarantined_event_is_retained_until_it_is_resolved(ledger_db: LedgerDb):
-    policy = retention.RetentionPolicy(payload_us=DAY_US, receipts_us={"shop": 7 * DAY_US})
     async with door(ledger_db) as at:
         parked = await at.post(at.webhook({"type": "later"}, id="ev-1"))
         assert parked.headers["landed-disposition"] == "quarantined"
         await at.post(at.webhook(INVOICE, id="ev-2"))
         assert await handle(at) == 1
-        erase(ledger_db, policy)
-        age(ledger_db, 8)
-        erase(ledger_db, policy)
-        erase(ledger_db, policy)
-        assert levels(ledger_db) == {0: 1, 2: 1}, "the parked one is not touched at any age"
+        expire(ledger_db, days=8)
+        assert event_ids(ledger_db) == ["ev-1"]
     async with door(ledger_db, types=[TYPE, "later"]) as at:
         source_config = sources_of(at.runtime.registry)["shop"]
         receipt_id = parked.headers["landed-receipt"]
@@ -137,4 +92,4 @@ async def test_quarantined_event_is_retained_until_it_is_resolved(ledger_db: Led
 
 
 def close_reviews(db: LedgerDb) -> None:
-    db.transact(lambda conn: conn.execute(update(incidents).values(state="closed")))
+    db.transact(lambda conn: conn.execute(update(incidents).values(state="closed", closed_at=0)))

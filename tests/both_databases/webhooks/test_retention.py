@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from threading import Event as Flag
 from uuid import uuid4
 
 import pytest
 from sqlalchemy import delete, select, update
 
 from landed._internal.task_errors import ActionRejectedError
-from landed.db import database as receiving_time
-from landed.db.connection import transact
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import erasure_reports, ingest_clock, metadata, payloads, queue
+from landed.db.tables import erasure_reports, incidents, metadata, queue
 from landed.db.tables import outbox as outbox_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.db.tables import rejections as rejected
@@ -21,40 +18,52 @@ from landed.effects import attempts as ending
 from landed.effects import completion
 from landed.effects import evidence as reconcile
 from landed.effects import records as effects
-from landed.effects.models import Ambiguous, EffectState, Method, Present, Success
+from landed.effects.models import Ambiguous, Method, Present, Success
 from landed.inbox import receipts, retention
 from landed.inbox import receipts as rejections
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
 from landed.inbox.receipts import DuplicateReceipt
 from landed.ops import audit as actions
-from landed.ops import invariants
+from landed.ops import retention as expiry
 from landed.ops.housekeeping import Housekeeper
 from landed.worker import incidents as reviews
 from landed.worker import tasks as outbox
 from landed.worker.transactions import Cause
-from tests.both_databases import worker_lives, workers
+from tests.both_databases import cut_short, worker_lives, workers
 from tests.both_databases.fake_recipient import fake_recipients
 
-DAY = retention.DAY_US
-POLICY = retention.RetentionPolicy(
-    payload_us=1 * DAY, receipts_us={"shop": 5 * DAY}, effects_us={worker_lives.RECIPIENT: 5 * DAY}
+DAY = 86_400_000_000
+POLICY = expiry.RetentionPolicy(age_us=DAY, evidence={})
+_TIMES = (
+    receipt_rows.c.settled_at,
+    effect_rows.c.settled_at,
+    outbox_rows.c.done_at,
+    incidents.c.closed_at,
 )
 
 
-def aged(db, *, wall_us, received_us):
-    """Make everything settled so old on each of the two clocks."""
+def aged(db, *, days):
+    """Make all finished work so much older."""
+    with db.engine.begin() as conn:
+        for column in _TIMES:
+            conn.execute(update(column.table).values({column: column - days * DAY}))
 
-    def work(conn):
-        conn.execute(ingest_clock.delete())
-        conn.execute(ingest_clock.insert().values(id=1, elapsed_us=received_us, heartbeat_at=0))
-        for table in (receipt_rows, effect_rows):
-            conn.execute(
-                update(table)
-                .where(table.c.settled_at.is_not(None))
-                .values(settled_at=db.app_context.on(conn).now - wall_us, settled_ingest_us=0)
-            )
 
-    db.transact(work)
+def expire(db, *, days, policy=POLICY):
+    """Let the days pass, and delete what has expired."""
+    settle(db)
+    aged(db, days=days)
+    cut_short.erase(db.engine, db.app_context, policy)
+
+
+def event_ids(db):
+    with db.engine.connect() as conn:
+        return sorted(conn.scalars(select(receipt_rows.c.event_id)))
+
+
+def effect_keys(db):
+    with db.engine.connect() as conn:
+        return sorted(conn.scalars(select(effect_rows.c.effect_key)))
 
 
 def handled_event(db, id="e", key="invoice/1", **more):
@@ -80,57 +89,10 @@ def settle(db):
     return db.transact(lambda conn: retention.settle_receipts(db.on(conn)))
 
 
-def erase(db, policy=POLICY):
-    return db.transact(lambda conn: retention.erase_due(db.on(conn), policy))
-
-
-def levels(db):
-    with db.engine.connect() as conn:
-        return (
-            conn.execute(select(receipt_rows.c.erased_level)).scalars().all(),
-            conn.execute(select(effect_rows.c.erased_level)).scalars().all(),
-        )
-
-
-def test_duplicates_are_detected_at_every_erasure_level(ledger_db):
-    receipt_id, effect_id = handled_event(ledger_db)
-    assert settle(ledger_db) == 1
-    assert settle(ledger_db) == 0
-    for age, level in ((0, 0), (2 * DAY, 1), (6 * DAY, 2)):
-        aged(ledger_db, wall_us=age, received_us=age)
-        erase(ledger_db)
-        if level == 2:
-            erase(ledger_db)
-        assert levels(ledger_db) == ([level], [level])
-        again = ledger_db.transact(
-            lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e")])
-        )
-        assert again == [DuplicateReceipt(receipt_id, "accepted")]
-        asked = ledger_db.transact(
-            lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("invoice/1"))
-        )
-        assert (asked.effect_id, asked.is_created, asked.state) == (
-            effect_id,
-            False,
-            EffectState.CONFIRMED,
-        )
-    with ledger_db.engine.connect() as conn:
-        effect = worker_lives.seen(conn, effect_id)
-        receipt = conn.execute(select(receipt_rows)).one()
-        body = conn.execute(select(payloads.c.body)).scalar()
-        assert invariants.check(ledger_db.on(conn)) == []
-    assert (body, receipt.source, receipt.event_id) == (None, None, None)
-    assert (effect.payload, effect.result, effect.effect_key) == (None, None, None)
-    assert effect.result_digest is not None
-    assert effect.recipient_ref.startswith("sha256:")
-
-
 def test_late_response_is_compared_after_erasure(ledger_db):
     _, effect_id = handled_event(ledger_db)
-    settle(ledger_db)
-    aged(ledger_db, wall_us=6 * DAY, received_us=6 * DAY)
-    erase(ledger_db)
-    erase(ledger_db)
+    ledger_db.transact(lambda conn: retention.effect_payloads(conn, [effect_id]))
+    ledger_db.transact(lambda conn: retention.effect_identities(conn, [effect_id]))
 
     def late(result):
         def work(conn):
@@ -150,38 +112,6 @@ def test_late_response_is_compared_after_erasure(ledger_db):
 
     assert not late(b"ok")
     assert late(b"another result")
-
-
-def test_downtime_does_not_use_up_the_time_in_which_late_deliveries_may_come(ledger_db):
-    handled_event(ledger_db)
-    settle(ledger_db)
-    aged(ledger_db, wall_us=0, received_us=1000 * DAY)
-    assert erase(ledger_db).total == 0
-    aged(ledger_db, wall_us=1000 * DAY, received_us=0)
-    assert erase(ledger_db) == (1, 0, 1, 0, 0), "payloads, and no identities"
-    assert erase(ledger_db).total == 0
-    aged(ledger_db, wall_us=1000 * DAY, received_us=1000 * DAY)
-    assert erase(ledger_db) == (0, 1, 0, 1, 0)
-
-
-def test_ingest_clock_stops_without_heartbeats(ledger_db):
-    def beat_after(passed_us):
-        def work(conn):
-            conn.execute(
-                update(ingest_clock).values(
-                    heartbeat_at=ledger_db.app_context.on(conn).now - passed_us
-                )
-            )
-            receiving_time.beat(ledger_db.on(conn))
-            return conn.execute(select(ingest_clock.c.elapsed_us)).scalar()
-
-        return ledger_db.transact(work)
-
-    ledger_db.transact(lambda conn: receiving_time.beat(ledger_db.on(conn)))
-    ticked = beat_after(10_000_000)
-    assert 10_000_000 <= ticked < 20_000_000
-    assert beat_after(10 * DAY) == ticked
-    assert beat_after(-5_000_000) == ticked
 
 
 def test_data_that_is_still_needed_is_never_erased(ledger_db):
@@ -227,77 +157,19 @@ def test_data_that_is_still_needed_is_never_erased(ledger_db):
         completion.contradict(app_context.on(conn), effect, "it acted")
 
     ledger_db.transact(more)
-    settle(ledger_db)
-    aged(ledger_db, wall_us=400 * DAY, received_us=400 * DAY)
-    for _ in range(3):
-        erase(ledger_db)
-    with ledger_db.engine.connect() as conn:
-        kept = (
-            conn.execute(select(receipt_rows.c.event_id).where(receipt_rows.c.erased_level == 0))
-            .scalars()
-            .all()
-        )
-        keys = (
-            conn.execute(select(effect_rows.c.effect_key).where(effect_rows.c.erased_level == 0))
-            .scalars()
-            .all()
-        )
-    assert sorted(kept) == ["aside", "doubted", "reviewed", "unhandled"]
-    assert sorted(keys) == ["contradicted", "doubted", "held", "reviewed"]
-
-
-def test_an_unknown_retention_period_lets_payloads_go_and_nothing_else(ledger_db):
-    handled_event(ledger_db)
-    settle(ledger_db)
-    aged(ledger_db, wall_us=4000 * DAY, received_us=4000 * DAY)
-    endless = replace(POLICY, receipts_us={"shop": None}, effects_us={})
-    for _ in range(3):
-        erase(ledger_db, endless)
-    assert levels(ledger_db) == ([1], [1])
+    expire(ledger_db, days=400)
+    assert event_ids(ledger_db) == ["aside", "doubted", "reviewed", "unhandled"]
+    assert effect_keys(ledger_db) == ["contradicted", "doubted", "held", "reviewed"]
 
 
 def test_every_erasure_leaves_a_report_that_names_its_policy(ledger_db):
     handled_event(ledger_db)
-    settle(ledger_db)
-    aged(ledger_db, wall_us=6 * DAY, received_us=6 * DAY)
-    first, second, third = (erase(ledger_db) for _ in range(3))
-    assert (first.total, second.total, third.total) == (2, 2, 0)
+    for _ in range(2):
+        expire(ledger_db, days=2)
     with ledger_db.engine.connect() as conn:
-        rows = conn.execute(select(erasure_reports)).all()
-    assert len(rows) == 2
-    assert {row.policy for row in rows} == {POLICY.declaration().decode()}
-
-
-def test_identity_is_erased_during_concurrent_redeliveries(ledger_db):
-    receipt_id, _ = handled_event(ledger_db)
-    settle(ledger_db)
-    aged(ledger_db, wall_us=6 * DAY, received_us=6 * DAY)
-    done = Flag()
-    sender, housekeeper = ledger_db.open(), ledger_db.open()
-
-    def deliver():
-        seen = []
-        while not done.is_set() or len(seen) < 20:
-            seen += transact(
-                sender,
-                lambda conn: receipts.store_receipts(
-                    ledger_db.on(conn), [worker_lives.arrival("e")]
-                ),
-            )
-        return seen
-
-    def sweep():
-        try:
-            return [
-                transact(housekeeper, lambda c: retention.erase_due(ledger_db.on(c), POLICY)).total
-                for _ in range(3)
-            ]
-        finally:
-            done.set()
-
-    seen, swept = worker_lives.together(deliver, sweep)
-    assert swept == [2, 2, 0]
-    assert set(seen) == {DuplicateReceipt(receipt_id, "accepted")}
+        reports = sorted(conn.execute(select(*erasure_reports.c["counts", "policy"])).tuples())
+    policy = '{"retention_s":86400}'
+    assert reports == [(f'{{"{kind}": 1}}', policy) for kind in ("effects", "events", "tasks")]
 
 
 SHOP = SourceConfig(namespace="shop", types={})
@@ -434,7 +306,7 @@ async def test_rejection_counts_are_deleted_after_ninety_days(ledger_db):
 
 async def test_more_events_than_a_batch_begin_to_age_within_the_hour(ledger_db, monkeypatch):
     """Guards against a busy program whose payloads outlive their retention: one batch an hour began to age."""
-    monkeypatch.setattr(retention, "BATCH", 2)
+    monkeypatch.setattr(expiry, "BATCH", 2)
     with ledger_db.engine.begin() as conn:
         receipts.store_receipts(
             ledger_db.on(conn), [worker_lives.arrival(f"e{n}") for n in range(5)]

@@ -17,19 +17,13 @@ from sqlalchemy import func, select
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import ignore_event
-from landed._internal.retention_periods import DAY_S, InstallationDelays, RetentionLimits
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import queue as queue_rows
 from landed.effects.context import WorkerContext
 from landed.effects.models import EffectState, WorkerSettings
 from landed.effects.rate_limit import RateLimiter
-from landed.effects.registry import effects_of
-from landed.inbox.classification import SourceConfig
-from landed.inbox.registry import add_source
-from landed.inbox.retention import RetentionPolicy
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
-from landed.ops.housekeeping import Housekeeper
 from landed.ops.worker import Worker, create_loops, select_loops
 from landed.worker import queue as schedule
 from landed.worker.loops import (
@@ -277,93 +271,6 @@ def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
         assert len(delays) > 10, "jitter"
 
 
-# --- What must be remembered ------------------------------------------------------------------
-
-
-def forgetful(
-    limits: RetentionLimits, contract=worker_lives.REPLAYS, **producer: float
-) -> Registry:
-    made = Registry(limits=limits)
-    add_source(made, SourceConfig(namespace="shop", types={}, **producer))
-    effects_of(made).recipients["acme"] = contract
-    return made
-
-
-@pytest.mark.parametrize(
-    ("registry", "numbers"),
-    [
-        (
-            forgetful(RetentionLimits(receipts_s=2 * DAY_S), retry_s=3 * DAY_S),
-            [
-                "shop retries for 3.00 days, but its receipts would be retained for only 2.00 days",
-                "needs 44.05 days",
-            ],
-        ),
-        (
-            forgetful(
-                RetentionLimits(),
-                replace(worker_lives.REPLAYS, retry_window_s=2 * DAY_S),
-                retry_s=DAY_S,
-            ),
-            ["acme retains idempotency keys for 1.00 days, but retries continue for 2.00 days"],
-        ),
-        (
-            forgetful(RetentionLimits(effects_s=40 * DAY_S), retry_s=DAY_S),
-            ["effects at acme would be erased after 40.00 days", "'backfilled' needs 44.05"],
-        ),
-        (
-            forgetful(RetentionLimits(receipts_s=90 * DAY_S), retry_s=None),
-            [
-                "receipts of shop cannot be erased after 90.00 days, because these values are unknown: source retry"
-            ],
-        ),
-        (
-            forgetful(RetentionLimits(payloads_s=DAY_S), retry_s=DAY_S),
-            [
-                "payloads would be erased after 1.00 days, but an operator may need them for 14.00 days"
-            ],
-        ),
-    ],
-)
-def test_worker_does_not_start_with_short_retention_limits(ledger_db, registry, numbers):
-    worker_context = WorkerContext(
-        engine=ledger_db.engine,
-        app_context=ledger_db.app_context,
-        registry=registry,
-        worker="w",
-    )
-    with pytest.raises(ConfigurationError, match="would erase records too early") as raised:
-        create_loops(worker_context)
-    assert all(number in str(raised.value) for number in numbers), raised.value
-
-
-def test_housekeeper_erases_after_the_computed_periods(ledger_db):
-    def policy(registry: Registry) -> RetentionPolicy:
-        worker_context = WorkerContext(
-            engine=ledger_db.engine,
-            app_context=ledger_db.app_context,
-            registry=registry,
-            worker="w",
-        )
-        (housekeeper,) = [
-            agent for agent in create_loops(worker_context) if isinstance(agent, Housekeeper)
-        ]
-        return housekeeper._policy
-
-    day_us = 86_400_000_000
-    period_us = 44 * day_us + int(InstallationDelays().margin_s * 1_000_000)
-    found = policy(forgetful(RetentionLimits(), retry_s=DAY_S))
-    assert found == RetentionPolicy(
-        payload_us=14 * day_us, receipts_us={"shop": period_us}, effects_us={"acme": period_us}
-    )
-    unknown = policy(forgetful(RetentionLimits(), retry_s=None))
-    assert (unknown.receipts_us, unknown.effects_us) == ({"shop": None}, {"acme": None})
-    longer = policy(
-        forgetful(RetentionLimits(receipts_s=50 * DAY_S, payloads_s=20 * DAY_S), retry_s=DAY_S)
-    )
-    assert (longer.receipts_us, longer.payload_us) == ({"shop": 50 * day_us}, 20 * day_us)
-
-
 # --- The command ------------------------------------------------------------------------------
 
 APP = """
@@ -481,11 +388,12 @@ def _state(db, effect_id) -> EffectState:
 
 def test_worker_command_reports_short_retention_in_one_line(ledger_db, tmp_path):
     app = APP + (
-        "\nfrom landed._internal.retention_periods import RetentionLimits\n"
-        "landed.runtime.registry.limits = RetentionLimits(payloads_s=86400.0)\n"
+        "\nfrom landed.providers.services import Stripe\n"
+        "landed.effect(Stripe.api('sk_test'), name='pay')(lambda api, id: api.post('/'))\n"
+        "landed.runtime.registry.retention_s = 3600\n"
     )
     worker = landed("worker", "shop_app:landed", folder=tmp_path, url=ledger_db.url, app=app)
     out, err = worker.communicate(timeout=120)
     assert (worker.returncode, out) == (2, "")
     assert len(err.splitlines()) == 1
-    assert "payloads would be erased after 1.00 days" in err
+    assert "stripe remembers an idempotency key for 1 day" in err

@@ -6,7 +6,6 @@ import base64
 import hashlib
 import hmac
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import Any, Final
 
 import httpx
@@ -29,7 +28,6 @@ from landed import (
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.db.connection import AppContext
 from landed.effects.context import WorkerContext
-from landed.inbox.registry import sources_of
 from landed.ops.worker import Worker, create_loops
 from landed.outbox import OutgoingMessage, SendResult
 from landed.providers import CloudEvents
@@ -43,7 +41,7 @@ from tests.simulation.shop.fake_recipients import (
     bank_contract,
     post_contract,
 )
-from tests.simulation.shop.recorded_rows import INSTALLATION, PRODUCER_RETRY_S, PRODUCER_TRANSIT_S
+from tests.simulation.shop.recorded_rows import RETENTION_S
 from tests.simulation.shop.scenario import INVOICE, PRODUCERS, TERMS, Scenario, Step, bills
 
 _SECRET: Final = b"a secret of the shop's own"
@@ -203,11 +201,7 @@ class Shop:
         runtime.rng.seed(0)
         # Hours instead of weeks, so that erasure happens within a run.
         registry = runtime.registry
-        registry.installation = INSTALLATION
-        for name, producer in sources_of(registry).items():
-            sources_of(registry)[name] = replace(
-                producer, retry_s=PRODUCER_RETRY_S, transit_s=PRODUCER_TRANSIT_S
-            )
+        registry.retention_s = RETENTION_S
         self.landed.runtime.load_secrets({})
         self.landed.runtime.prepare()
         self.context = runtime.app_context

@@ -23,6 +23,7 @@ from landed.db.tables import (
 from landed.effects.models import EffectState, Finality
 from landed.ops.invariants import check
 from landed.worker.failures import TRIES_MAX
+from tests.simulation.shop.recorded_rows import restore_deleted_rows
 from tests.simulation.shop.scenario import ASKED_FOR, INVOICE, Observations, bills
 
 ShopCheck = Callable[[Observations, Connection], Iterator[str]]
@@ -36,8 +37,9 @@ def find_violations(
 ) -> list[tuple[str, str]]:
     """Every breach: the check's name, and a sentence."""
     with engine.connect() as conn:
-        found = [(one.__name__, told) for one in CHECKS for told in one(seen, conn)]
         doctor = check(context.on(conn))
+        restore_deleted_rows(conn)
+        found = [(one.__name__, told) for one in CHECKS for told in one(seen, conn)]
     return [
         *found,
         *(("the_stored_records_are_consistent", f"{one.rule}: {one.detail}") for one in doctor),

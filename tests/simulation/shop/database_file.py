@@ -16,6 +16,7 @@ from landed.db.connection import AppContext, open_engine, transact
 from landed.db.migrations import prepare
 from tests.simulation.shop.checks import DIGEST_KEY
 from tests.simulation.shop.clock import StoppedClock
+from tests.simulation.shop.recorded_rows import archive_deleted_rows
 from tests.simulation.shop.scenario import own
 
 APPLICATION_NAME: Final = "shop"
@@ -62,5 +63,6 @@ def _template() -> Path:
     engine = open_engine(f"sqlite:///{path}")
     prepare(engine, AppContext(APPLICATION_NAME, DIGEST_KEY, StoppedClock()))
     transact(engine, own.create_all)
+    transact(engine, archive_deleted_rows)
     engine.dispose()
     return path

@@ -7,28 +7,44 @@ from typing import Any, Final, NamedTuple
 
 from sqlalchemy import Connection, select
 
-from landed._internal.retention_periods import InstallationDelays
-from landed.db.tables import attempts, effects, receipts, reconciliations
+from landed.db.tables import attempts, effects, metadata, receipts, reconciliations
 from landed.effects.models import TERMINAL, EffectState
 from tests.simulation.shop.scenario import Observations
 
-PRODUCER_RETRY_S: Final = 6 * 3_600.0
-PRODUCER_TRANSIT_S: Final = 60.0
-_OPERATOR_S: Final = 3_600.0
-INSTALLATION: Final = InstallationDelays(
-    backlog_s=600.0,
-    operator_s=_OPERATOR_S,
-    look_back_s=0.0,
-    clock_tolerance_s=60.0,
-    erase_every_s=3_600.0,
-)
-_PAYLOADS_US: Final = int(_OPERATOR_S * 1_000_000)
-"""A person may still need what was sent for so long."""
-_IDENTITIES_US: Final = int((PRODUCER_RETRY_S + PRODUCER_TRANSIT_S + _OPERATOR_S) * 1_000_000)
-"""The longest time after which an event may still be delivered again, without the margin."""
+RETENTION_S: Final = 7_200
 _TERMINAL: Final = frozenset(state.value for state in TERMINAL)
 
 _Rows = Mapping[Any, Any]
+
+
+_ARCHIVED: Final = (
+    "receipts",
+    "quarantine",
+    "outbox",
+    "effects",
+    "attempts",
+    "reconciliations",
+    "incidents",
+)
+
+
+def archive_deleted_rows(conn: Connection) -> None:
+    """Add triggers that copy the rows that retention deletes, so that the final checks see them."""
+    for name in _ARCHIVED:
+        columns = ", ".join(f"OLD.{c.name}" for c in metadata.tables[f"landed.landed_{name}"].c)
+        conn.exec_driver_sql(f"CREATE TABLE deleted_{name} AS SELECT * FROM landed_{name}")
+        conn.exec_driver_sql(
+            f"CREATE TRIGGER archive_{name} AFTER DELETE ON landed_{name}"
+            f" BEGIN INSERT INTO deleted_{name} VALUES ({columns}); END"
+        )
+
+
+def restore_deleted_rows(conn: Connection) -> None:
+    """Put the archived rows back. Of several receipts of one event, the latest is restored."""
+    for name in _ARCHIVED:
+        conn.exec_driver_sql(
+            f"INSERT OR IGNORE INTO landed_{name} SELECT * FROM deleted_{name} ORDER BY rowid DESC"
+        )
 
 
 class _Snapshot(NamedTuple):
@@ -103,7 +119,7 @@ _Find = Callable[[_Snapshot, _Snapshot, int], Iterator[str]]
 
 
 def _what_is_written_stays(before: _Snapshot, now: _Snapshot, _now_us: int) -> Iterator[str]:
-    """No row is deleted, no recorded answer changes, and no effect leaves a terminal state."""
+    """No row is deleted without its effect, no recorded answer changes, and no effect leaves a terminal state."""
     always = {
         "receipts": ("identity_digest", "fingerprint", "received_at"),
         "effects": ("fingerprint", "idempotency_key", "contract_digest", "version"),
@@ -120,7 +136,8 @@ def _what_is_written_stays(before: _Snapshot, now: _Snapshot, _now_us: int) -> I
         old, new = getattr(before, table), getattr(now, table)
         for id, row in old.items():
             if id not in new:
-                yield f"a row of the {table} is gone"
+                if table in ("attempts", "questions") and row.effect_id in now.effects:
+                    yield f"a row of the {table} is gone"
                 continue
             changed = [
                 name for name in always[table] if getattr(row, name) != getattr(new[id], name)
@@ -166,20 +183,14 @@ def _doubt_ends_only_by_evidence(before: _Snapshot, now: _Snapshot, _now_us: int
 
 
 def _nothing_is_erased_too_early(before: _Snapshot, now: _Snapshot, now_us: int) -> Iterator[str]:
-    """What identifies an event or an effect stays until it can no longer come again."""
-    ages = {1: _PAYLOADS_US, 2: _IDENTITIES_US}
+    """An event or an effect is deleted only when it has been finished for the retention period."""
     for what, old, new in (
         ("a receipt", before.receipts, now.receipts),
         ("an effect", before.effects, now.effects),
     ):
-        for id, row in new.items():
-            known = old.get(id)
-            if row.erased_level == 0 or (
-                known is not None and known.erased_level == row.erased_level
-            ):
-                continue
-            if row.settled_at is None or now_us - row.settled_at < ages[row.erased_level]:
-                yield f"{what} was erased to level {row.erased_level} before its retention period was over"
+        for row in (row for id, row in old.items() if id not in new):
+            if row.settled_at is None or now_us - row.settled_at < RETENTION_S * 1_000_000:
+                yield f"{what} was deleted before its retention period was over"
 
 
 _NOTHING: Final = "no_change"

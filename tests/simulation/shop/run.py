@@ -19,7 +19,6 @@ from sqlalchemy.util.concurrency import greenlet_spawn
 
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.task_errors import ActionRejectedError
-from landed.db import database as receiving_time
 from landed.db.connection import AppContext, transact
 from landed.db.tables import effects, queue
 from landed.effects import effect as effect_module
@@ -192,12 +191,6 @@ class SimulatedShop:
 
     def _let_pass(self, seconds: float) -> None:
         self._recipients.let_pass(seconds)
-        context = self._shop.context
-        # The receiver was open during the pause, although no heartbeat ran in it.
-        transact(
-            self._shop.engine,
-            lambda conn: receiving_time.beat(context.on(conn), gap_max_us=1 << 60),
-        )
 
     def _rebuild_schedule(self) -> None:
         self._tell("the schedule is lost, and made anew")

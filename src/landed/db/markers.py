@@ -1,0 +1,120 @@
+"""Markers: the permanent, compact records of events, effects and jobs whose rows were deleted.
+
+Retention deletes a row and writes its marker in one transaction, so every snapshot contains at least
+one of them. An insert therefore checks for both in a single statement (``is_new``). The unique index
+alone is not enough on PostgreSQL: an insert that waits for a concurrent delete would succeed.
+
+A row takes precedence over its marker. Read the row first, and the marker only if there is no row.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from sqlalchemy import ColumnElement, Connection, exists, func, select, update
+
+from landed._internal.fingerprint import digest_parts
+from landed.db.connection import AppConnection
+from landed.db.statements import BYTES, FLAG, NUMBER, TEXT, Each, StatementParts
+from landed.db.tables import markers
+
+DIGEST_BYTES: Final = 16
+FINGERPRINT_BYTES: Final = 8
+"""Fingerprints are keyed, so a sender cannot search for a payload with the same prefix."""
+
+
+class Marker(NamedTuple):
+    """The identity and outcome of a deleted row."""
+
+    digest: bytes
+    """The first ``DIGEST_BYTES`` of the identity's hash."""
+    state: str = ""
+    fingerprint: bytes = b""
+    """The first ``FINGERPRINT_BYTES`` of the payload's hash."""
+    due_at: int | None = None
+    """When a job was scheduled, in microseconds since 1970."""
+    details: Mapping[str, Any] = {}
+    """Values that few markers need, such as the id of an effect's replacement."""
+
+
+def digest_of(*parts: str) -> bytes:
+    """Return a marker's digest for an identity that consists of several strings."""
+    return digest_parts(*(part.encode() for part in parts))[:DIGEST_BYTES]
+
+
+def is_new(parts: StatementParts, kind: str, *identity: Any) -> ColumnElement[bool]:
+    """Return the condition under which an INSERT is not a duplicate of a deleted row.
+
+    Args:
+        parts: The statement's parameters. ``marker`` is the digest of the new row's marker.
+        kind: ``receipt``, ``effect`` or ``task``.
+        identity: The values of the table's unique index.
+    """
+    if parts.is_postgres:
+        return ~getattr(func.landed, f"landed_has_{kind}")(parts["marker"], *identity, type_=FLAG)
+    # SQLite has one writer, so no row can be deleted during the insert.
+    return ~exists().where(markers.c.digest == parts["marker"])
+
+
+def find(conn: Connection, digest: bytes) -> Marker | None:
+    """Return the marker with this digest, or ``None``."""
+    return find_all(conn, [digest]).get(digest)
+
+
+def find_all(conn: Connection, digests: Collection[bytes]) -> dict[bytes, Marker]:
+    """Return the existing markers by the given digests, which may be longer than a marker's."""
+    if not digests:
+        return {}
+    full = {digest[:DIGEST_BYTES]: digest for digest in digests}
+    return {
+        full[bytes(digest)]: Marker(
+            bytes(digest), state, bytes(fingerprint), due_at, json.loads(details or "{}")
+        )
+        for digest, state, fingerprint, due_at, details in conn.execute(
+            select(*markers.c[Marker._fields]).where(markers.c.digest.in_(full))
+        )
+    }
+
+
+def write(db: AppConnection, new: Sequence[Marker]) -> None:
+    """Store markers, replacing any with the same digest. Digests and fingerprints are shortened."""
+    rows = {
+        marker.digest: {
+            "digest": marker.digest[:DIGEST_BYTES],
+            "state": marker.state,
+            "fingerprint": marker.fingerprint[:FINGERPRINT_BYTES],
+            "due_at": marker.due_at,
+            "details": _encode(marker.details),
+        }
+        for marker in new
+    }
+    _WRITE.run(db, [rows[digest] for digest in sorted(rows)])  # one lock order prevents deadlocks
+
+
+def amend(conn: Connection, marker: Marker, **details: object) -> bool:
+    """Add details to a marker. Return ``False`` if it has changed since it was read."""
+    is_unchanged = markers.c.details.is_not_distinct_from(_encode(marker.details))
+    changed = conn.execute(
+        update(markers)
+        .where(markers.c.digest == marker.digest, is_unchanged)
+        .values(details=_encode({**marker.details, **details}))
+    )
+    return changed.rowcount == 1
+
+
+def _encode(details: Mapping[str, Any]) -> str | None:
+    given = {name: value for name, value in details.items() if value is not None}
+    return json.dumps(given, separators=(",", ":"), sort_keys=True, default=str) if given else None
+
+
+def _build_write(each: StatementParts) -> Any:
+    statement = each.insert(markers)
+    values = {name: statement.excluded[name] for name in Marker._fields[1:]}
+    return statement.on_conflict_do_update(index_elements=["digest"], set_=values)
+
+
+_WRITE: Final = Each(
+    _build_write, digest=BYTES, state=TEXT, fingerprint=BYTES, due_at=NUMBER, details=TEXT
+)

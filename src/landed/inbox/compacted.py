@@ -1,0 +1,76 @@
+"""The markers that remain of an event after retention has deleted its rows."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+from sqlalchemy import Connection, Row, select
+
+from landed._internal.fingerprint import JCS
+from landed.db import markers, migrations
+from landed.db.connection import AppConnection
+from landed.db.markers import Marker
+from landed.db.tables import receipt_conflicts, receipts
+from landed.inbox.classification import TYPE_IGNORED
+
+UNHANDLED: Final = "unhandled"
+"""The state of an event that was ignored for its type. A redelivery is handled if it has a handler."""
+COLUMNS: Final = list(
+    receipts.c[
+        "receipt_id",
+        "namespace",
+        "identity_digest",
+        "fingerprint_form",
+        "fingerprint",
+        "disposition",
+        "disposition_reason",
+        "received_at",
+        "erased_level",
+    ]
+)
+"""The columns that ``write_markers`` needs."""
+
+
+def write_markers(db: AppConnection, rows: Sequence[Row[Any]]) -> None:
+    """Store the markers of events that are about to be deleted, and of their conflicting payloads."""
+    if not rows:
+        return
+    identities = {row.receipt_id: bytes(row.identity_digest) for row in rows}
+    conflicts = select(*receipt_conflicts.c["receipt_id", "fingerprint"]).where(
+        receipt_conflicts.c.receipt_id.in_(identities)
+    )
+    reviewed = [
+        Marker(conflict_digest(identities[id], bytes(fingerprint)))
+        for id, fingerprint in db.conn.execute(conflicts)
+    ]
+    markers.write(db, [*map(_marker_of, rows), *reviewed])
+    newest = {row.namespace: row.received_at for row in sorted(rows, key=lambda r: r.received_at)}
+    for namespace, received_us in sorted(newest.items()):
+        if received_us > (deleted_until(db.conn, namespace) or 0):
+            migrations.write(db.conn, f"deleted_until/{namespace}", str(received_us))
+
+
+def deleted_until(conn: Connection, namespace: str) -> int | None:
+    """Return when the newest deleted event of a source was received, in microseconds since 1970."""
+    value = migrations.read(conn, f"deleted_until/{namespace}")
+    return None if value is None else int(value)
+
+
+def conflict_digest(identity: bytes, fingerprint: bytes) -> bytes:
+    """Return the digest of the marker that shows that a conflicting payload was already reviewed."""
+    return markers.digest_of("conflict", identity.hex(), fingerprint.hex())
+
+
+def _marker_of(row: Row[Any]) -> Marker:
+    is_unhandled = (
+        row.disposition in ("ignored", "released")
+        and row.disposition_reason == TYPE_IGNORED.reason
+        and row.erased_level < 2
+    )
+    return Marker(
+        bytes(row.identity_digest),
+        UNHANDLED if is_unhandled else row.disposition,
+        bytes(row.fingerprint),
+        details={"form": None if row.fingerprint_form == JCS else row.fingerprint_form},
+    )

@@ -1,0 +1,428 @@
+"""Retention: the deletion of finished work, and the policy that bounds each table.
+
+A sweep visits the tables in the order of ``_STAGES``, one batch per transaction. Deleting an event,
+an effect or a job leaves a marker (``db/markers.py``), so its duplicates are detected permanently.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import (
+    Column,
+    ColumnElement,
+    Row,
+    and_,
+    delete,
+    func,
+    or_,
+    select,
+    text,
+    tuple_,
+    update,
+)
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import canonical_json
+from landed.db import markers
+from landed.db.connection import AppConnection, is_among, is_postgres, uuid_text
+from landed.db.tables import (
+    FINISHED_TASKS,
+    alerts,
+    attempts,
+    effect_causes,
+    effects,
+    erasure_reports,
+    incidents,
+    order_heads,
+    order_versions,
+    outbox,
+    payloads,
+    quarantine,
+    receipt_conflicts,
+    receipts,
+    reconciliations,
+    rejections,
+    replays,
+)
+from landed.effects import compacted
+from landed.effects.models import TERMINAL, EffectReason, EffectState
+from landed.effects.registry import effects_of
+from landed.inbox import compacted as compacted_events
+from landed.inbox import retention as erasure
+from landed.inbox.registry import sources_of
+from landed.worker import tasks
+from landed.worker.incidents import IS_OPEN
+from landed.worker.registry import Registry
+
+DAY_S: Final = 86_400
+DEFAULT_S: Final = 14 * DAY_S
+BATCH: Final = 500
+_REPORTS_US: Final = 90 * DAY_S * 1_000_000
+
+# --- Policies
+
+_FINISHED: Final = "deleted when the retention period has passed since its work finished"
+_WITH_EVENT: Final = "deleted with its event"
+_WITH_EFFECT: Final = "deleted with its effect"
+_CONFIGURATION: Final = "bounded by the application's configuration"
+_OPERATOR: Final = "permanent; grows only when an operator acts"
+_ORDERING: Final = "permanent; one row per ordering key"
+POLICIES: Final[Mapping[str, str]] = {
+    "receipts": f"{_FINISHED}; leaves a marker",
+    "payloads": _WITH_EVENT,
+    "receipt_conflicts": f"{_WITH_EVENT}; leaves a marker",
+    "quarantine": _WITH_EVENT,
+    "effects": f"{_FINISHED}; leaves a marker",
+    "effect_causes": _WITH_EFFECT,
+    "attempts": _WITH_EFFECT,
+    "reconciliations": _WITH_EFFECT,
+    "order_versions": f"{_WITH_EFFECT}; leaves a marker",
+    "outbox": f"{_FINISHED}; a job leaves a marker",
+    "queue": "deleted when its task finishes",
+    "incidents": "deleted with its subject, once it has been closed for the retention period",
+    "alerts": "deleted when the retention period has passed since it last fired",
+    "rejections": "deleted after 90 days",
+    "erasure_reports": "deleted after 90 days, or after the retention period if that is longer",
+    "markers": "permanent; one row per deleted event, effect or job",
+    "idempotency_keys": "reduced to a marker after response_ttl; one row per request",
+    "order_heads": _ORDERING,
+    "fences": _ORDERING,
+    "audit_log": _OPERATOR,
+    "replays": _OPERATOR,
+    "gap_reports": _OPERATOR,
+    "stats": "deleted after 2 days (minutes) or 35 days (hours)",
+    "workers": "deleted some time after the worker's last heartbeat",
+    "brokers": _CONFIGURATION,
+    "contracts": _CONFIGURATION,
+    "feed_cursors": _CONFIGURATION,
+    "fingerprint_schemes": _CONFIGURATION,
+    "meta": _CONFIGURATION,
+    "stopped_queues": _CONFIGURATION,
+    "subscriptions": _CONFIGURATION,
+    "ingest_clock": "one row",
+    "lineage": "one row",
+    "migrations": "one row per schema version",
+}
+"""What bounds each table, by its name without the prefix. A test requires an entry for every table."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RetentionPolicy:
+    """The rules by which a sweep selects rows."""
+
+    age_us: int
+    """How long finished work is retained, in microseconds."""
+    evidence: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The event types that can prove the outcome of an effect, by provider."""
+
+    def declaration(self) -> bytes:
+        """Return the policy as canonical JSON, for an erasure report."""
+        return canonical_json({"retention_s": self.age_us // 1_000_000})
+
+
+def minimums_of(registry: Registry) -> Iterator[tuple[float, str]]:
+    """Yield each lower limit of the retention period in seconds, with its reason."""
+    for name, source in sorted(sources_of(registry).items()):
+        if source.retry_s is not None:
+            yield source.retry_s, f"{name} retries a delivery for {days(source.retry_s)}"
+    for name, contract in sorted(effects_of(registry).recipients.items()):
+        if contract.key is not None and (key_s := contract.key.retention_s) is not None:
+            yield key_s, f"{name} remembers an idempotency key for {days(key_s)}"
+
+
+def policy_of(registry: Registry) -> RetentionPolicy:
+    """Return the application's retention policy. The default period grows to cover every provider.
+
+    Raises:
+        ConfigurationError: The configured period is shorter than a provider needs.
+    """
+    needed_s, reason = max(minimums_of(registry), default=(0.0, ""))
+    age_s = max(DEFAULT_S, needed_s) if registry.retention_s is None else registry.retention_s
+    if age_s < needed_s:
+        raise ConfigurationError(
+            f"A retention of {days(age_s)} is too short, because {reason}. Write "
+            f"Landed(..., retention=timedelta(days={-(-needed_s // DAY_S):.0f})) or more."
+        )
+    evidence = {
+        name: sorted({event.type for event in contract.evidence_events})
+        for name, contract in effects_of(registry).recipients.items()
+        if contract.evidence_events
+    }
+    return RetentionPolicy(age_us=int(age_s * 1_000_000), evidence=evidence)
+
+
+def days(seconds: float) -> str:
+    """Format a duration in days, such as ``1.5 days``."""
+    return "1 day" if seconds == DAY_S else f"{round(seconds / DAY_S, 2):g} days"
+
+
+# --- Sweeps
+
+
+class Position(NamedTuple):
+    """The progress of a sweep. ``Position()`` is its start."""
+
+    stage: int = 0
+    after: tuple[int, Any] | None = None
+    """The time and id of the last row that was examined, so that retained rows are read only once."""
+
+
+def sweep(
+    db: AppConnection, policy: RetentionPolicy, position: Position
+) -> tuple[int, Position | None]:
+    """Delete one batch of expired rows. Any number of workers may do this concurrently.
+
+    Returns:
+        The number of deleted or erased records, and the position for the next call, which is ``None``
+        at the end of the sweep.
+    """
+    before_us = max(0, db.now_us() - policy.age_us)
+    while position.stage < len(_STAGES):
+        batch = _Batch(db, policy, before_us, position.after)
+        count = _STAGES[position.stage](batch)
+        if batch.is_full:
+            return count, Position(position.stage, batch.after)
+        position = Position(position.stage + 1)
+        if count:
+            return count, position
+    return 0, None
+
+
+@dataclass(slots=True)
+class _Batch:
+    """The selection of at most ``BATCH`` rows of one table."""
+
+    db: AppConnection
+    policy: RetentionPolicy
+    before_us: int
+    after: tuple[int, Any] | None
+    is_full: bool = False
+
+    def oldest(self, at: Column[Any], *conditions: Any, before_us: int | None = None) -> list[Any]:
+        """Return the next ids whose time ``at`` has expired. ``conditions`` select its partial index."""
+        (id,) = at.table.primary_key
+        is_old = at <= (self.before_us if before_us is None else before_us)
+        query = select(at, id).where(is_old, *conditions)
+        if self.after is not None:
+            query = query.where(at >= self.after[0], (at > self.after[0]) | (id > self.after[1]))
+        rows = self.db.conn.execute(query.order_by(at, id).limit(BATCH)).all()
+        if len(rows) == BATCH:
+            self.is_full, self.after = True, (rows[-1][0], rows[-1][1])
+        return [row[1] for row in rows]
+
+    def lock(
+        self, ids: Sequence[Any], columns: Sequence[Column[Any]], *conditions: ColumnElement[bool]
+    ) -> Sequence[Row[Any]]:
+        """Lock and return the rows with these ids that meet the conditions and are not in use."""
+        conn, (id,) = self.db.conn, columns[0].table.primary_key
+        if ids and is_postgres(conn.dialect):
+            # The conditions read other tables, so they are checked again once the locks are held.
+            free = select(id).where(id.in_(ids), *conditions).with_for_update(skip_locked=True)
+            ids = conn.scalars(free).all()
+        return conn.execute(select(*columns).where(id.in_(ids), *conditions)).all() if ids else []
+
+    def delete(self, ids: Sequence[Any], *columns: Column[Any]) -> None:
+        """Delete the rows that have one of the ids in one of the columns."""
+        for column in columns if ids else ():
+            self.db.conn.execute(delete(column.table).where(column.in_(ids)))
+
+    def report(self, kind: str, ids: Sequence[UUID]) -> int:
+        """Store an erasure report for the ids, and return their number."""
+        if ids:
+            erasure.report(self.db, self.policy.declaration(), {kind: len(ids)}, ids)
+        return len(ids)
+
+    def has_recent_incident(self, id: Column[UUID]) -> ColumnElement[bool]:
+        """Return a condition: the row has an incident that is open or has not expired."""
+        is_recent = IS_OPEN | (incidents.c.closed_at > self.before_us)
+        return _any(incidents.c.subject_id == uuid_text(self.db.conn, id), is_recent)
+
+
+def _any(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
+    """Return ``EXISTS``, which OFFSET keeps PostgreSQL from turning into a join with a table scan."""
+    return select(1).where(*conditions).offset(text("0")).exists()
+
+
+def _start_aging(batch: _Batch) -> int:
+    """Record the end of finished events and cancelled tasks, which starts their retention period."""
+    db, id = batch.db, outbox.c.outbox_id
+    cancelled = select(id).where(text(FINISHED_TASKS), outbox.c.done_at.is_(None)).limit(BATCH)
+    dated = db.conn.execute(
+        update(outbox)
+        .where(is_among(db.conn, id, cancelled.with_for_update(skip_locked=True)))
+        .values(done_at=db.now)
+    )
+    batch.is_full = BATCH in (dated.rowcount, erasure.settle_receipts(db, limit=BATCH))
+    return 0
+
+
+def _delete_tasks(batch: _Batch) -> int:
+    rows = batch.lock(
+        batch.oldest(outbox.c.done_at, text(FINISHED_TASKS)),
+        tasks.MARKER_COLUMNS,
+        tasks.IS_FINISHED,
+        ~batch.has_recent_incident(outbox.c.outbox_id),
+        ~_any(receipts.c.receipt_id == outbox.c.cause_id, receipts.c.settled_at.is_(None)),
+    )
+    markers.write(batch.db, [tasks.marker_of(batch.db, row) for row in rows if row.kind == "job"])
+    ids = [row.outbox_id for row in rows]
+    batch.delete(ids, outbox.c.outbox_id)
+    return batch.report("tasks", ids)
+
+
+def _delete_effects(batch: _Batch) -> int:
+    db, id = batch.db, effects.c.effect_id
+    is_given_up = effects.c.reason.is_not_distinct_from(EffectReason.GIVEN_UP.value)
+    rows = batch.lock(
+        batch.oldest(effects.c.settled_at, effects.c.settled_at.is_not(None)),
+        compacted.COLUMNS,
+        effects.c.state.in_([state.value for state in TERMINAL]),
+        effects.c.held_by.is_(None),
+        effects.c.is_contradicted.is_(False),
+        ~is_given_up | (effects.c.erased_level == 0),
+        ~batch.has_recent_incident(id),
+        ~_any(outbox.c.cause_id == id),
+    )
+    # The outcome of an abandoned effect is still unknown, so its history is retained.
+    abandoned = [row.effect_id for row in rows if row.reason == EffectReason.GIVEN_UP.value]
+    erasure.effect_payloads(db.conn, abandoned)
+    rows = _update_order(db, [row for row in rows if row.effect_id not in abandoned])
+    markers.write(db, [marker for row in rows for marker in compacted.markers_of(row)])
+    ids = [row.effect_id for row in rows]
+    details = (attempts, reconciliations, effect_causes)
+    batch.delete(ids, *(table.c.effect_id for table in details), id)
+    return batch.report("effects", [*ids, *abandoned])
+
+
+def _update_order(db: AppConnection, rows: Sequence[Row[Any]]) -> Sequence[Row[Any]]:
+    """Move what later effects need to the heads of the order keys, and delete the versions.
+
+    Return the effects that may be deleted, which are those whose order key is not in use.
+    """
+    keys = {(row.order_domain, row.order_key) for row in rows if row.order_domain is not None}
+    if not keys:
+        return rows
+    key = order_heads.c["order_domain", "order_key"]
+    heads = select(order_heads).where(tuple_(*key).in_(keys)).with_for_update(skip_locked=True)
+    confirmed = {(h.order_domain, h.order_key): h.confirmed_version for h in db.conn.execute(heads)}
+    ordered = [row for row in rows if (row.order_domain, row.order_key) in confirmed]
+    newest = {}
+    for row in sorted(ordered, key=lambda row: row.version):
+        known = confirmed[row.order_domain, row.order_key]
+        if row.state == EffectState.CONFIRMED and (known is None or known < row.version):
+            newest[row.order_domain, row.order_key] = row
+    for (domain, name), row in newest.items():
+        db.conn.execute(
+            update(order_heads)
+            .where(order_heads.c.order_domain == domain, order_heads.c.order_key == name)
+            .values(confirmed_version=row.version, confirmed_at=row.settled_at)
+        )
+    for row in ordered:
+        db.conn.execute(
+            delete(order_versions).where(
+                order_versions.c.order_domain == row.order_domain,
+                order_versions.c.order_key == row.order_key,
+                order_versions.c.version == row.version,
+            )
+        )
+    return [*ordered, *(row for row in rows if row.order_domain is None)]
+
+
+def _delete_events(batch: _Batch) -> int:
+    db, id = batch.db, receipts.c.receipt_id
+    old = batch.oldest(receipts.c.settled_at, receipts.c.settled_at.is_not(None))
+    if not old:
+        return 0
+    rows = batch.lock(
+        old,
+        compacted_events.COLUMNS,
+        receipts.c.settled_at <= batch.before_us,
+        ~batch.has_recent_incident(id),
+        ~_any(outbox.c.cause_id == id),
+        ~erasure.has_open_effect(db.conn),
+        ~_any(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
+        *_not_replayed(db),
+        *_not_evidence(batch),
+    )
+    compacted_events.write_markers(db, rows)
+    ids = [row.receipt_id for row in rows]
+    batch.delete(ids, *(t.c.receipt_id for t in (payloads, receipt_conflicts, quarantine)), id)
+    return batch.report("events", ids)
+
+
+def _not_replayed(db: AppConnection) -> Iterator[ColumnElement[bool]]:
+    """Yield conditions that exclude the events from which an unfinished replay selects.
+
+    A replay's cursor is an index into those events, so deleting one would make it skip another.
+    """
+    unfinished = select(replays.c.namespace, replays.c.replay_id).where(
+        replays.c.kind != "backfill", replays.c.state.not_in(["completed", "aborted"])
+    )
+    for namespace, replay_id in db.conn.execute(unfinished).all():
+        yield or_(receipts.c.namespace != namespace, receipts.c.receipt_id >= replay_id)
+
+
+def _not_evidence(batch: _Batch) -> Iterator[ColumnElement[bool]]:
+    """Yield conditions that exclude the events that may still prove an unknown outcome."""
+    for provider, types in batch.policy.evidence.items():
+        first = select(func.min(effects.c.first_started_at)).where(effects.c.recipient == provider)
+        # One query for each partial index.
+        for state in (text("state = 'sending'"), text("state IN ('unknown','accepted')")):
+            if (since_us := batch.db.conn.scalar(first.where(state))) is not None:
+                yield ~and_(
+                    receipts.c.namespace == provider,
+                    receipts.c.type.in_(types),
+                    receipts.c.received_at >= since_us,
+                )
+
+
+def _delete_incidents(batch: _Batch) -> int:
+    """Delete expired incidents, unless they belong to the timeline of a subject that still exists."""
+    id, is_closed = incidents.c.incident_id, text("state = 'closed'")
+    rows = batch.lock(batch.oldest(incidents.c.closed_at, is_closed), [id, incidents.c.subject_id])
+    subjects = []
+    for row in rows:
+        with suppress(ValueError):  # the subject is a queue or a provider
+            subjects.append(UUID(row.subject_id))
+    existing = {
+        str(subject)
+        for column in (receipts.c.receipt_id, effects.c.effect_id, outbox.c.outbox_id)
+        if subjects
+        for subject in batch.db.conn.scalars(select(column).where(column.in_(subjects)))
+    }
+    ids = [row.incident_id for row in rows if row.subject_id not in existing]
+    batch.delete(ids, id)
+    return len(ids)
+
+
+def _delete_alerts(batch: _Batch) -> int:
+    is_old = alerts.c.last_at <= batch.before_us
+    rows = batch.lock(batch.oldest(alerts.c.last_at), [alerts.c.dedupe_key], is_old)
+    batch.delete([row.dedupe_key for row in rows], alerts.c.dedupe_key)
+    return len(rows)
+
+
+def _delete_reports(batch: _Batch) -> int:
+    limit_us = batch.before_us + batch.policy.age_us - _REPORTS_US
+    # At most one row per source, reason and hour, so one statement is enough.
+    batch.db.conn.execute(delete(rejections).where(rejections.c.hour < limit_us))
+    ids = batch.oldest(erasure_reports.c.created_at, before_us=min(limit_us, batch.before_us))
+    batch.delete(ids, erasure_reports.c.report_id)
+    return len(ids)
+
+
+# Tasks retain their event or effect, which in turn retains its incidents.
+_STAGES: Final[Sequence[Callable[[_Batch], int]]] = (
+    _start_aging,
+    _delete_tasks,
+    _delete_effects,
+    _delete_events,
+    _delete_incidents,
+    _delete_alerts,
+    _delete_reports,
+)
