@@ -20,6 +20,7 @@ from sqlalchemy import (
     exists,
     insert,
     or_,
+    literal_column,
     select,
     text,
     update,
@@ -245,7 +246,7 @@ def has_open_effect(conn: Connection) -> ColumnElement[bool]:
             effect_causes.c.cause_id == uuid_text(conn, receipts.c.receipt_id),
             state.scalar_subquery().not_in(_TERMINAL),
         )
-        .offset(text("0"))  # keeps PostgreSQL from scanning the causes for a join
+        .offset(literal_column("0"))  # keeps PostgreSQL from scanning the causes for a join
         .exists()
     )
 

@@ -20,6 +20,7 @@ from sqlalchemy import (
     delete,
     func,
     or_,
+    literal_column,
     select,
     text,
     tuple_,
@@ -245,7 +246,7 @@ class _Batch:
 
 def _any(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
     """Return ``EXISTS``, which OFFSET keeps PostgreSQL from turning into a join with a table scan."""
-    return select(1).where(*conditions).offset(text("0")).exists()
+    return select(1).where(*conditions).offset(literal_column("0")).exists()
 
 
 def _start_aging(batch: _Batch) -> int:

@@ -1,0 +1,488 @@
+"""Retention bounds every table, and deduplication survives it."""
+
+from __future__ import annotations
+
+import json
+import random
+import threading
+from collections import Counter
+from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager
+from datetime import timedelta
+from types import SimpleNamespace
+from typing import Any
+
+import httpx
+import pytest
+from sqlalchemy import create_engine, func, select, text, true, update
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, ConfigurationError, Landed, Rejected
+from landed._internal.task_errors import (
+    NotReplaceableError,
+    OrderConflictError,
+    PayloadMismatchError,
+    ScheduleMismatchError,
+    TooOldError,
+)
+from landed.db import markers, migrations, tables
+from landed.effects import completion, evidence, records
+from landed.effects.contracts import Contract, Key
+from landed.effects.models import Ambiguous, Success
+from landed.effects.transitions import OrderPolicy
+from landed.idempotency import guard, models
+from landed.inbox import receipts, runs
+from landed.inbox.classification import TYPE_IGNORED
+from landed.ops import gaps, invariants, retention, timeline
+from landed.providers import Stripe
+from landed.testing import Harness, harness
+from landed.worker import tasks
+from tests.both_databases import worker_lives
+from tests.both_databases.conftest import LedgerDb
+from tests.both_databases.webhooks.test_retention import (
+    DAY,
+    POLICY,
+    aged,
+    effect_keys,
+    event_ids,
+    expire,
+    handled_event,
+    settle,
+)
+from tests.support.pages import Page
+
+pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
+on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+on_postgres = pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+
+
+def test_every_table_has_a_retention_policy():
+    defined = [
+        *tables.metadata.tables.values(),
+        *models.metadata.tables.values(),
+        migrations.applied,
+    ]
+    assert {table.name.removeprefix("landed_") for table in defined} == set(retention.POLICIES)
+
+
+# --- A generated history, compared with a model and with the provider's records
+
+
+class Resending(Stripe):
+    """The harness dates each delivery, whereas a real redelivery keeps the time of its event."""
+
+    volatile_paths = (("created",),)
+
+
+class Shop:
+    """An application that records everything it executes."""
+
+    def __init__(self, db: LedgerDb) -> None:
+        self.sessions = sessionmaker(db.engine)
+        self.landed = landed = Landed("tests", self.sessions)
+        self.stripe = landed.webhooks(Resending())
+        self.bus = landed.outbox("bus", "https://bus.test")
+        self.executed: list[tuple[str, str]] = []
+        self.harness: Harness
+
+        @landed.effect(Api("bank", "https://bank.test"))
+        async def pay(api, key: str, amount: int = 0):
+            return await api.post("/payments", json={"key": key})
+
+        @pay.done
+        def paid(result, db: Session) -> None:
+            self.executed.append(("done", result.key))
+
+        @landed.job
+        def export(db: Session, key: str, amount: int = 0) -> None:
+            self.executed.append(("job", key))
+
+        @self.stripe.on("paid")
+        def handle(event, db: Session) -> None:
+            self.executed.append(("event", event.id))
+            pay.later(db, f"{event.id}-event", 0)
+            self.bus.publish(db, "handled", event.id, key="all")
+
+        self.pay, self.export = pay, export
+
+    def bank(self, request: httpx.Request) -> httpx.Response:
+        """Act as a provider without idempotency keys. An effect's key selects the response."""
+        key = json.loads(request.content)["key"]
+        self.executed.append(("effect", key))
+        if key.startswith("lost"):
+            raise httpx.ReadTimeout("the response was lost")
+        return httpx.Response(400 if key.startswith("bad") else 200, json={"id": key})
+
+    async def wait(self, days: float) -> None:
+        """Let time pass while no worker runs, and then run one."""
+        self.harness._clock.us += int(days * DAY)
+        await self.harness.settle()
+
+    def enqueue(self, function: Any, *args: Any, **options: Any) -> Any:
+        with self.sessions.begin() as db:
+            return function(db, *args, **options)
+
+    def inspect(self, work: Any) -> Any:
+        return self.harness._database.transact(work)
+
+
+@asynccontextmanager
+async def opened(db: LedgerDb) -> AsyncIterator[Shop]:
+    shop = Shop(db)
+    with db.engine.connect() as conn, conn.begin():
+        async with harness(shop.landed, conn) as shop.harness:
+            shop.harness.respond(shop.pay, shop.bank)
+            yield shop
+
+
+KEYS = ("ok1", "ok2", "ok3", "bad", "lost")
+
+
+async def check_history(db: LedgerDb, seed: int, steps: int = 40) -> None:
+    rng = random.Random(seed)
+    first: dict[tuple[str, str], int] = {}
+    conflicts: set[str] = set()
+    async with opened(db) as shop:
+
+        async def submit(kind: str, key: str, amount: int) -> None:
+            is_new = (kind, key) not in first
+            is_same = first.setdefault((kind, key), amount) == amount
+            if kind == "event":
+                await shop.harness.receive(shop.stripe, "paid", {"amount": amount}, id=key)
+                conflicts.update([] if is_same else [key])
+                return
+            later = (shop.pay if kind == "effect" else shop.export).later
+            try:
+                created = shop.enqueue(later, key, amount).created
+            except PayloadMismatchError:
+                created = None
+            assert created == (is_new if is_same else None), (kind, key)
+
+        shop.enqueue(shop.export.later, "next year", after=timedelta(days=3650))
+        for _ in range(steps):
+            if rng.random() < 0.25:
+                await shop.wait(rng.choice([0, 1, 13, 15, 15]))
+            else:
+                kind = rng.choice(["event", "effect", "job"])
+                await submit(kind, rng.choice(KEYS), rng.choice([1] * 6 + [2]))
+        for days in (0, 1, 15, 15):
+            await shop.wait(days)
+
+        events = {key for kind, key in first if kind == "event"}
+        paid = {key for kind, key in first if kind == "effect"} | {f"{id}-event" for id in events}
+        unknown = {key for key in paid if key.startswith("lost")}
+        await check_rows(shop, conflicts | (events & {"lost"}), unknown)
+        for (kind, key), amount in list(first.items()):
+            await submit(kind, key, amount)
+        await shop.wait(0)
+        expected = {*first, *(("effect", k) for k in paid), *(("done", k) for k in paid - unknown)}
+        assert Counter(shop.executed) == Counter(expected)
+        assert sorted(message.data for message in shop.harness.published(shop.bus)) == sorted(events)
+        for key in paid:
+            result = await shop.pay.now(key, first.get(("effect", key), 0))
+            assert (result.key, result.succeeded) == (key, {"ok": True, "ba": False}.get(key[:2]))
+
+
+async def check_rows(shop: Shop, open_events: set[str], open_effects: set[str]) -> None:
+    """Check that exactly the unfinished work is left, long after everything else has finished."""
+
+    def check(db):
+        def values(column, *conditions):
+            return sorted(db.conn.scalars(select(column).where(*conditions)))
+
+        assert values(tables.receipts.c.event_id) == sorted(open_events)
+        assert values(tables.effects.c.effect_key) == sorted(open_effects)
+        assert values(tables.outbox.c.message_id, tables.outbox.c.kind == "job") == ["next year"]
+        others = values(tables.outbox.c.kind, tables.outbox.c.kind.not_in(["job", "alert"]))
+        assert others == (["event", "handle"] if "lost" in open_events else [])
+        for table in (tables.attempts, tables.effect_causes):
+            assert set(values(table.c.effect_id)) == set(values(tables.effects.c.effect_id))
+        ids = values(tables.receipts.c.receipt_id) + values(tables.effects.c.effect_id)
+        for table in (tables.payloads, tables.receipt_conflicts):
+            assert set(values(table.c.receipt_id)) <= set(ids)
+        assert set(timeline.load_timelines(db, ids)) == set(ids)
+        assert invariants.check(db) == []
+        assert invariants.rebuild_schedule(db).put == 0
+
+    await shop.inspect(check)
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 30))]
+)
+async def test_nothing_is_executed_twice_or_lost_and_only_open_work_remains(ledger_db, seed):
+    await check_history(ledger_db, seed)
+
+
+@pytest.mark.slow
+@on_sqlite
+@pytest.mark.parametrize(
+    ("owner", "name", "broken"),
+    [
+        (markers, "write", lambda db, new: None),
+        (markers, "FINGERPRINT_BYTES", 0),
+        (retention._Batch, "has_recent_incident", lambda self, id: ~true()),
+        (retention, "_STAGES", [s for s in retention._STAGES if s is not retention._delete_tasks]),
+    ],
+    ids=["no markers", "no fingerprints", "ignores incidents", "retains tasks"],
+)
+async def test_the_generated_history_detects_a_broken_rule(
+    ledger_db, monkeypatch, owner, name, broken
+):
+    monkeypatch.setattr(owner, name, broken)
+    with pytest.raises(AssertionError):
+        await check_history(ledger_db, seed=0, steps=120)
+
+
+# --- Jobs and effects that have only a marker
+
+
+async def test_a_deleted_job_can_be_inspected_and_stays_cancelled(ledger_db):
+    async with opened(ledger_db) as shop:
+        later, week = shop.export.later, timedelta(days=7)
+        shop.enqueue(later, "done")
+        shop.enqueue(later, "cancelled", after=week)
+        shop.enqueue(shop.export.cancel, "cancelled")
+        await shop.wait(0)
+        before = [await shop.export.get(key) for key in ("done", "cancelled")]
+        await shop.wait(15)
+        assert await shop.inspect(lambda db: count(db.conn, tables.outbox)) == 0
+        assert [await shop.export.get(key) for key in ("done", "cancelled")] == before
+        assert shop.enqueue(later, "cancelled", after=week).state == "cancelled"
+        with pytest.raises(ScheduleMismatchError, match="use a new key"):
+            shop.enqueue(later, "cancelled", after=2 * week)
+        assert [shop.enqueue(shop.export.cancel, key) for key in ("done", "cancelled")] == [False, True]
+        assert not shop.enqueue(shop.export.reschedule, "done", after=week)
+
+
+async def test_a_deleted_effect_is_replaced_at_most_once(ledger_db):
+    async with opened(ledger_db) as shop:
+        later = shop.pay.later
+        for key in ("bad", "ok1"):
+            shop.enqueue(later, key)
+        for is_first in (True, False):
+            for days in (0, 15):
+                await shop.wait(days)
+            assert await shop.inspect(lambda db: count(db.conn, tables.effects)) == 0
+            assert shop.enqueue(later, "ok2", replaces="bad").created is is_first
+            for old, why in (("bad", "already has a replacement"), ("ok1", "executed")):
+                with pytest.raises(NotReplaceableError, match=why):
+                    shop.enqueue(later, "ok3", replaces=old)
+        assert not shop.enqueue(shop.pay.cancel, "ok1")
+        assert not shop.enqueue(shop.pay.reschedule, "ok1", after=timedelta(days=1))
+        assert sorted(key for kind, key in shop.executed if kind == "effect") == ["bad", "ok1", "ok2"]
+
+
+def count(conn, table) -> int:
+    return conn.scalar(select(func.count()).select_from(table))
+
+
+def request(db, key, **options):
+    return records.request(db, worker_lives.intent(key, **options))
+
+
+def test_a_deleted_version_still_overtakes_older_ones_and_cannot_be_reused(ledger_db):
+    def enqueue(conn, key, version):
+        order = records.Ordered(domain="d", key="k", version=version, policy=OrderPolicy.STRICT)
+        return request(ledger_db.on(conn), key, order=order).effect_id
+
+    ledger_db.transact(
+        lambda conn: worker_lives.attempted(ledger_db.on(conn), enqueue(conn, "v5", 5), Success(b"ok"))
+    )
+    expire(ledger_db, days=2)
+    with ledger_db.engine.begin() as conn:
+        assert (count(conn, tables.effects), count(conn, tables.order_versions)) == (0, 0)
+        with pytest.raises(OrderConflictError):
+            enqueue(conn, "another v5", 5)
+        contract = SimpleNamespace(tombstone=True, fence=None)
+        for version, is_old in ((4, True), (6, False)):
+            effect = worker_lives.seen(conn, enqueue(conn, f"v{version}", version))
+            assert completion.is_overtaken(conn, effect, contract) is is_old
+            assert (completion.newer_confirmed_us(conn, effect) is not None) is is_old
+
+
+def test_an_abandoned_effect_loses_its_payload_but_keeps_its_history(ledger_db):
+    _, effect_id = handled_event(ledger_db)
+    with ledger_db.engine.begin() as conn:
+        conn.execute(update(tables.effects).values(reason=records.EffectReason.GIVEN_UP.value))
+    expire(ledger_db, days=2)
+    with ledger_db.engine.connect() as conn:
+        assert (worker_lives.seen(conn, effect_id).payload, count(conn, tables.attempts)) == (None, 1)
+
+
+# --- Events that are evidence, unhandled, or part of a replay
+
+
+@pytest.mark.parametrize("had_twin", [False, True])
+def test_evidence_is_retained_and_never_confirms_the_twin_of_a_deleted_effect(ledger_db, had_twin):
+    def attempt(key, outcome):
+        with ledger_db.engine.begin() as conn:
+            id = request(ledger_db.on(conn), key, correlation='{"order": "7"}').effect_id
+            worker_lives.attempted(ledger_db.on(conn), id, outcome)
+            return worker_lives.seen(conn, id)
+
+    if had_twin:
+        attempt("earlier", Success(b"ok"))
+        expire(ledger_db, days=2)
+    unknown = attempt("later", Ambiguous("reset"))
+    with ledger_db.engine.begin() as conn:
+        event = worker_lives.arrival("proof", b'{"order": "7"}', handlers=())
+        receipts.store_receipts(ledger_db.on(conn), [event])
+        conn.execute(update(tables.receipts).values(namespace=unknown.recipient))
+    types = (event.event.type,)
+    policy = retention.RetentionPolicy(age_us=DAY, evidence={unknown.recipient: types})
+    expire(ledger_db, days=2, policy=policy)
+    assert (event_ids(ledger_db), effect_keys(ledger_db)) == (["proof"], ["later"])
+    with ledger_db.engine.connect() as conn:
+        assert (evidence.proof_of(conn, unknown, types) is None) is had_twin
+
+
+def store(db, id="e", **options):
+    arrival = worker_lives.arrival(id, **options)
+    return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0]
+
+
+def test_a_deleted_event_that_was_ignored_is_handled_once_it_has_a_handler(ledger_db):
+    store(ledger_db, disposition=TYPE_IGNORED)
+    expire(ledger_db, days=2)
+    assert event_ids(ledger_db) == []
+    results = [store(ledger_db, disposition=TYPE_IGNORED), store(ledger_db), store(ledger_db)]
+    assert [(type(result), result.disposition) for result in results] == [
+        (receipts.DuplicateReceipt, "ignored"),
+        (receipts.StoredReceipt, "accepted"),
+        (receipts.DuplicateReceipt, "accepted"),
+    ]
+    with ledger_db.engine.connect() as conn:
+        assert (count(conn, tables.outbox), count(conn, tables.payloads)) == (1, 1)
+
+
+def test_a_replay_retains_its_events_and_cannot_start_beyond_the_boundary(ledger_db):
+    def create(since_us):
+        selection = {"since_us": since_us, "until_us": since_us + 1}
+        plan = runs.RunPlan(
+            kind=runs.RERUN, label="", namespace="shop", source="handled", selection=selection
+        )
+        return ledger_db.transact(
+            lambda conn: runs.create(ledger_db.on(conn), plan, by="ann", why="a fix")
+        )
+
+    source = worker_lives.arrival("e").event.source
+    handled_event(ledger_db)
+    ledger_db.app_context.not_below(ledger_db.app_context.now_us() + 1000)  # a later id
+    create(since_us=0)
+    expire(ledger_db, days=2)
+    assert event_ids(ledger_db) == ["e"]
+    ledger_db.transact(lambda conn: conn.execute(update(tables.replays).values(state="aborted")))
+    expire(ledger_db, days=0)
+    assert event_ids(ledger_db) == []
+    with pytest.raises(TooOldError, match=r"beyond the retention boundary of shop.*--since 20"):
+        create(since_us=0)
+    create(since_us=ledger_db.app_context.now_us() + DAY)
+    manifest = [(source, "e"), (source, "never received")]
+    gap = ledger_db.transact(lambda conn: gaps._compare(ledger_db.on(conn), "shop", manifest))
+    assert gap.missing == tuple(manifest[1:])
+
+
+def test_a_sweep_passes_more_retained_rows_than_fit_in_a_batch(ledger_db, monkeypatch):
+    monkeypatch.setattr(retention, "BATCH", 2)
+    for key in "abcdefg":
+        handled_event(ledger_db, key, key)
+    with ledger_db.engine.begin() as conn:
+        conn.execute(update(tables.effects).values(settled_at=1))
+        is_held = tables.effects.c.effect_key < "d"
+        conn.execute(update(tables.effects).where(is_held).values(held_by="ann"))
+    expire(ledger_db, days=2)
+    assert (effect_keys(ledger_db), event_ids(ledger_db)) == (["a", "b", "c"], [])
+
+
+# --- A duplicate that arrives while its row is being deleted
+
+JOB = tasks.OutboxMessage(
+    kind="job",
+    destination="handler:export",
+    message_id="7",
+    cause_kind="call",
+    cause_id=None,
+    type="export",
+    body=b"{}",
+    queue="handle",
+    headers='{"digest": "00", "after_us": 0}',
+)
+
+
+@on_postgres
+@pytest.mark.parametrize("first", ["receipts", "effects", "outbox"])
+def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(ledger_db, first):
+    submit = {
+        "receipts": lambda db: receipts.store_receipts(db, [worker_lives.arrival("e")]),
+        "effects": lambda db: request(db, "invoice/1"),
+        "outbox": lambda db: tasks.add_once(db, JOB),
+    }[first]
+    handled_event(ledger_db)
+    with ledger_db.engine.begin() as conn:
+        tasks.add_once(ledger_db.on(conn), JOB)
+        conn.execute(update(tables.outbox).values(state="done", done_at=0))
+    settle(ledger_db)
+    aged(ledger_db, days=2)
+    is_waiting = text("SELECT count(*) FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))")
+    with ThreadPoolExecutor(1) as pool, ledger_db.engine.connect() as conn:
+        position: retention.Position | None = retention.Position()
+        while position is not None:
+            _, position = retention.sweep(ledger_db.on(conn), POLICY, position)
+        duplicate = pool.submit(ledger_db.transact, lambda other: submit(ledger_db.on(other)))
+        while not (duplicate.done() or conn.scalar(is_waiting)):
+            pass
+        conn.commit()
+        duplicate.result()
+        left = (tables.receipts, tables.effects, tables.effect_causes, tables.outbox)
+        assert [count(conn, table) for table in left] == [0, 0, 0, 0]
+
+
+# --- Stored responses, and the setting
+
+
+@pytest.mark.parametrize(("options", "erased"), [({}, 1), ({"response_ttl": timedelta.max}, 0)])
+def test_requests_erase_expired_responses_without_a_worker(ledger_db, monkeypatch, options, erased):
+    monkeypatch.setattr("landed.idempotency.key_store.ERASE_EVERY", 3)
+    landed, orders = Landed("tests", ledger_db.engine, **options), []
+
+    def order(db: Session, item: str) -> str:
+        orders.append(item)
+        return item
+
+    for key, days in (("old", 2), ("recent", 13), ("third", 0)):
+        landed.run_sync(order, key=key, item=key)
+        with ledger_db.engine.begin() as conn:
+            conn.execute(update(models.keys).values(recorded_at=models.keys.c.recorded_at - days * DAY))
+    with ledger_db.engine.connect() as conn:
+        assert conn.scalar(select(func.count(models.keys.c.erased_at))) == erased
+    assert landed.run_sync(order, key="recent", item="recent") == "recent"
+    with pytest.raises(Rejected, match="different request"):
+        landed.run_sync(order, key="old", item="another")
+    if erased:
+        with pytest.raises(Rejected, match="completed, but its result has been erased"):
+            landed.run_sync(order, key="old", item="old")
+    assert orders == ["old", "recent", "third"]
+
+
+def with_providers(key_days: int, **options: Any) -> Landed:
+    landed = Landed("shop", create_engine("sqlite://"), **options)
+    landed.webhooks(Stripe(secret="whsec_test"))
+    bank = Api("bank", "https://bank.test", idempotency_header="Idempotency-Key", idempotency_ttl=timedelta(days=key_days))
+    landed.effect(bank, name="pay")(lambda api, id: api.post("/"))
+    return landed
+
+
+@pytest.mark.parametrize(
+    ("key_days", "message"),
+    [
+        (1, r"stripe retries a delivery for 3 days.*retention=timedelta\(days=3\)"),
+        (30, r"bank remembers an idempotency key for 30 days.*retention=timedelta\(days=30\)"),
+    ],
+)
+async def test_a_retention_that_is_too_short_for_a_provider_fails_at_startup(key_days, message):
+    with pytest.raises(ConfigurationError, match=message):
+        await with_providers(key_days, retention=timedelta(days=2)).start()
+    default = retention.policy_of(with_providers(key_days).runtime.registry)
+    assert default.age_us == max(14, key_days) * DAY
