@@ -55,7 +55,12 @@ def is_new(parts: StatementParts, kind: str, *identity: Any) -> ColumnElement[bo
     if parts.is_postgres:
         return ~getattr(func.landed, f"landed_has_{kind}")(parts["marker"], *identity, type_=FLAG)
     # SQLite has one writer, so no row can be deleted during the insert.
-    return ~exists().where(markers.c.digest == parts["marker"])
+    return ~has(parts["marker"])
+
+
+def has(digest: bytes | ColumnElement[bytes]) -> ColumnElement[bool]:
+    """Return the SQL condition that a marker with this digest exists."""
+    return exists().where(markers.c.digest == digest)
 
 
 def find(conn: Connection, digest: bytes) -> Marker | None:

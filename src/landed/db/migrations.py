@@ -198,7 +198,7 @@ WHERE n.nspname = '{SCHEMA}' AND NOT pg_catalog.has_table_privilege(c.oid, neede
 UNION ALL
 SELECT pg_catalog.quote_ident(current_user), 'EXECUTE', 'FUNCTION {SCHEMA}.' || p.proname
 FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_proc p ON p.pronamespace = n.oid
-WHERE n.nspname = '{SCHEMA}' AND p.proname LIKE :function
+WHERE n.nspname = '{SCHEMA}' AND p.proname ~ ('^' || :function || '$')
   AND NOT pg_catalog.has_function_privilege(p.oid, 'EXECUTE')
 """)  # noqa: S608  # Landed's own names
 _GRANTS_SHOWN: Final = 3
@@ -217,7 +217,7 @@ def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = T
         for table in (applied, *tables.metadata.tables.values())
         for privilege in (privileges_of(table) if is_writing else ["SELECT"])
     )
-    function = PREFIX + "claim" if is_writing and tables is CORE else ""
+    function = "landed_(claim|has_.*)" if is_writing and tables is CORE else ""
     missing = conn.execute(_MISSING_PRIVILEGES, {"needed": needed, "function": function}).all()
     if not missing:
         return

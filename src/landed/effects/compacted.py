@@ -55,4 +55,6 @@ def correlation_digest(effect: Any) -> bytes:
     A late webhook about that effect must not confirm another effect with the same values. ``effect``
     is a row or an ``EffectView``.
     """
-    return digest_of("correlation", effect.recipient, effect.effect_type, effect.correlation, effect.tenant or "")
+    return digest_of(
+        "correlation", effect.recipient, effect.effect_type, effect.correlation, effect.tenant or ""
+    )

@@ -282,19 +282,13 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
         ).returning(order_heads.c.last_version)
     ).scalar_one()
     version = order.version if order.version is not None else (head or 0) + 1
-    is_taken = (
-        conn.execute(
-            select(order_versions.c.effect_id).where(
-                order_versions.c.order_domain == order.domain,
-                order_versions.c.order_key == order.key,
-                order_versions.c.version == version,
-            )
-        ).first()
-        is not None
+    has_row = exists().where(
+        order_versions.c.order_domain == order.domain,
+        order_versions.c.order_key == order.key,
+        order_versions.c.version == version,
     )
-    if not is_taken and head is not None and version <= head:
-        digest = compacted.version_digest(order.domain, order.key, version)
-        is_taken = markers.find(conn, digest) is not None
+    has_marker = markers.has(compacted.version_digest(order.domain, order.key, version))
+    is_taken = bool(conn.scalar(select(has_row | has_marker)))
     taken = classify_version(version, head_version=head, is_version_taken=is_taken)
     if isinstance(taken, SameVersion):
         raise OrderConflictError(

@@ -35,9 +35,9 @@ from landed._internal.fingerprint import digest_parts, keyed_digest
 from landed._internal.idempotency_key import KEY_LENGTH_MAX
 from landed._internal.keys import if_readable
 from landed._internal.task_errors import RetryTransactionError
-from landed.db.roles import as_login_role
 from landed.db.connection import is_among
 from landed.db.markers import FINGERPRINT_BYTES
+from landed.db.roles import as_login_role
 from landed.effects.contracts import FenceText
 from landed.effects.transitions import FenceVerdict, compare_fence
 from landed.idempotency.locks import (

@@ -19,10 +19,9 @@ from sqlalchemy import (
     Connection,
     exists,
     insert,
-    or_,
     literal_column,
+    or_,
     select,
-    text,
     update,
 )
 

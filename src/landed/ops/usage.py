@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from sqlalchemy import Connection, text
 from sqlalchemy.exc import OperationalError
@@ -43,12 +43,12 @@ def usage(conn: Connection) -> list[TableUsage]:
     return sorted(found, key=lambda one: (-(one.bytes or 0), one.table))
 
 
-def _sizes(conn: Connection) -> list[tuple[str, int | None]]:
+def _sizes(conn: Connection) -> list[Any]:
     if is_postgres(conn.dialect):
-        return list(conn.execute(_ON_POSTGRES).tuples())
+        return list(conn.execute(_ON_POSTGRES))
     try:
-        return list(conn.execute(_ON_SQLITE).tuples())
+        return list(conn.execute(_ON_SQLITE))
     except OperationalError as e:
         if "dbstat" not in str(e.orig):
             raise
-        return list(conn.execute(_WITHOUT_DBSTAT).tuples())
+        return list(conn.execute(_WITHOUT_DBSTAT))

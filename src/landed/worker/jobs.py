@@ -305,9 +305,7 @@ class Job(Task[JobStatus], Generic[P]):
         return super()._stored_key(key)
 
     def _find(self, key: str, tenant: str | None, db: AppConnection) -> JobStatus | None:
-        row = tasks.find(
-            db, destination=f"handler:{self.name}", message_id=scoped(key, tenant)
-        )
+        row = tasks.find(db, destination=f"handler:{self.name}", message_id=scoped(key, tenant))
         if row is None:
             return None
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)

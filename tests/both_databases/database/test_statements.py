@@ -435,13 +435,13 @@ def test_timed_queries_do_not_visit_every_row_of_an_index(ledger_db, has_statist
     with ledger_db.engine.begin() as conn:
         conn.exec_driver_sql("ANALYZE" if has_statistics else "DROP TABLE sqlite_stat1")
     ledger_db.engine.dispose()  # a connection keeps the statistics that it has read
-    for name in _TIMED.keys() - {"erase"}:
+    for name in _TIMED.keys() - {"retention"}:
         with ledger_db.engine.connect() as conn:
             driver = conn.connection.driver_connection
             driver.set_progress_handler(partial(steps.update, {name: 10}), 10)
             _TIMED[name](ledger_db.app_context)(conn)
             driver.set_progress_handler(None, 0)
-    assert steps.keys() == _TIMED.keys() - {"erase"}
+    assert steps.keys() == _TIMED.keys() - {"retention"}
     assert {name: count for name, count in steps.items() if count > 2 * rows} == {}
 
 

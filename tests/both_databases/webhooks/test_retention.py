@@ -167,7 +167,7 @@ def test_every_erasure_leaves_a_report_that_names_its_policy(ledger_db):
     for _ in range(2):
         expire(ledger_db, days=2)
     with ledger_db.engine.connect() as conn:
-        reports = sorted(conn.execute(select(*erasure_reports.c["counts", "policy"])).tuples())
+        reports = sorted(map(tuple, conn.execute(select(*erasure_reports.c["counts", "policy"]))))
     policy = '{"retention_s":86400}'
     assert reports == [(f'{{"{kind}": 1}}', policy) for kind in ("effects", "events", "tasks")]
 
