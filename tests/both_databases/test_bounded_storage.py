@@ -301,6 +301,9 @@ def test_a_deleted_version_still_overtakes_older_ones_and_cannot_be_reused(ledge
     expire(ledger_db, days=2)
     with ledger_db.engine.begin() as conn:
         assert (count(conn, tables.effects), count(conn, tables.order_versions)) == (0, 0)
+        enqueue(conn, "v5", 5)
+        enqueue(conn, "v5", None)
+        assert count(conn, tables.effects) == 0
         with pytest.raises(OrderConflictError):
             enqueue(conn, "another v5", 5)
         contract = SimpleNamespace(tombstone=True, fence=None)
@@ -483,7 +486,7 @@ def test_requests_erase_expired_responses_without_a_worker(ledger_db, monkeypatc
 
 def with_providers(key_days: int, **options: Any) -> Landed:
     landed = Landed("shop", create_engine("sqlite://"), **options)
-    landed.webhooks(Stripe(secret="whsec_test"))
+    landed.webhooks(Stripe(secret="whsec_" + "t" * 32))
     bank = Api(
         "bank",
         "https://bank.test",

@@ -190,12 +190,16 @@ def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[st
     return result.rowcount == 1
 
 
-def view_by_identity(conn: Connection, identity: UUID) -> EffectView | None:
-    """Return an effect by idempotency key, even if only its marker remains.
+def view_by_identity(
+    conn: Connection, identity: UUID, *, only_rows: bool = False
+) -> EffectView | None:
+    """Return an effect by idempotency key, from its row or, unless ``only_rows``, its marker.
 
     If it was rejected and retried, return the latest retry.
     """
     row = _BY_IDENTITY.execute(conn, identity=identity).first()
+    if row is None and only_rows:
+        return None
     found = _view_of_marker(conn, identity) if row is None else _view(row)
     if found is None:
         return None
@@ -382,10 +386,15 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
     identity = _identity(db, intent)
     if intent.order is not None:
         # Look for a duplicate first, so that it does not wait for the lock on the order key.
-        found = view_by_identity(db.conn, identity)
+        found = view_by_identity(db.conn, identity, only_rows=True)
         if found is not None:
             return _found(db, intent, found)
-    placed = None if intent.order is None else take_version(db.conn, intent.order)
+    try:
+        placed = None if intent.order is None else take_version(db.conn, intent.order)
+    except OrderConflictError:  # the version may be this effect's own, if its row was deleted
+        if (found := view_by_identity(db.conn, identity)) is None:
+            raise
+        return _found(db, intent, found)
     effect_id = db.new_id()
     version = None if placed is None else placed.version
     values = {

@@ -351,11 +351,11 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
-def test_retention_explain_shows_the_period_and_its_lower_limits(cli: Cli):
+def test_retention_explain_shows_the_periods(cli: Cli):
     assert cli.json("retention", "explain", cli.target) == {
         "retention_s": 14 * 86_400,
         "response_ttl_s": 14 * 86_400,
-        "lower_limits": ["acme remembers an idempotency key for 1 day"],
+        "lower_limits": [],
     }
 
 

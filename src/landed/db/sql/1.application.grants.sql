@@ -9,7 +9,7 @@ GRANT SELECT, INSERT ON
 TO :"role";
 
 GRANT SELECT, INSERT, UPDATE ON
-    landed.landed_quarantine
+    landed.landed_markers
 TO :"role";
 
 GRANT SELECT, INSERT, UPDATE, DELETE ON
@@ -32,6 +32,7 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON
     landed.landed_order_versions,
     landed.landed_outbox,
     landed.landed_payloads,
+    landed.landed_quarantine,
     landed.landed_queue,
     landed.landed_receipt_conflicts,
     landed.landed_receipts,
@@ -45,3 +46,9 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON
 TO :"role";
 
 GRANT EXECUTE ON FUNCTION landed.landed_claim TO :"role";
+
+GRANT EXECUTE ON FUNCTION landed.landed_has_receipt TO :"role";
+
+GRANT EXECUTE ON FUNCTION landed.landed_has_effect TO :"role";
+
+GRANT EXECUTE ON FUNCTION landed.landed_has_task TO :"role";

@@ -43,7 +43,6 @@ CREATE TABLE landed.landed_receipts (
     sequence TEXT,
     tenant TEXT,
     settled_at BIGINT,
-    settled_ingest_us BIGINT,
     erased_level BIGINT DEFAULT 0 NOT NULL,
     PRIMARY KEY (receipt_id),
     CONSTRAINT landed_receipts_identity UNIQUE (identity_digest),
@@ -56,11 +55,9 @@ CREATE INDEX landed_receipts_event ON landed.landed_receipts (event_id);
 
 CREATE INDEX landed_receipts_evidence ON landed.landed_receipts (namespace, type, received_at);
 
+CREATE INDEX landed_receipts_finished ON landed.landed_receipts (settled_at) WHERE settled_at IS NOT NULL;
+
 CREATE INDEX landed_receipts_subject ON landed.landed_receipts (subject) WHERE subject IS NOT NULL;
-
-CREATE INDEX landed_receipts_to_erase ON landed.landed_receipts (settled_at) WHERE settled_at IS NOT NULL AND erased_level = 0;
-
-CREATE INDEX landed_receipts_to_purge ON landed.landed_receipts (namespace, settled_at) WHERE settled_at IS NOT NULL AND erased_level = 1;
 
 CREATE INDEX landed_receipts_unsettled ON landed.landed_receipts (received_at) WHERE settled_at IS NULL;
 
@@ -122,7 +119,7 @@ CREATE TABLE landed.landed_quarantine (
 
 CREATE INDEX landed_quarantine_open ON landed.landed_quarantine (opened_at) WHERE decision = 'open';
 
-CREATE TRIGGER landed_quarantine_no_delete BEFORE DELETE ON landed.landed_quarantine FOR EACH ROW  EXECUTE FUNCTION landed.landed_reject('landed_quarantine: rows are never deleted');
+CREATE TRIGGER landed_quarantine_no_delete BEFORE DELETE ON landed.landed_quarantine FOR EACH ROW WHEN (OLD.decision = 'open') EXECUTE FUNCTION landed.landed_reject('landed_quarantine: open rows are never deleted');
 
 CREATE TRIGGER landed_quarantine_immutable BEFORE UPDATE OF receipt_id, reason, owner, opened_at, payload, detail ON landed.landed_quarantine FOR EACH ROW WHEN (NEW.receipt_id IS DISTINCT FROM OLD.receipt_id OR NEW.reason IS DISTINCT FROM OLD.reason OR NEW.owner IS DISTINCT FROM OLD.owner OR NEW.opened_at IS DISTINCT FROM OLD.opened_at OR (NEW.payload IS DISTINCT FROM OLD.payload AND NEW.payload IS NOT NULL AND substr(NEW.payload, 1, 4) <> '\x804c5031'::bytea) OR (NEW.detail IS DISTINCT FROM OLD.detail AND NEW.detail <> '' AND substr(NEW.detail, 1, 4) <> 'LP1~')) EXECUTE FUNCTION landed.landed_reject('landed_quarantine: these columns are immutable; a payload may only be erased');
 
@@ -172,7 +169,6 @@ CREATE TABLE landed.landed_gap_reports (
 
 CREATE TABLE landed.landed_ingest_clock (
     id INTEGER NOT NULL,
-    elapsed_us BIGINT DEFAULT 0 NOT NULL,
     heartbeat_at BIGINT NOT NULL,
     PRIMARY KEY (id)
 );
@@ -228,9 +224,9 @@ CREATE INDEX landed_outbox_activity ON landed.landed_outbox (destination, state,
 
 CREATE INDEX landed_outbox_cause ON landed.landed_outbox (cause_id) WHERE cause_id IS NOT NULL;
 
-CREATE INDEX landed_outbox_erasable ON landed.landed_outbox (done_at) WHERE kind IN ('job','event','alert') AND state IN ('done','cancelled') AND body IS NOT NULL;
-
 CREATE INDEX landed_outbox_failing ON landed.landed_outbox (created_at) WHERE state = 'queued' AND last_error IS NOT NULL;
+
+CREATE INDEX landed_outbox_finished ON landed.landed_outbox (done_at) WHERE state IN ('done','cancelled');
 
 CREATE INDEX landed_outbox_open ON landed.landed_outbox (destination, order_key, order_seq) WHERE state IN ('queued','parked');
 
@@ -281,7 +277,6 @@ CREATE TABLE landed.landed_effects (
     origin TEXT DEFAULT 'live' NOT NULL,
     created_at BIGINT NOT NULL,
     settled_at BIGINT,
-    settled_ingest_us BIGINT,
     erased_level BIGINT DEFAULT 0 NOT NULL,
     PRIMARY KEY (effect_id),
     CONSTRAINT landed_effects_key UNIQUE (idempotency_key),
@@ -298,15 +293,13 @@ CREATE INDEX landed_effects_correlation ON landed.landed_effects (recipient, eff
 
 CREATE INDEX landed_effects_deadline ON landed.landed_effects (not_after) WHERE not_after IS NOT NULL AND state IN ('pending','retry','parked');
 
+CREATE INDEX landed_effects_finished ON landed.landed_effects (settled_at) WHERE settled_at IS NOT NULL;
+
 CREATE INDEX landed_effects_open_order ON landed.landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
 
 CREATE INDEX landed_effects_retry ON landed.landed_effects (created_at) WHERE state = 'retry';
 
 CREATE INDEX landed_effects_sending ON landed.landed_effects (send_deadline) WHERE state = 'sending';
-
-CREATE INDEX landed_effects_to_erase ON landed.landed_effects (settled_at) WHERE settled_at IS NOT NULL AND erased_level = 0;
-
-CREATE INDEX landed_effects_to_purge ON landed.landed_effects (recipient, settled_at) WHERE settled_at IS NOT NULL AND erased_level = 1;
 
 CREATE INDEX landed_effects_unknown ON landed.landed_effects (recipient, key_known_since) WHERE state IN ('unknown','accepted');
 
@@ -372,6 +365,8 @@ CREATE TABLE landed.landed_order_heads (
     order_key TEXT NOT NULL,
     last_seq BIGINT DEFAULT 0 NOT NULL,
     last_version BIGINT,
+    confirmed_version BIGINT,
+    confirmed_at BIGINT,
     PRIMARY KEY (order_domain, order_key)
 );
 
@@ -526,6 +521,8 @@ CREATE TABLE landed.landed_incidents (
 
 CREATE INDEX landed_incidents_causes ON landed.landed_incidents (cause, opened_at, state, decision_id) WHERE state <> 'closed';
 
+CREATE INDEX landed_incidents_closed ON landed.landed_incidents (closed_at) WHERE state = 'closed';
+
 CREATE INDEX landed_incidents_oldest ON landed.landed_incidents (opened_at) WHERE state <> 'closed';
 
 CREATE INDEX landed_incidents_subject ON landed.landed_incidents (subject_id);
@@ -540,6 +537,8 @@ CREATE TABLE landed.landed_alerts (
     count BIGINT NOT NULL,
     PRIMARY KEY (dedupe_key)
 );
+
+CREATE INDEX landed_alerts_oldest ON landed.landed_alerts (last_at);
 
 CREATE TABLE landed.landed_audit_log (
     action_id UUID NOT NULL,
@@ -570,6 +569,55 @@ CREATE TABLE landed.landed_erasure_reports (
     ids_digest BYTEA NOT NULL,
     PRIMARY KEY (report_id)
 );
+
+CREATE INDEX landed_erasure_reports_oldest ON landed.landed_erasure_reports (created_at);
+
+CREATE TABLE landed.landed_markers (
+    due_at BIGINT,
+    digest BYTEA NOT NULL,
+    fingerprint BYTEA NOT NULL,
+    state TEXT NOT NULL,
+    details TEXT,
+    PRIMARY KEY (digest)
+);
+
+CREATE TRIGGER landed_markers_no_delete BEFORE DELETE ON landed.landed_markers FOR EACH ROW  EXECUTE FUNCTION landed.landed_reject('landed_markers: rows are never deleted');
+
+CREATE OR REPLACE FUNCTION landed.landed_has_receipt(marker bytea, bytea)
+RETURNS boolean
+LANGUAGE plpgsql STABLE
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan
+AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM landed.landed_receipts t WHERE t.identity_digest = $2)
+    OR EXISTS (SELECT FROM landed.landed_markers m WHERE m.digest = marker);
+END
+$$;
+
+CREATE OR REPLACE FUNCTION landed.landed_has_effect(marker bytea, uuid)
+RETURNS boolean
+LANGUAGE plpgsql STABLE
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan
+AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM landed.landed_effects t WHERE t.idempotency_key = $2)
+    OR EXISTS (SELECT FROM landed.landed_markers m WHERE m.digest = marker);
+END
+$$;
+
+CREATE OR REPLACE FUNCTION landed.landed_has_task(marker bytea, text, text)
+RETURNS boolean
+LANGUAGE plpgsql STABLE
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan
+AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM landed.landed_outbox t WHERE t.destination = $2 AND t.message_id = $3)
+    OR EXISTS (SELECT FROM landed.landed_markers m WHERE m.digest = marker);
+END
+$$;
 
 CREATE TABLE landed.landed_brokers (
     queue TEXT NOT NULL,
@@ -630,7 +678,7 @@ CREATE TABLE landed.landed_idempotency_keys (
     PRIMARY KEY (key_digest)
 );
 
-CREATE INDEX ix_landed_landed_idempotency_keys_recorded_at ON landed.landed_idempotency_keys (recorded_at);
+CREATE INDEX landed_idempotency_keys_to_erase ON landed.landed_idempotency_keys (recorded_at) WHERE erased_at IS NULL;
 
 CREATE TABLE landed.landed_fences (
     scope_digest BYTEA NOT NULL,

@@ -33,7 +33,6 @@ CREATE TABLE main.landed_receipts (
     sequence TEXT,
     tenant TEXT,
     settled_at BIGINT,
-    settled_ingest_us BIGINT,
     erased_level BIGINT DEFAULT 0 NOT NULL,
     PRIMARY KEY (receipt_id),
     CONSTRAINT landed_receipts_identity UNIQUE (identity_digest),
@@ -46,11 +45,9 @@ CREATE INDEX main.landed_receipts_event ON landed_receipts (event_id);
 
 CREATE INDEX main.landed_receipts_evidence ON landed_receipts (namespace, type, received_at);
 
+CREATE INDEX main.landed_receipts_finished ON landed_receipts (settled_at) WHERE settled_at IS NOT NULL;
+
 CREATE INDEX main.landed_receipts_subject ON landed_receipts (subject) WHERE subject IS NOT NULL;
-
-CREATE INDEX main.landed_receipts_to_erase ON landed_receipts (settled_at) WHERE settled_at IS NOT NULL AND erased_level = 0;
-
-CREATE INDEX main.landed_receipts_to_purge ON landed_receipts (namespace, settled_at) WHERE settled_at IS NOT NULL AND erased_level = 1;
 
 CREATE INDEX main.landed_receipts_unsettled ON landed_receipts (received_at) WHERE settled_at IS NULL;
 
@@ -112,7 +109,7 @@ CREATE TABLE main.landed_quarantine (
 
 CREATE INDEX main.landed_quarantine_open ON landed_quarantine (opened_at) WHERE decision = 'open';
 
-CREATE TRIGGER landed_quarantine_no_delete BEFORE DELETE ON main.landed_quarantine FOR EACH ROW  BEGIN SELECT RAISE(ABORT, 'landed_quarantine: rows are never deleted'); END;
+CREATE TRIGGER landed_quarantine_no_delete BEFORE DELETE ON main.landed_quarantine FOR EACH ROW WHEN (OLD.decision = 'open') BEGIN SELECT RAISE(ABORT, 'landed_quarantine: open rows are never deleted'); END;
 
 CREATE TRIGGER landed_quarantine_immutable BEFORE UPDATE OF receipt_id, reason, owner, opened_at, payload, detail ON main.landed_quarantine FOR EACH ROW WHEN (NEW.receipt_id IS NOT OLD.receipt_id OR NEW.reason IS NOT OLD.reason OR NEW.owner IS NOT OLD.owner OR NEW.opened_at IS NOT OLD.opened_at OR (NEW.payload IS NOT OLD.payload AND NEW.payload IS NOT NULL AND substr(NEW.payload, 1, 4) <> x'804c5031') OR (NEW.detail IS NOT OLD.detail AND NEW.detail <> '' AND substr(NEW.detail, 1, 4) <> 'LP1~')) BEGIN SELECT RAISE(ABORT, 'landed_quarantine: these columns are immutable; a payload may only be erased'); END;
 
@@ -162,7 +159,6 @@ CREATE TABLE main.landed_gap_reports (
 
 CREATE TABLE main.landed_ingest_clock (
     id INTEGER NOT NULL,
-    elapsed_us BIGINT DEFAULT 0 NOT NULL,
     heartbeat_at BIGINT NOT NULL,
     PRIMARY KEY (id)
 );
@@ -218,9 +214,9 @@ CREATE INDEX main.landed_outbox_activity ON landed_outbox (destination, state, d
 
 CREATE INDEX main.landed_outbox_cause ON landed_outbox (cause_id) WHERE cause_id IS NOT NULL;
 
-CREATE INDEX main.landed_outbox_erasable ON landed_outbox (done_at) WHERE kind IN ('job','event','alert') AND state IN ('done','cancelled') AND body IS NOT NULL;
-
 CREATE INDEX main.landed_outbox_failing ON landed_outbox (created_at) WHERE state = 'queued' AND last_error IS NOT NULL;
+
+CREATE INDEX main.landed_outbox_finished ON landed_outbox (done_at) WHERE state IN ('done','cancelled');
 
 CREATE INDEX main.landed_outbox_open ON landed_outbox (destination, order_key, order_seq) WHERE state IN ('queued','parked');
 
@@ -269,7 +265,6 @@ CREATE TABLE main.landed_effects (
     origin TEXT DEFAULT 'live' NOT NULL,
     created_at BIGINT NOT NULL,
     settled_at BIGINT,
-    settled_ingest_us BIGINT,
     erased_level BIGINT DEFAULT 0 NOT NULL,
     PRIMARY KEY (effect_id),
     CONSTRAINT landed_effects_key UNIQUE (idempotency_key),
@@ -286,15 +281,13 @@ CREATE INDEX main.landed_effects_correlation ON landed_effects (recipient, effec
 
 CREATE INDEX main.landed_effects_deadline ON landed_effects (not_after) WHERE not_after IS NOT NULL AND state IN ('pending','retry','parked');
 
+CREATE INDEX main.landed_effects_finished ON landed_effects (settled_at) WHERE settled_at IS NOT NULL;
+
 CREATE INDEX main.landed_effects_open_order ON landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
 
 CREATE INDEX main.landed_effects_retry ON landed_effects (created_at) WHERE state = 'retry';
 
 CREATE INDEX main.landed_effects_sending ON landed_effects (send_deadline) WHERE state = 'sending';
-
-CREATE INDEX main.landed_effects_to_erase ON landed_effects (settled_at) WHERE settled_at IS NOT NULL AND erased_level = 0;
-
-CREATE INDEX main.landed_effects_to_purge ON landed_effects (recipient, settled_at) WHERE settled_at IS NOT NULL AND erased_level = 1;
 
 CREATE INDEX main.landed_effects_unknown ON landed_effects (recipient, key_known_since) WHERE state IN ('unknown','accepted');
 
@@ -358,6 +351,8 @@ CREATE TABLE main.landed_order_heads (
     order_key TEXT NOT NULL,
     last_seq BIGINT DEFAULT 0 NOT NULL,
     last_version BIGINT,
+    confirmed_version BIGINT,
+    confirmed_at BIGINT,
     PRIMARY KEY (order_domain, order_key)
 );
 
@@ -420,6 +415,8 @@ CREATE TABLE main.landed_incidents (
 
 CREATE INDEX main.landed_incidents_causes ON landed_incidents (cause, opened_at, state, decision_id) WHERE state <> 'closed';
 
+CREATE INDEX main.landed_incidents_closed ON landed_incidents (closed_at) WHERE state = 'closed';
+
 CREATE INDEX main.landed_incidents_oldest ON landed_incidents (opened_at) WHERE state <> 'closed';
 
 CREATE INDEX main.landed_incidents_subject ON landed_incidents (subject_id);
@@ -434,6 +431,8 @@ CREATE TABLE main.landed_alerts (
     count BIGINT NOT NULL,
     PRIMARY KEY (dedupe_key)
 );
+
+CREATE INDEX main.landed_alerts_oldest ON landed_alerts (last_at);
 
 CREATE TABLE main.landed_audit_log (
     action_id CHAR(32) NOT NULL,
@@ -464,6 +463,20 @@ CREATE TABLE main.landed_erasure_reports (
     ids_digest BLOB NOT NULL,
     PRIMARY KEY (report_id)
 );
+
+CREATE INDEX main.landed_erasure_reports_oldest ON landed_erasure_reports (created_at);
+
+CREATE TABLE main.landed_markers (
+    due_at BIGINT,
+    digest BLOB NOT NULL,
+    fingerprint BLOB NOT NULL,
+    state TEXT NOT NULL,
+    details TEXT,
+    PRIMARY KEY (digest)
+)
+ WITHOUT ROWID;
+
+CREATE TRIGGER landed_markers_no_delete BEFORE DELETE ON main.landed_markers FOR EACH ROW  BEGIN SELECT RAISE(ABORT, 'landed_markers: rows are never deleted'); END;
 
 CREATE TABLE main.landed_brokers (
     queue TEXT NOT NULL,
@@ -522,9 +535,10 @@ CREATE TABLE main.landed_idempotency_keys (
     recorded_at BIGINT NOT NULL,
     erased_at BIGINT,
     PRIMARY KEY (key_digest)
-);
+)
+ WITHOUT ROWID;
 
-CREATE INDEX main.ix_landed_landed_idempotency_keys_recorded_at ON landed_idempotency_keys (recorded_at);
+CREATE INDEX main.landed_idempotency_keys_to_erase ON landed_idempotency_keys (recorded_at) WHERE erased_at IS NULL;
 
 CREATE TABLE main.landed_fences (
     scope_digest BLOB NOT NULL,
