@@ -109,7 +109,9 @@ def write_schema() -> None:
 def _write(path: Path, statements: Iterable[str]) -> None:
     statements = list(statements)
     assert not any(scripts.SEPARATOR in one for one in statements)
-    path.write_text(scripts.SEPARATOR.join(statements) + ";\n", encoding="utf-8")
+    text = scripts.SEPARATOR.join(statements) + ";\n"
+    root = str(Path(__file__).parents[2])  # stored errors name the file that raised them
+    path.write_text(text.replace(root, "/app"), encoding="utf-8")
 
 
 # --- The sample rows
