@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import ast
+import io
 import re
+import tokenize
+from functools import cache
 from pathlib import Path
 
 import pytest
 from benchmarks.compare import PROGRAMS, lines_of
+
+from tests.support.pages import find_block, python_blocks
 
 ROOT = Path(__file__).parents[2]
 PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
@@ -23,15 +29,6 @@ def test_every_file_that_a_page_names_exists(page: Path) -> None:
     assert [] == missing
 
 
-def test_whole_programs_are_shown_as_they_are_in_the_examples() -> None:
-    """They are run by the tests in ``examples``; a whole program begins by saying what it is for."""
-    pages = "".join(page.read_text() for page in PAGES)
-    shown = re.findall(r'```python\n(""".*?)```', pages, re.DOTALL)
-    examples = {path.read_text() for path in (ROOT / "examples").glob("*.py")}
-    assert shown
-    assert [] == [code.splitlines()[0] for code in shown if code not in examples]
-
-
 def test_the_comparison_says_how_long_its_programs_are_and_what_they_use() -> None:
     """Guards against a table that flatters, because the programs went on without it."""
     table = (ROOT / "docs/concepts/compared.md").read_text()
@@ -44,3 +41,109 @@ def test_the_comparison_says_how_long_its_programs_are_and_what_they_use() -> No
         assert set(re.findall(r"(?<!from )\blanded\.(\w+)", code)) <= {*words}, (
             "none of ours is left out"
         )
+
+
+# --- Every Python block is run by a test, or is an excerpt of a file that tests run
+
+USER_PAGES = [
+    page
+    for page in PAGES
+    if not page.is_relative_to(ROOT / "docs/development") and python_blocks(page)
+]
+Statement = tuple[str, ...]
+
+
+@cache
+def run_sources() -> dict[Path, str]:
+    """Return the tests, and the examples and the demo if a test names their file or directory."""
+    tests = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "examples").rglob("test*.py")]
+    sources = {path: path.read_text("utf-8") for path in tests if path != Path(__file__)}
+    words = set(re.findall(r"\w+", " ".join([*sources.values(), *map(str, tests)])))
+    for path in [*(ROOT / "examples").rglob("*.py"), *(ROOT / "demo").rglob("*.py")]:
+        if Path(path.relative_to(ROOT).parts[1]).stem in words:
+            sources[path] = path.read_text("utf-8")
+    return sources
+
+
+@cache
+def blocks_run_by_tests() -> set[tuple[Path, int]]:
+    """Find the calls to ``tests.support.pages.Page``. Return each block's page and line."""
+    found = set()
+    for source in run_sources().values():
+        if "tests.support.pages" not in source:
+            continue
+        calls = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
+        for call in sorted(calls, key=lambda call: (call.lineno, call.col_offset)):
+            match call:
+                case ast.Call(ast.Name("Page"), [ast.Constant(str(name)), *_]):
+                    page = ROOT / name
+                case ast.Call(ast.Attribute(ast.Name("page")), [ast.Constant(str(needle)), *_]):
+                    found.add((page, find_block(page, needle)[0]))
+    return found
+
+
+@cache
+def statements(code: str) -> list[Statement]:
+    """Return the tokens of each logical line, without comments, docstrings and trailing commas."""
+    found, line = [], []
+    unindented = io.StringIO("".join(each.strip() + "\n" for each in code.splitlines()))
+    for token in tokenize.generate_tokens(unindented.readline):
+        if token.type == tokenize.NEWLINE:
+            if line and not (len(line) == 1 and line[0].startswith('"""')):
+                found.append(tuple(line))
+            line = []
+        elif token.string.strip() and token.type != tokenize.COMMENT:
+            if token.string in (")", "]", "}") and line[-1:] == [","]:
+                line.pop()
+            line.append(token.string)
+    return found
+
+
+def is_excerpt(block: str, source: str) -> bool:
+    """Return whether each paragraph of the block is a run of the source's statements."""
+    lines = statements(source)
+    for paragraph in re.split(r"\n *(?:\.\.\.(?: *#.*)?)?\n", f"\n{block}\n"):
+        try:
+            wanted = statements(paragraph)
+        except tokenize.TokenError:  # a blank line within a statement
+            return block in source
+        wanted = [line for line in wanted if line[0] not in ("import", "from", "...")]
+        if not any(lines[at : at + len(wanted)] == wanted for at in range(len(lines))):
+            return False
+    return True
+
+
+def find_origin(block: str) -> Path | None:
+    code = re.sub(r'#.*|(?s:""".*?""")|(?m:^(from|import) .*)', "", block)
+    words = sorted(set(re.findall(r"\w+", code)), key=len, reverse=True)
+    for path, source in run_sources().items():
+        if all(word in source for word in words) and is_excerpt(block, source):
+            return path
+    return None
+
+
+@pytest.mark.parametrize(
+    ("block", "expected"),
+    [
+        ("@route\ndef f(a, b):  # a comment\n    ...\n    return a\n", True),
+        ("b += 1\n\n@route\n", True),
+        ("@route\ndef f(a, c):\n", False),
+        ("def f(a, b):\n    return a\n", False),
+    ],
+)
+def test_an_excerpt_may_omit_only_what_it_marks_as_omitted(block: str, expected: bool) -> None:
+    source = '@route\ndef f(\n    a,\n    b,\n):\n    """Text."""\n    b += 1\n    return a\n'
+    assert is_excerpt(block, source) is expected
+
+
+@pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_every_python_block_is_tested(page: Path) -> None:
+    untested = []
+    for line, block in python_blocks(page).items():
+        if (page, line) in blocks_run_by_tests():
+            continue
+        if find_origin(block) is None:
+            untested.append(f"{page.name}:{line}: {block.splitlines()[0]}")
+        for statement in re.findall(r"(?m)^(?:from|import) landed\b(?:.*\([^)]*\)|.*)", block):
+            exec(statement, {})
+    assert [] == untested, "Copy the block from an example, or run it with tests.support.pages."
