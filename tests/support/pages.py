@@ -42,6 +42,8 @@ class Page:
     def __init__(self, path: str, /, **names: Any) -> None:
         self.path = ROOT / path
         self.names: dict[str, Any] = {"__name__": self.path.stem.replace("-", "_"), **names}
+        self.placeholders: dict[str, str] = {}
+        """Replacements for text in a block that cannot work in a test, such as a host name."""
 
     def __getitem__(self, name: str) -> Any:
         return self.names[name]
@@ -61,6 +63,8 @@ class Page:
     def _evaluate(self, needle: str, names: dict[str, Any]) -> Any:
         line, code = find_block(self.path, needle)
         self.names.update(names)
+        for placeholder, value in self.placeholders.items():
+            code = code.replace(placeholder, value)
         source = "\n" * (line - 1) + code  # tracebacks show the line of the page
         flags = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
         return eval(compile(source, self.path, "exec", flags, dont_inherit=True), self.names)

@@ -1,7 +1,7 @@
 """What a run is about, if not about the accounts of the demo: a user's own commands.
 
 Everything else stays: the server, the pools, the faults, the callers that retry, and
-whatever must hold of any domain. See docs/guides/exploring.md.
+whatever must hold of any domain. See docs/development/simulation.md.
 """
 
 from __future__ import annotations

@@ -1,0 +1,398 @@
+"""The guides about routes, webhooks, jobs, effects and the outbox."""
+
+import json
+import ssl
+from contextlib import nullcontext
+from datetime import UTC, date, datetime, timedelta
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import httpx
+import pytest
+import requests
+from fastapi import FastAPI
+from pydantic import BaseModel
+from sqlalchemy import create_engine, insert, select
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+from sqlalchemy.orm import sessionmaker
+
+from landed import Api, Landed
+from landed.idempotency import create_tables
+from landed.outbox import Unavailable
+from landed.providers import Stripe
+from landed.testing import FaultyRecipient, crash_test, deliver
+from tests.docs.shop import IMPORTS, Base, Item, NewOrder, Order, post
+from tests.support.pages import Page
+
+pytestmark = pytest.mark.real_loop
+
+
+def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception):
+    """Return a fake API that gives these outcomes in order, and then succeeds."""
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        requests.append(request)
+        if len(requests) > len(outcomes):
+            return httpx.Response(200, json={"id": "1", "access_token": "t"})
+        if isinstance(outcome := outcomes[len(requests) - 1], Exception):
+            raise outcome
+        return outcome
+
+    return respond
+
+
+async def test_idempotent_routes(shop):
+    page = Page("docs/guides/once.md", **shop.names, Placed=NewOrder)
+    page.placeholders["    ...\n"] = "    db.add(Order(id=new.id))\n    return new\n"
+    await page.run("async def place")
+    shop.landed = page["landed"]
+    async with shop.harness():
+        for _ in range(2):
+            response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
+            assert response.status_code == 201
+        assert await shop.column(Order.id) == [7]
+
+
+async def test_webhooks(shop):
+    page = Page("docs/guides/webhooks.md", **shop.names, staff=lambda request: None)
+    await page.run("async def paid")
+    await page.run("class Refund")
+    shop.landed = page["landed"]
+
+    @shop.landed.effect(Stripe.api())
+    async def capture(api, order: int, payment: str):
+        return await api.post(f"/v1/payment_intents/{payment}/capture")
+
+    page.names["capture"] = capture
+    checkout = {"client_reference_id": "7", "payment_intent": "pi_1"}
+    async with shop.harness(Order(id=7)) as running:
+        await running.receive(page["stripe"], "checkout.session.completed", checkout)
+        await running.receive(page["stripe"], "refund.created", {"id": "re_1", "amount": 5})
+        await running.settle()
+        assert await shop.column(Order.state) == ["paid"]
+        assert running.sent(capture) == [{"order": 7, "payment": "pi_1"}]
+
+
+async def test_webhooks_in_order_and_on_your_own_route(shop):
+    page = Page("docs/guides/webhooks.md", **shop.names, app=FastAPI())
+    for alternative in page.source('order_by="{customer}"').splitlines():
+        page.names["landed"] = landed = Landed("shop", shop.sessions)
+        exec(alternative, page.names)
+    await page.run("async def hook")
+    body = json.dumps({"id": "evt_1", "type": "paid", "data": {"object": {"customer": "c"}}})
+    async with shop.database(), landed.lifespan():
+        headers = page["stripe"].provider.signature(body.encode(), "evt_1")
+        signed = await post(page["app"], "/hooks/stripe", content=body, headers=headers)
+        forged = await post(page["app"], "/hooks/stripe", content=f"{body} ", headers=headers)
+    assert (signed.status_code, forged.status_code) == (200, 401)
+
+
+async def test_providers(shop, monkeypatch):
+    monkeypatch.setenv("SQUARE_URL", "https://shop.example/landed/square")
+    page = Page("docs/guides/providers.md", **shop.names)
+    page.placeholders[": ..."] = ": db.add(Order(id=event.object['id']))"
+    await page.run("Square()")
+    async with shop.harness() as running:
+        await running.receive(page["square"], "payment.updated", {"id": 7})
+        await running.settle()
+        assert await shop.column(Order.id) == [7]
+
+
+async def test_jobs(shop):
+    page = Page("docs/guides/jobs.md", **shop.names)
+    registration, _, calls = page.source("async def expire").partition("\n\nawait ")
+    exec(registration, page.names)
+    async with shop.harness(Order(id=77), Order(id=78)) as running:
+        page.placeholders[registration] = ""
+        async with shop.sessions.begin() as db:
+            await page.run("async def expire", db=db)
+        await shop.enqueue(page["expire"], 78)
+        await running.settle(after=timedelta(hours=2))
+        assert "cancel" in calls
+        assert await shop.column(Order.expired) == [False, True]
+
+
+async def test_job_options():
+    engine = create_engine("sqlite:///shop.sqlite")
+    landed = Landed("shop", sessions := sessionmaker(engine))
+    page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed)
+    await page.run("def build_export")
+    await landed.start()
+    with sessions.begin() as db:
+        page["build_export"].later(db, 1)
+    await landed.worker().run_until_idle()
+    assert (await page["build_export"].get(1)).state == "done"
+    await landed.close()
+    engine.dispose()
+
+
+async def test_schedules(shop):
+    @shop.landed.effect
+    async def send_report(api, day: date): ...
+
+    page = Page("docs/guides/schedules.md", **shop.names, send_report=send_report)
+    await page.run("async def close_day")
+    async with shop.harness(now=datetime(2030, 1, 1, 1, tzinfo=UTC)) as running:
+        await running.settle(after=timedelta(hours=1))
+        assert [str(sent["day"]) for sent in running.sent(send_report)] == ["2030-01-01"]
+
+
+async def test_effects(shop):
+    page = Page("docs/guides/effects.md", **shop.names)
+    source = page.source("async def refunded")
+    registration = source.partition("await refund.later")[0]
+    exec(registration, page.names)
+    page.placeholders[registration] = ""
+    async with shop.harness() as running:
+        running.respond(page["refund"], record(sent := []))
+        async with shop.sessions.begin() as db:
+            await page.run("async def refunded", db=db, order=SimpleNamespace(id=7, payment="pi_1"))
+        await running.settle()
+        assert (await page["refund"].get(7)).succeeded
+    assert [(one.url.path, one.content) for one in sent] == [
+        ("/v1/refunds", b"payment_intent=pi_1")
+    ]
+
+
+async def test_effects_with_a_token_request(shop):
+    page = Page("docs/guides/effects.md", **shop.names, BANK="https://bank.example", LOGIN={})
+    await page.run("async def pay_out")
+    async with shop.harness() as running:
+        running.respond(page["pay_out"], record(sent := []))
+        await shop.enqueue(page["pay_out"], 7, cents=500)
+        await running.settle()
+        assert (await page["pay_out"].get(7)).succeeded
+    assert [one.url.path for one in sent] == ["/oauth/token", "/payouts"]
+
+
+async def test_vendor_sdks(shop):
+    page = Page("docs/guides/vendor-sdks.md", **shop.names)
+    await page.run("api.stripe.v1.refunds.create(")
+    async with shop.harness() as running:
+        running.respond(page["refund"], record(sent := []))
+        await shop.enqueue(page["refund"], 7, payment="pi_1")
+        await running.settle()
+    assert [one.url.path for one in sent if one.headers["idempotency-key"]] == ["/v1/refunds"]
+
+
+async def test_vendor_sdks_with_their_own_connections(shop):
+    """The SDKs are replaced here. The tests of effects run the real ones."""
+    response = requests.Response()
+    response.status_code, response._content = 200, b"{}"
+    sdks = Mock(**{"stripe.PaymentIntent.capture.return_value": {}, "post.return_value": response})
+    page = Page("docs/guides/vendor-sdks.md", **shop.names, CRM="https://crm.example")
+    await page.run(
+        "def add_contact", stripe=sdks.stripe, requests=sdks, s3=sdks.s3, send_mail=sdks.mail
+    )
+    effects = [page[name] for name in ("capture", "add_contact", "archive", "thank")]
+    async with shop.database():
+        await shop.landed.start()
+        for effect in effects:
+            await shop.enqueue(effect, 7, "text")
+        await shop.landed.worker().run_until_idle()
+        assert [(await effect.get(7)).succeeded for effect in effects] == [True] * 4
+        await shop.landed.close()
+    assert len(sdks.mock_calls) == 4
+
+
+async def change_plan(shop, set_plan, *outcomes):
+    """Enqueue two revisions. Return the requests and the effects' states."""
+    async with shop.harness() as running:
+        running.respond(set_plan, record(sent := [], *outcomes))
+        for revision, plan in ((1, "pro"), (2, "free")):
+            await shop.enqueue(set_plan, 7, revision, plan)
+            await running.settle(after=timedelta(minutes=1))
+        return sent, [(await set_plan.get(f"7/{revision}")).state for revision in (1, 2)]
+
+
+async def test_ordering(shop):
+    page = Page("docs/guides/ordering.md", **shop.names)
+    await page.run("idempotency_ttl=")
+    sent, _ = await change_plan(shop, page["set_plan"], httpx.ConnectError("refused"))
+    assert [json.loads(one.content)["plan"] for one in sent] == ["pro", "pro", "free"]
+
+
+async def test_ordering_with_a_fence(shop):
+    page = Page("docs/guides/ordering.md", **shop.names)
+    await page.run("fence=Fence()")
+    sent, _ = await change_plan(shop, page["set_plan"])
+    assert [one.headers["landed-fence"] for one in sent] == ["crm/7/1", "crm/7/2"]
+
+
+def register_set_plan(shop, **options):
+    @shop.landed.effect(Api("crm", "https://crm.example"), key="{user}/{revision}", **options)
+    async def set_plan(api, user: int, revision: int, plan: str):
+        return await api.put(f"/users/{user}/plan", json={"plan": plan})
+
+    return set_plan
+
+
+async def test_ordering_with_a_tombstone(shop):
+    set_plan = register_set_plan(shop, order_by="{user}", version="{revision}")
+    page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
+    await page.run("@set_plan.tombstone")
+    _, states = await change_plan(shop, set_plan, httpx.ReadTimeout("lost"))
+    assert states == ["fenced", "confirmed"]
+
+
+async def test_a_lookup(shop):
+    set_plan = register_set_plan(shop)
+    page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
+    await page.run("@set_plan.lookup")
+    sent, states = await change_plan(shop, set_plan, httpx.ReadTimeout("lost"))
+    assert ([one.method for one in sent], states) == (["PUT", "GET", "PUT"], ["confirmed"] * 2)
+
+
+async def test_the_outbox(shop):
+    page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
+    shop.landed.install(page["app"])
+    await page.run("async def place")
+    async with shop.harness() as running:
+        for _ in range(2):
+            await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
+        await running.settle()
+        assert [tuple(one) for one in running.published(page["stock"])] == [
+            ("order.placed", {"order": 7, "sku": "tea"}, "tea")
+        ]
+
+
+class FakeSqs:
+    """A queue that redelivers each message until it is deleted."""
+
+    def __init__(self) -> None:
+        self.messages: dict[str, str] = {}
+
+    def send_message(self, QueueUrl, MessageBody):  # noqa: N803
+        self.messages[MessageBody] = MessageBody
+        return {"MessageId": "1"}
+
+    async def receive_message(self, MaxNumberOfMessages, **_):  # noqa: N803
+        found = [{"Body": body, "ReceiptHandle": body} for body in self.messages]
+        return {"Messages": found[:MaxNumberOfMessages]}
+
+    async def delete_message(self, QueueUrl, ReceiptHandle):  # noqa: N803
+        del self.messages[ReceiptHandle]
+
+
+async def test_your_own_sink_and_reader(shop):
+    sqs = FakeSqs()
+    page = Page("docs/guides/outbox.md", **shop.names, sqs=sqs, QUEUE_URL="queue")
+    await page.run("class SqsSink")
+    sink = page["SqsSink"]()
+    session = SimpleNamespace(create_client=lambda name: nullcontext(sqs))
+    page = Page("docs/guides/brokers.md", **shop.names, session=session, URL="queue")
+    await page.run("class SqsReader")
+    await page.run(
+        "check_broker_outage(",
+        reader=page["SqsReader"](),
+        sink=sink,
+        unreachable_reader=UnreachableBroker(),
+        unreachable_sink=UnreachableBroker(),
+    )
+
+
+class UnreachableBroker:
+    async def read(self, group):
+        raise ConnectionRefusedError
+        yield
+
+    async def send(self, message):
+        return Unavailable("refused")
+
+
+class Line(BaseModel):
+    sku: str
+    count: int
+
+
+async def test_brokers(shop):
+    page = Page("docs/guides/brokers.md", **shop.names, Line=Line)
+    await page.run("async def reserve")
+    async with shop.harness(Item(sku="tea")) as running:
+        await running.receive(page["orders"], "order.placed", {"sku": "tea", "count": 2})
+        await running.settle()
+        assert [one.data for one in running.published(page["stock"])] == [
+            {"sku": "tea", "reserved": 2}
+        ]
+
+
+async def test_broker_options_are_accepted_at_startup(shop, monkeypatch):
+    for name in ("ORDERS_URL", "AUDIT_URL"):
+        monkeypatch.setenv(name, "kafka://127.0.0.1:9/orders")
+    page = Page("docs/guides/brokers.md", context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    await page.run('"ssl_context"', landed=(first := Landed("shop", shop.sessions)))
+    await page.run('landed.inbox("audit"', landed=(second := Landed("shop", shop.sessions)))
+    async with shop.database():
+        for landed in (first, second):
+            await landed.start()
+            await landed.close()
+
+
+async def test_a_pool_for_the_worker(shop):
+    page = Page("docs/guides/database.md", **shop.names, url=shop.engine.url)
+    await page.run("worker_engine=")
+    async with shop.database():
+        await page["landed"].start()
+        assert page["landed"].runtime.engine.pool.size() == 3
+        await page["landed"].close()
+
+
+async def test_a_connection_pooler(postgres_cluster, postgres_url):
+    page = Page(
+        "docs/guides/database.md", **IMPORTS, create_engine=create_engine, sessionmaker=sessionmaker
+    )
+    page.placeholders["://..."] = "://" + postgres_url.partition("://")[2]
+    await page.run("prepare_threshold")
+    page["landed"].job(lambda db, order: None, name="job")
+    await page["landed"].start()
+    await page["landed"].close()
+    page["engine"].dispose()
+
+
+def test_keys_in_your_own_transaction():
+    engine = create_engine("sqlite://")
+    with engine.begin() as conn:
+        Base.metadata.create_all(conn)
+        create_tables(conn)
+    headers = {"Idempotency-Key": "1", "Content-Type": "application/json"}
+    page = Page("docs/guides/more-control.md", engine=engine, change=insert(Order), account="ann")
+    page.names.update(
+        path="/orders", query="", headers=headers, body=b"{}", invoice_id="7", version=1
+    )
+    for is_retry in (False, True):
+        page.run_sync("with guard(")
+        assert (page["op"].replayed, page["op"].response.status) == (is_retry, 201)
+    with engine.connect() as conn:
+        assert conn.scalars(select(Order.id)).all() == [1]
+    engine.dispose()
+
+
+def test_a_faulty_recipient():
+    def call_bank(bank):
+        with pytest.raises(httpx.TransportError):
+            httpx.post(bank.url, json={}, headers={"Idempotency-Key": "1"}, timeout=0.2)
+
+    page = Page("docs/guides/testing.md", call_bank=call_bank, key="1")
+    page.placeholders["    ...  "] = "    call_bank(bank)"
+    page.run_sync("with FaultyRecipient()", FaultyRecipient=FaultyRecipient)
+
+
+@pytest.mark.slow
+async def test_a_crash_test(tmp_path):
+    engines = []
+
+    def create_app(url):
+        engines.append(create_async_engine(url))
+        landed = Landed("shop", async_sessionmaker(engines[-1]))
+
+        @landed.webhooks(Stripe()).on("invoice.finalized")
+        async def finalized(event, db: AsyncSession) -> None: ...
+
+        return landed
+
+    page = Page("docs/guides/testing.md", **IMPORTS, create_app=create_app)
+    await page.run("await crash_test(", crash_test=crash_test, deliver=deliver)
+    await page["test_an_order_is_charged_once"](tmp_path)
+    assert len(engines) > 2, "the application was restarted after each crash"
+    for engine in engines:
+        await engine.dispose()

@@ -1,0 +1,208 @@
+"""The guides about aggregates and the event log."""
+
+import asyncio
+from contextlib import aclosing
+from uuid import UUID
+
+import pytest
+from fastapi import FastAPI
+from sqlalchemy import Column, MetaData, String, Table, create_engine, select
+
+import landed
+from landed import Aggregate, Landed, event
+from landed.log import AggregateKey, Event, Read, Write, aggregates, offline
+from landed.log.aggregates import NewEvent, RetryPolicy, fingerprint
+from tests.docs.shop import IMPORTS, Redemption
+from tests.support.pages import Page
+
+pytestmark = pytest.mark.real_loop
+
+CLIENT = UUID(int=9)
+KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
+
+
+async def append(log, count: int) -> None:
+    for version in range(count):
+        events = [Event.new(1, b"tea", client_seq=version + 1, event_id=None)]
+        await log.write(Write.to(KEY, events, client_id=CLIENT, expected_version=version))
+
+
+async def stored_values(log) -> list[bytes]:
+    return [one.value for batch in (await log.read(Read(KEY))).batches for one in batch.events]
+
+
+async def test_aggregates():
+    page = Page("docs/guides/aggregates.md", **IMPORTS, app=FastAPI(), Cents=int)
+    page.placeholders["cents: int = 0 "] = "cents: int = 20"  # the guide omits issuing a card
+    await page.run("class Card")
+    assert (page["card"].cents, len(page["changes"])) == (15, 1)
+    assert [card.cents for card in page["cards"]] == [15, 20]
+    await page["landed"].close()
+
+
+@pytest.mark.slow
+def test_exploring():
+    from gift_cards import issue, move, redeem
+
+    page = Page("docs/guides/aggregates.md", issue=issue, move=move, redeem=redeem)
+    page.run_sync("explore(issue")
+    page["test_no_card_is_ever_overdrawn"]()
+    source = page.source("explore(issue")
+    page = Page("docs/guides/exploring.md")
+    assert page.source("explore(issue") == source
+
+
+class Card(Aggregate):
+    cents: int = 0
+
+    @event
+    def redeemed(self, cents: int) -> None:
+        self.cents -= cents
+
+
+def redeem(card: Card) -> None:
+    card.redeemed(5)
+
+
+async def test_handlers_of_aggregate_events(shop):
+    @shop.landed.effect
+    async def send_receipt(api, id: str, card: str): ...
+
+    page = Page("docs/guides/aggregates.md", **shop.names, Card=Card, send_receipt=send_receipt)
+    await page.run("async def record_redemption")
+    async with shop.database():
+        await shop.landed.start()
+        await shop.landed.worker().run_until_idle()
+        await shop.landed.run(redeem, key="1", card="gift-1")
+        await shop.landed.worker().run_until_idle()
+        assert await shop.column(Redemption.cents) == [5]
+        await shop.landed.close()
+
+
+async def test_evolving_events():
+    old = Landed("cards", "sqlite:///log.sqlite", caller="anonymous")
+    await old.run(redeem, key="1", card="gift-1")
+    await old.close()
+    page = Page("docs/guides/evolving-events.md", **IMPORTS)
+    await page.run("def cents_to_amount")
+    new = Landed("cards", "sqlite:///log.sqlite", caller="anonymous")
+    assert (await new.get(page["GiftCard"], "gift-1")).cents == -5
+    await new.close()
+
+
+async def test_an_aggregate_for_browsers():
+    application = Landed("shop", "memory:", caller=lambda: "ann")
+    page = Page("docs/guides/browser.md", **IMPORTS, landed=application)
+    await page.run("class Shelf")
+    assert (page["shelf"].id, page["shelf"].count) == ("A3", 0)
+    await application.close()
+
+
+async def test_a_log_server_url():
+    """Nothing connects here. The server's own tests cover TLS and keys."""
+    page = Page("docs/guides/network.md", **IMPORTS, current_user=lambda: "ann")
+    await page.run("landed+tls://")
+    await page["landed"].close()
+
+
+async def test_watching():
+    page = Page("docs/guides/engines.md", key=KEY)
+    page.placeholders["    ..."] = "    break"
+    async with await landed.connect("memory:") as log:
+        await append(log, 19)
+        await page.run("log.watch(", log=log)
+    assert page["batch"].version == 18
+
+
+async def stock_page(log) -> Page:
+    def change_fingerprint(type_major, id, count):
+        return fingerprint("change", ("type", type_major), ("item", id), ("count", count))
+
+    names = {name: getattr(aggregates, name) for name in aggregates.__all__}
+    page = Page("docs/guides/more-control.md", **names, SIGNS={1: 1}, log=log, key=KEY)
+    await page.run(
+        "class Stock", count_of=lambda one: int(one.value), change_fingerprint=change_fingerprint
+    )
+    for _ in range(2):
+        await page.run(
+            "loop.execute(",
+            CLIENT_ID=str(CLIENT),
+            idempotency_key="1",
+            request_fingerprint=change_fingerprint(1, KEY.id, 3),
+            decide=lambda left: NewEvent(1, b"3"),
+            respond=lambda left, version: left,
+        )
+    return page
+
+
+async def test_commands_on_the_log():
+    async with await landed.connect("memory:") as log:
+        assert (await stock_page(log))["outcome"].result == 3
+        assert await stored_values(log) == [b"3"]
+
+
+async def test_the_log_and_a_projection_on_postgres(postgres_url):
+    page = Page("docs/guides/postgres.md")
+    page.placeholders["postgresql://app@db1,db2/shop"] = postgres_url
+    await page.run("await connect(")
+    async with page["log"] as log:
+        names = (await stock_page(log)).names
+        page = Page("docs/guides/projections.md", **names, policy=RetryPolicy())
+        page.placeholders["postgresql://app@db/shop"] = postgres_url
+        page.placeholders["policy=policy)"] = "policy=policy); found = await loop.read_state(key)"
+        await page.run("PostgresProjection(")
+    assert page["found"].state == 3
+
+
+async def test_a_projection_into_your_tables():
+    engine = create_engine("sqlite:///shop.sqlite")
+    placed = Table("placed", MetaData(), Column("id", String), Column("text", String))
+    placed.create(engine)
+    page = Page("docs/guides/projections.md", engine=engine, placed=placed)
+    page.placeholders["tables.run()"] = "tables.catch_up()"  # run() never returns
+    async with await landed.connect("memory:") as log:
+        await append(log, 2)
+        for _ in range(2):
+            await page.run("TableProjection(", log=log)
+    with engine.connect() as conn:
+        assert conn.scalars(select(placed.c.text)).all() == ["tea", "tea"]
+    engine.dispose()
+
+
+def test_an_offline_queue():
+    page = Page("docs/guides/offline.md", landed=landed, key=KEY, text="a kingfisher")
+    page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
+    page.run_sync("DeviceQueue.open(")
+    with page["queue"] as queue:
+        queue.save(lambda tx: tx.execute("CREATE TABLE notes (seq, text)"))
+        page.run_sync("def save_note")
+        assert len(queue.pending()) == 2
+        page.run_sync("queue.sync(")
+        assert not queue.pending()
+
+
+async def test_syncing_continuously():
+    page = Page("docs/guides/offline.md", asyncio=asyncio)
+    async with (
+        await landed.connect("memory:") as log,
+        await offline.AsyncQueue.open("q.db") as queue,
+    ):
+        await queue.enqueue(KEY, 1, b"a heron")
+        await page.run("sync_forever", queue=queue, log=log)
+        async with aclosing(log.watch(KEY, after=0)) as batches:
+            assert (await anext(batches)).events[0].value == b"a heron"
+        page["syncing"].cancel()
+        await asyncio.wait([page["syncing"]])
+
+
+async def test_the_sources_of_sequences():
+    class Row(dict):
+        id = 4
+
+    names = {name: getattr(offline, name) for name in offline.__all__}
+    page = Page("docs/guides/offline.md", **names, row=Row(client_seq=4), key=KEY)
+    page.placeholders["await from_stream"] = "sequence = await from_stream"
+    async with await landed.connect("memory:") as log:
+        await append(log, 3)
+        await page.run("from_upstream(", log=log, client_id=CLIENT, event_id=UUID(int=5))
+    assert page["sequence"].number == 4
