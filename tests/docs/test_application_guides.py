@@ -14,7 +14,7 @@ from fastapi import FastAPI
 from pydantic import BaseModel
 from sqlalchemy import create_engine, insert, select
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
-from sqlalchemy.orm import sessionmaker
+from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed
 from landed.idempotency import create_tables
@@ -43,8 +43,8 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
 
 async def test_idempotent_routes(shop):
     page = Page("docs/guides/once.md", **shop.names, Placed=NewOrder)
-    page.placeholders["    ...\n"] = "    db.add(Order(id=new.id))\n    return new\n"
-    await page.run("async def place")
+    page.placeholders["    ...\n"] = "    db.add(Order(id=new.id))\n    await db.commit()\n    return new\n"
+    await page.run("async def place", async_sessionmaker=lambda engine: shop.sessions)
     shop.landed = page["landed"]
     async with shop.harness():
         for _ in range(2):
@@ -55,7 +55,7 @@ async def test_idempotent_routes(shop):
 
 async def test_webhooks(shop):
     page = Page("docs/guides/webhooks.md", **shop.names, staff=lambda request: None)
-    await page.run("async def paid")
+    await page.run("async def paid", async_sessionmaker=lambda engine: shop.sessions)
     await page.run("class Refund")
     shop.landed = page["landed"]
 
@@ -249,7 +249,8 @@ async def test_the_outbox(shop):
     await page.run("async def place")
     async with shop.harness() as running:
         for _ in range(2):
-            await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
+            response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
+            assert response.status_code == 200, response.text
         await running.settle()
         assert [tuple(one) for one in running.published(page["stock"])] == [
             ("order.placed", {"order": 7, "sku": "tea"}, "tea")
@@ -318,7 +319,7 @@ async def test_brokers(shop):
 
 async def test_broker_options_are_accepted_at_startup(shop, monkeypatch):
     for name in ("ORDERS_URL", "AUDIT_URL"):
-        monkeypatch.setenv(name, "kafka://127.0.0.1:9/orders")
+        monkeypatch.setenv(name, "kafka+tls://127.0.0.1:9/orders")
     page = Page("docs/guides/brokers.md", context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
     await page.run('"ssl_context"', landed=(first := Landed("shop", shop.sessions)))
     await page.run('landed.inbox("audit"', landed=(second := Landed("shop", shop.sessions)))
@@ -343,7 +344,10 @@ async def test_a_connection_pooler(postgres_cluster, postgres_url):
     )
     page.placeholders["://..."] = "://" + postgres_url.partition("://")[2]
     await page.run("prepare_threshold")
-    page["landed"].job(lambda db, order: None, name="job")
+
+    @page["landed"].job
+    def expire(db: Session, order: int): ...
+
     await page["landed"].start()
     await page["landed"].close()
     page["engine"].dispose()

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import flask
 import flask_login
+import pytest
 from celery import Celery
 from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import create_engine
@@ -45,6 +46,7 @@ class CheckoutTests(TestCase):
 """
 
 
+@pytest.mark.slow
 def test_django(tmp_path):
     page = Page("docs/guides/django.md")
     shutil.copytree(ROOT / "examples/django_shop", tmp_path, dirs_exist_ok=True)

@@ -40,11 +40,11 @@ async def test_aggregates():
     await page["landed"].close()
 
 
-@pytest.mark.slow
 def test_exploring():
     from gift_cards import issue, move, redeem
 
     page = Page("docs/guides/aggregates.md", issue=issue, move=move, redeem=redeem)
+    page.placeholders[">= 0)"] = ">= 0, runs=2)"
     page.run_sync("explore(issue")
     page["test_no_card_is_ever_overdrawn"]()
     source = page.source("explore(issue")

@@ -65,6 +65,22 @@ def run_sources() -> dict[Path, str]:
     return sources
 
 
+def literals(node: ast.expr, module: ast.Module) -> list[str]:
+    """Return the values of a string, a module's constant, or an item of a constant dict."""
+    match node:
+        case ast.Constant(str(value)):
+            return [value]
+        case ast.Dict(_, values):
+            return [one for value in values for one in literals(value, module)]
+        case ast.Subscript(container):
+            return literals(container, module)
+        case ast.Name(name):
+            for statement in module.body:
+                if isinstance(statement, ast.Assign) and ast.unparse(statement.targets[0]) == name:
+                    return literals(statement.value, module)
+    return []
+
+
 @cache
 def blocks_run_by_tests() -> set[tuple[Path, int]]:
     """Find the calls to ``tests.support.pages.Page``. Return each block's page and line."""
@@ -72,13 +88,14 @@ def blocks_run_by_tests() -> set[tuple[Path, int]]:
     for source in run_sources().values():
         if "tests.support.pages" not in source:
             continue
-        calls = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
+        module = ast.parse(source)
+        calls = [node for node in ast.walk(module) if isinstance(node, ast.Call) and node.args]
         for call in sorted(calls, key=lambda call: (call.lineno, call.col_offset)):
-            match call:
-                case ast.Call(ast.Name("Page"), [ast.Constant(str(name)), *_]):
-                    page = ROOT / name
-                case ast.Call(ast.Attribute(ast.Name("page")), [ast.Constant(str(needle)), *_]):
-                    found.add((page, find_block(page, needle)[0]))
+            name = ast.unparse(call.func)
+            if name == "Page":
+                page = ROOT / literals(call.args[0], module)[0]
+            elif re.search(r"\bpage\.(run|run_sync|source)$", name):
+                found |= {(page, find_block(page, one)[0]) for one in literals(call.args[0], module)}
     return found
 
 

@@ -2,7 +2,7 @@
 
 ``tests/project/test_docs.py`` requires every block to be run in this way, or to be an excerpt of a
 file that tests run. It reads the calls from the source, so name the variable ``page`` and pass
-string literals::
+string literals or constants::
 
     page = Page("docs/guides/jobs.md", landed=landed)
     await page.run("async def expire")
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import linecache
 import re
 import textwrap
 from pathlib import Path
@@ -66,5 +67,7 @@ class Page:
         for placeholder, value in self.placeholders.items():
             code = code.replace(placeholder, value)
         source = "\n" * (line - 1) + code  # tracebacks show the line of the page
+        name = f"{self.path} (block at line {line})"
+        linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
         flags = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
-        return eval(compile(source, self.path, "exec", flags, dont_inherit=True), self.names)
+        return eval(compile(source, name, "exec", flags, dont_inherit=True), self.names)
