@@ -20,7 +20,7 @@ from landed import Api, Landed
 from landed.idempotency import create_tables
 from landed.outbox import Unavailable
 from landed.providers import Stripe
-from landed.testing import FaultyRecipient, crash_test, deliver
+from landed.testing import FaultyRecipient, crash_test, deliver, harness
 from tests.docs.shop import IMPORTS, Base, Item, NewOrder, Order, post
 from tests.support.pages import Page
 
@@ -400,3 +400,20 @@ async def test_a_crash_test(tmp_path):
     assert len(engines) > 2, "the application was restarted after each crash"
     for engine in engines:
         await engine.dispose()
+
+
+async def test_tenants():
+    engine = create_engine("sqlite:///shop.sqlite")
+    sessions = sessionmaker(engine)
+    page = Page("docs/guides/tenants.md", sessions=sessions, current_user="anonymous", harness=harness)
+    await page.run("ContextVar(", select_tenant=lambda db, tenant: None)
+    await page.run('tenant="{metadata.tenant}"')
+    await page.run("def charge", bank=Api("bank", "https://bank.example"), TOKENS={"acme": "1", "globex": "2"})
+    await page.run("def nightly")
+    with engine.connect() as conn, conn.begin():
+        conn.exec_driver_sql("CREATE TABLE tenants AS SELECT 'acme' AS name UNION SELECT 'globex'")
+        conn.exec_driver_sql("CREATE TABLE notes (text)")
+        page.placeholders["settle()"] = "settle(after=day)"
+        await page.run("app.sent(charge", conn=conn, day=timedelta(days=1))
+        assert conn.exec_driver_sql("SELECT count(*) FROM notes").scalar() == 2
+    engine.dispose()

@@ -1,0 +1,51 @@
+"""An event's identity is stored as evidence, and is separate from the identities of its effects."""
+
+import time
+
+import pytest
+from sqlalchemy import select
+from sqlalchemy.orm import Session
+
+from landed import ConfigurationError, ReceivedEvent
+from landed.db.tables import payloads, receipts
+from tests.both_databases.programs import Program
+
+
+async def test_a_receipt_stores_the_evidence_of_its_delivery(ledger_db):
+    app = Program(ledger_db)
+    app.stripe.on("paid")(ignore)
+    body = b'{"id": "evt_1", "type": "paid", "api_version": "2025-01-27", "data": {"object": {}}}'
+    async with app:
+        headers = app.stripe.provider.signature(body, "evt_1")
+        assert (await app.stripe.receive(headers, body)).status_code == 200
+    with ledger_db.engine.connect() as conn:
+        receipt = conn.execute(select(receipts)).one()
+        stored = conn.execute(select(payloads)).one()
+    assert (receipt.namespace, receipt.event_id) == ("stripe", "evt_1")
+    assert (receipt.schema_version, receipt.auth_result) == ("2025-01-27", "verified")
+    assert receipt.received_at / 1e6 == pytest.approx(time.time_ns() / 1e9, abs=3600)
+    assert len(receipt.fingerprint) == 32
+    assert (stored.receipt_id, bytes(stored.body)) == (receipt.receipt_id, body)
+
+
+def ignore(event: ReceivedEvent, db: Session) -> None: ...
+
+
+async def test_one_event_enqueues_several_effects_but_none_under_its_own_id(ledger_db):
+    app = Program(ledger_db)
+
+    @app.landed.effect(app.api)
+    def notify(api, subject: str):
+        return api.post(f"/{subject}")
+
+    @app.stripe.on("paid")
+    def paid(event: ReceivedEvent, db: Session) -> None:
+        with pytest.raises(ConfigurationError, match="is the event's id"):
+            notify.later(db, event.id)
+        notify.later(db, "buyer")
+        notify.later(db, "seller")
+
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+    assert sorted(request.url.path for request in app.asked) == ["/buyer", "/seller"]

@@ -1,0 +1,88 @@
+"""The reference pages and the diagrams agree with the code."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from tools.docs import diagrams, reference
+
+from landed.effects import EffectState
+from landed.effects.transitions import EffectSituation, TransitionKind, Trigger, decide
+from landed.idempotency.models import STATUS_OF
+from tests.project.test_public_api import PUBLIC_MODULES, SNAPSHOT
+
+ROOT = Path(__file__).parents[2]
+
+
+def generated(name: str) -> str:
+    return reference.expand((ROOT / "docs/reference" / name).read_text("utf-8"))
+
+
+def snapshot(section: str) -> list[str]:
+    return SNAPSHOT.read_text().partition(f"# {section}\n")[2].partition("\n\n")[0].splitlines()
+
+
+def first_cells(page: str) -> set[str]:
+    """Return the names in the first column of the page's tables."""
+    cells = re.findall(r"^\| (.*?) \|", page, re.MULTILINE)
+    return {name for cell in cells for name in re.findall(r"`(\w+)`", cell)}
+
+
+def test_every_public_module_has_a_page() -> None:
+    assert set(reference.public_modules()) == set(PUBLIC_MODULES)
+
+
+def test_the_settings_list_exactly_the_variables_that_the_code_reads() -> None:
+    listed = {name for name in first_cells(generated("settings.md")) if name.startswith("LANDED_")}
+    read = set(snapshot("Environment variables"))
+    assert listed - {f"{name}_FILE" for name in read} == read - {f"{name}_FILE" for name in read}
+
+
+def test_the_errors_list_exactly_the_codes_that_the_code_returns() -> None:
+    page = generated("errors.md").partition("## Incident kinds")[0]
+    assert first_cells(page) == set(snapshot("Error codes"))
+    assert [] == [
+        code for code, status in STATUS_OF.items() if f"`{code}` | {status} |" not in page
+    ]
+
+
+def test_every_metric_is_listed() -> None:
+    assert set(snapshot("Metrics")) <= first_cells(generated("metrics.md"))
+
+
+@pytest.mark.parametrize("name", diagrams.DIAGRAMS)
+def test_a_diagram_is_up_to_date(name: str) -> None:
+    stored = (diagrams.IMAGES / name).read_text("utf-8")
+    assert stored == diagrams.DIAGRAMS[name](), "run: python -m tools.docs.diagrams"
+
+
+def test_the_diagram_has_exactly_the_transitions_that_the_worker_can_make() -> None:
+    flags = EffectSituation.__struct_fields__[1:]
+    possible = {
+        (state.value, transition.to.value, trigger)
+        for state in EffectState
+        for bits in range(2 ** len(flags))
+        for chosen in [{flag: bool(bits >> at & 1) for at, flag in enumerate(flags)}]
+        for trigger in Trigger
+        if (transition := decide(trigger, EffectSituation(state=state, **chosen))).kind
+        is TransitionKind.MOVE
+    }
+    assert {edge[:3] for edge in diagrams.edges()} == possible
+
+
+def test_every_requirement_names_a_public_api_and_a_test_that_exist() -> None:
+    page = ROOT / "docs/reference/requirements.md"
+    public = {re.match(r"[\w.]+", line)[0] for line in snapshot("Python names")}
+    public |= {path for path, _ in reference.walk_commands()}
+    entries = re.findall(r"^- .*(?:\n  .*)*", page.read_text("utf-8"), re.MULTILINE)
+    assert entries
+    for entry in entries:
+        names = re.findall(r"`(landed[. ][^`]+)`", entry)
+        tests = re.findall(r"\[(\w+)\]\((\S+\.py)\)", entry)
+        assert names, entry
+        assert tests, entry
+        assert set(names) <= public, entry
+        for name, file in tests:
+            assert f"def {name}(" in (page.parent / file).read_text("utf-8"), entry
