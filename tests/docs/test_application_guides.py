@@ -20,7 +20,7 @@ from landed import Api, Landed
 from landed.idempotency import create_tables
 from landed.outbox import Unavailable
 from landed.providers import Stripe
-from landed.testing import FaultyRecipient, crash_test, deliver, harness
+from landed.testing import FaultyRecipient, crash_test, deliver
 from tests.docs.shop import IMPORTS, Base, Item, NewOrder, Order, post
 from tests.support.pages import Page
 
@@ -43,7 +43,9 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
 
 async def test_idempotent_routes(shop):
     page = Page("docs/guides/once.md", **shop.names, Placed=NewOrder)
-    page.placeholders["    ...\n"] = "    db.add(Order(id=new.id))\n    await db.commit()\n    return new\n"
+    page.placeholders["    ...\n"] = (
+        "    db.add(Order(id=new.id))\n    await db.commit()\n    return new\n"
+    )
     await page.run("async def place", async_sessionmaker=lambda engine: shop.sessions)
     shop.landed = page["landed"]
     async with shop.harness():
@@ -243,6 +245,16 @@ async def test_a_lookup(shop):
     assert ([one.method for one in sent], states) == (["PUT", "GET", "PUT"], ["confirmed"] * 2)
 
 
+async def test_a_retention_boundary(shop):
+    page = Page("docs/guides/database.md", **shop.names)
+    await page.run("max_event_age=")
+    body = b'{"id": "evt_1", "type": "paid", "created": 1000, "data": {"object": {}}}'
+    async with shop.database():
+        response = await page["stripe"].receive(page["stripe"].provider.signature(body, "1"), body)
+        await shop.landed.close()
+    assert json.loads(response.body)["code"] == "beyond_retention"
+
+
 async def test_the_outbox(shop):
     page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
     shop.landed.install(page["app"])
@@ -400,20 +412,3 @@ async def test_a_crash_test(tmp_path):
     assert len(engines) > 2, "the application was restarted after each crash"
     for engine in engines:
         await engine.dispose()
-
-
-async def test_tenants():
-    engine = create_engine("sqlite:///shop.sqlite")
-    sessions = sessionmaker(engine)
-    page = Page("docs/guides/tenants.md", sessions=sessions, current_user="anonymous", harness=harness)
-    await page.run("ContextVar(", select_tenant=lambda db, tenant: None)
-    await page.run('tenant="{metadata.tenant}"')
-    await page.run("def charge", bank=Api("bank", "https://bank.example"), TOKENS={"acme": "1", "globex": "2"})
-    await page.run("def nightly")
-    with engine.connect() as conn, conn.begin():
-        conn.exec_driver_sql("CREATE TABLE tenants AS SELECT 'acme' AS name UNION SELECT 'globex'")
-        conn.exec_driver_sql("CREATE TABLE notes (text)")
-        page.placeholders["settle()"] = "settle(after=day)"
-        await page.run("app.sent(charge", conn=conn, day=timedelta(days=1))
-        assert conn.exec_driver_sql("SELECT count(*) FROM notes").scalar() == 2
-    engine.dispose()

@@ -78,6 +78,11 @@ def literals(node: ast.expr, module: ast.Module) -> list[str]:
             for statement in module.body:
                 if isinstance(statement, ast.Assign) and ast.unparse(statement.targets[0]) == name:
                     return literals(statement.value, module)
+                if isinstance(statement, ast.ImportFrom) and name in (
+                    n.name for n in statement.names
+                ):
+                    origin = ROOT / f"{statement.module.replace('.', '/')}.py"
+                    return literals(node, ast.parse(origin.read_text("utf-8")))
     return []
 
 
@@ -90,12 +95,16 @@ def blocks_run_by_tests() -> set[tuple[Path, int]]:
             continue
         module = ast.parse(source)
         calls = [node for node in ast.walk(module) if isinstance(node, ast.Call) and node.args]
-        for call in sorted(calls, key=lambda call: (call.lineno, call.col_offset)):
+        for call in sorted(
+            calls, key=lambda call: (call.func.end_lineno, call.func.end_col_offset)
+        ):
             name = ast.unparse(call.func)
             if name == "Page":
                 page = ROOT / literals(call.args[0], module)[0]
-            elif re.search(r"\bpage\.(run|run_sync|source)$", name):
-                found |= {(page, find_block(page, one)[0]) for one in literals(call.args[0], module)}
+            elif re.search(r"\b(page|Page\(.*\))\.(run|run_sync|source)$", name):
+                found |= {
+                    (page, find_block(page, one)[0]) for one in literals(call.args[0], module)
+                }
     return found
 
 

@@ -49,7 +49,9 @@ def test_the_errors_list_exactly_the_codes_that_the_code_returns() -> None:
 
 
 def test_every_metric_is_listed() -> None:
-    assert set(snapshot("Metrics")) <= first_cells(generated("metrics.md"))
+    assert {line.partition("(")[0] for line in snapshot("Metrics")} <= first_cells(
+        generated("metrics.md")
+    )
 
 
 @pytest.mark.parametrize("name", diagrams.DIAGRAMS)

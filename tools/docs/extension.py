@@ -20,8 +20,13 @@ INTERNAL_ARGUMENTS = ("runtime", "intake", "recorder", "inner", "store", "sql", 
 """A class that takes one of these first is created by Landed, so its constructor is not shown."""
 
 
-def expand_markers(_app: Sphinx, _docname: str, source: list[str]) -> None:
+def expand_markers(_app: Sphinx, docname: str, source: list[str]) -> None:
     source[0] = reference.expand(source[0])
+    if docname == "reference/requirements":
+        source[0] = re.sub(r"`landed\.[\w.]+`", r"{py:obj}\g<0>", source[0])
+        source[0] = re.sub(
+            r"`(landed [a-z -]+)`", lambda m: reference.link_command(m[1]), source[0]
+        )
 
 
 def choose_signature(_app: Sphinx, what: str, _name: str, value: Any, *rest: Any) -> Any:

@@ -10,6 +10,8 @@ from landed import ConfigurationError, ReceivedEvent
 from landed.db.tables import payloads, receipts
 from tests.both_databases.programs import Program
 
+pytestmark = pytest.mark.usefixtures("digest_key")
+
 
 async def test_a_receipt_stores_the_evidence_of_its_delivery(ledger_db):
     app = Program(ledger_db)
