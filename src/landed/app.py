@@ -50,6 +50,7 @@ from landed.ops.retention import policy_of
 from landed.ops.worker import Worker, create_worker
 from landed.registrations import Registrations
 from landed.views import check_not_routed, check_routes, view
+from landed.worker import restores
 from landed.worker.functions import LimitOptions
 from landed.worker.loops import GRACE_S
 from landed.worker.registry import Registry
@@ -770,6 +771,9 @@ class Landed(Registrations):
         self._key_store.runtime = runtime
         runtime.declarations.append(self._declare_retention)
         runtime.on_open.append(records.register_all)
+        runtime.on_prepare.append(
+            lambda db, _: restores.check_at_startup(db, is_detecting=not runtime.is_dev)
+        )
         runtime.on_prepare.append(partial(record_release, runtime))
         return runtime
 

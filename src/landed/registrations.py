@@ -136,6 +136,7 @@ class Registrations(ABC):
         key: str | None = None,
         on_unknown: Literal["incident", "retry"] = "incident",
         single_write: bool = False,
+        stable_key: bool = False,
         order_by: str | None = None,
         version: str | None = None,
         latest_wins: bool = False,
@@ -158,6 +159,10 @@ class Registrations(ABC):
                 after a timeout. ``"incident"`` (at most once) leaves the decision to an
                 operator. ``"retry"`` (at least once) runs the function again, for up to
                 20 attempts.
+            stable_key: Declare that the effect's key would be the same if the operation were repeated
+                after a database restore, and is never reused for another operation. That is true of
+                a provider's or client's id, but not of an id that your database or code generates.
+                Such an effect keeps its idempotency key across a restore.
             single_write: Declare that the function makes one write, as its last call.
                 Landed then uses the exceptions of requests, httpx, boto3, smtplib and
                 the Stripe SDK to determine whether that write may have happened.

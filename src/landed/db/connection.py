@@ -149,8 +149,8 @@ class AppContext:
     name: str
     digest_key: bytes = field(repr=False)
     clock: Clock = field(default_factory=SystemClock)
-    remembered: list[str] = field(default_factory=list, init=False, repr=False, compare=False)
-    """The cached installation id (see ``migrations.installation``)."""
+    cache: dict[str, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    """What this process has last read about the database, by name."""
     _time: NonDecreasingClock = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:

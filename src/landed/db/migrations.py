@@ -263,9 +263,9 @@ def installation(db: AppConnection) -> str:
 
     The id is cached after the first call.
     """
-    if not db.context.remembered:
-        db.context.remembered.append(_drawn(db.conn, INSTALLATION))
-    return db.context.remembered[0]
+    if INSTALLATION not in db.context.cache:
+        db.context.cache[INSTALLATION] = _drawn(db.conn, INSTALLATION)
+    return str(db.context.cache[INSTALLATION])
 
 
 def digest_key(engine: Engine) -> bytes:

@@ -52,6 +52,7 @@ __all__ = [
     "gap_reports",
     "incidents",
     "ingest_clock",
+    "lineage",
     "markers",
     "meta",
     "metadata",
@@ -291,6 +292,20 @@ DIGEST_KEY: Final = "digest_key"
 insert_random(meta, INSTALLATION, DIGEST_KEY)
 
 
+lineage: Final = Table(
+    PREFIX + "lineage",
+    metadata,
+    Column("id", Integer, primary_key=True, autoincrement=False),
+    string("identity", default="{}"),
+    number("marks", default=0),
+    time("marked_at"),
+    string("restores", default="[]"),
+    number("restored_at", default=0),
+    number("version_floor", default=0),
+    flag("is_paused"),
+)
+"""A single row that reveals a restore from a backup, and lists the earlier ones."""
+
 outbox: Final = Table(
     PREFIX + "outbox",
     metadata,
@@ -357,6 +372,10 @@ effects: Final = Table(
     string("payload_form"),
     blob("fingerprint"),
     uuid("idempotency_key"),
+    # The key that is sent, if a restore cannot change it any more. NULL means idempotency_key.
+    uuid("provider_key", nullable=True),
+    # The earliest time at which the work that enqueued the effect could have made it due.
+    time("triggered_at", nullable=True),
     blob("contract_digest"),
     string("order_domain", nullable=True),
     string("order_key", nullable=True),
@@ -431,6 +450,8 @@ Index(
 Index(
     PREFIX + "effects_unknown_ids", effects.c.effect_id, **only("state IN ('unknown','accepted')")
 )
+# Finds an effect by the key that a provider shows, if a restore has changed that key.
+Index(PREFIX + "effects_provider_key", effects.c.provider_key, **only("provider_key IS NOT NULL"))
 Index(PREFIX + "effects_retry", effects.c.created_at, **only("state = 'retry'"))
 Index(PREFIX + "effects_business_key", effects.c.effect_key)
 # Finds other effects with the same correlation values, which make an event ambiguous.

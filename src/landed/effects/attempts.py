@@ -28,6 +28,7 @@ from sqlalchemy import (
 )
 
 from landed._internal.task_errors import RetryTransactionError
+from landed.db import lineage
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.statements import (
     BYTES,
@@ -42,7 +43,7 @@ from landed.db.statements import (
 )
 from landed.db.tables import attempts, effects
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, storable
-from landed.effects import completion
+from landed.effects import completion, restores
 from landed.effects.contracts import Contract
 from landed.effects.models import (
     TERMINAL,
@@ -205,11 +206,14 @@ def begin_all(
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
+    seen = lineage.last_sighting(db.context)
+    history = lineage.decode_restores(seen.restores)
     tried = {
         effect.effect_id: (effect, contract)
         for effect, contract in requested
         if decide(Trigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
         is TransitionKind.MOVE
+        and restores.suspicion_of(effect, history) is None
     }
     rows = [
         {
@@ -219,6 +223,8 @@ def begin_all(
             "begin_before": _begin_before(effect, contract),
             "timeout_us": int(contract.timeout_s * 1_000_000),
             "worker": worker,
+            "provider_key": restores.provider_key_of(effect, history),
+            **lineage.seen_values(seen),
         }
         for effect_id, (effect, contract) in tried.items()
     ]
@@ -245,6 +251,7 @@ def begin_all(
                 effect,
                 state=_BEGUN,
                 attempt_no=row.attempt_no,
+                provider_key=restores.provider_key_of(effect, history),
                 reason=None,
                 is_absence_final=False,
                 first_started_at=row.first_started_at,
@@ -291,10 +298,12 @@ def _opening(each: StatementParts) -> Update:
             or_(effects.c.not_after.is_(None), effects.c.not_after > each.at),
             or_(each["begin_before"].is_(None), each["begin_before"] > each.at),
             ~func.coalesce(waits_for_older, False),
+            ~lineage.has_changed(each, on_postgres=each.is_postgres, or_paused=True),
         )
         .values(
             state=_BEGUN.value,
             attempt_no=effects.c.attempt_no + 1,
+            provider_key=each["provider_key"],
             reason=None,
             is_absence_final=False,
             first_started_at=func.coalesce(effects.c.first_started_at, each.at),
@@ -329,6 +338,8 @@ _OPEN: Final = Each(
     begin_before=NUMBER,
     timeout_us=NUMBER,
     worker=TEXT,
+    provider_key=ID,
+    **lineage.SEEN_TYPES,
 )
 _RECORD: Final = Each(
     lambda each: each.insert(attempts),

@@ -13,6 +13,7 @@ from sqlalchemy import ColumnElement, Connection, and_, exists, func, select, up
 
 from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
 from landed.db.connection import AppConnection
+from landed.db.lineage import is_sending_blocked
 from landed.db.statements import sql_literals
 from landed.db.tables import attempts, effect_causes, effects, order_heads, outbox
 from landed.db.tables import effects as effect_rows
@@ -42,6 +43,7 @@ from landed.effects.records import (
     view_by_key,
     views,
 )
+from landed.effects.restores import UNKNOWN_OUTCOME, recheck
 from landed.effects.transitions import (
     EffectSituation,
     OrderPolicy,
@@ -60,8 +62,6 @@ from landed.worker.tasks import Subscribers, effect_topic
 
 CALL: Final = "call"
 """The cause kind of an effect whose result a caller is waiting for."""
-UNKNOWN_OUTCOME: Final = "unknown_outcome"
-"""The incident kind for an unknown outcome that requires manual review."""
 
 
 class Delays(Struct, frozen=True, kw_only=True):
@@ -325,6 +325,7 @@ def cancel(
     effect = view_by_key(db, recipient, effect_type, key, tenant)
     if effect is None:
         return False
+    effect = recheck(db, effect, is_cancelling=True)
     transition = decide(
         Trigger.CANCEL,
         EffectSituation(
@@ -559,7 +560,8 @@ def _locked(
     # An update, because SQLite has no FOR UPDATE and its driver begins a transaction only to write.
     is_it = effect_rows.c.effect_id == found.effect_id
     db.conn.execute(update(effect_rows).where(is_it).values(reason=effect_rows.c.reason))
-    return view(db.conn, found.effect_id) or view_by_key(db, recipient, name, key, tenant)
+    locked = view(db.conn, found.effect_id) or view_by_key(db, recipient, name, key, tenant)
+    return locked and recheck(db, locked)
 
 
 # --- Deadlines and unresolved effects
@@ -606,6 +608,9 @@ def expire(
     """
     if effect.not_after is None or effect.not_after > now_us:
         return False
+    if is_sending_blocked(db):
+        return False
+    effect = recheck(db, effect, contract)
     transition = decide(Trigger.EXPIRED, situation_of(effect.history, contract))
     if transition.kind is not TransitionKind.MOVE:
         return False

@@ -599,7 +599,7 @@ def idempotency_key(
 ) -> UUID:
     """Return the idempotency key that is sent with an effect, as a hash of the arguments.
 
-    The same arguments always give the same key, even after a database restore.
+    The same arguments always give the same key. After a restore, see ``key_in_epoch``.
 
     Args:
         installation: The id of this Landed installation. It keeps apart applications that share a
@@ -619,6 +619,11 @@ def key_after(rejected: UUID) -> UUID:
     With the old key, the provider might only replay its rejection.
     """
     return _made_of(digest_parts(b"landed-effect-again-1", rejected.bytes))
+
+
+def key_in_epoch(key: UUID, epoch: str) -> UUID:
+    """Derive the idempotency key to send for an effect that was enqueued after a restore."""
+    return _made_of(digest_parts(b"landed-effect-restored-1", key.bytes, epoch.encode()))
 
 
 def _made_of(digest: bytes) -> UUID:

@@ -29,10 +29,13 @@ def load_results(db: AppConnection, _registry: Registry, rows: Sequence[OutboxRo
         for stored in (effect.result, effect.payload):
             readable(stored)  # without the encryption key, the function waits instead of failing
         subject = format_subject(f"{effect.effect_type}/{effect.effect_key}", effect.tenant)
+        since_us = effect.first_started_at or min(
+            effect.triggered_at or row.created_at, row.created_at
+        )
         return Call(
             argument=effect,
             cause=Cause(
-                kind="settlement", id=str(row.cause_id), handler=handler.name, tenant=effect.tenant
+                kind="settlement", id=str(row.cause_id), handler=handler.name, tenant=effect.tenant, since_us=since_us
             ),
             subject=subject,
             span={"key": subject, "effect": row.cause_id},

@@ -125,6 +125,7 @@ class Effect(Task[Result], Generic[P]):
         key: str | None = None,
         on_unknown: str = "incident",
         single_write: bool = False,
+        stable_key: bool = False,
         order_by: str | None = None,
         version: str | None = None,
         latest_wins: bool = False,
@@ -144,6 +145,7 @@ class Effect(Task[Result], Generic[P]):
         self.contract = self._provider.contract
         """After startup, this includes what the effect adds to its provider's contract."""
         self._on_unknown = on_unknown
+        self._has_stable_key = stable_key
         self._single_write = single_write or isinstance(api, Smtp)
         self._order_key = (
             None if order_by is None else self._arguments.template("order_by", order_by)
@@ -314,6 +316,7 @@ class Effect(Task[Result], Generic[P]):
             not_after_us=None if deadline is None else int(deadline.timestamp() * 1_000_000),
             correlation=correlation,
             tenant=tenant,
+            has_stable_key=self._has_stable_key,
         )
         if replaces is None:
             found = tx.run(lambda: records.request(tx.db, request))
@@ -676,7 +679,7 @@ class Effect(Task[Result], Generic[P]):
         recorder = Recorder(
             self._provider,
             contract,
-            key=effect.idempotency_key,
+            key=effect.sent_key,
             timeout_s=timeout_s,
             attempt_no=begun.attempt_no,
             headers=headers,
@@ -761,7 +764,7 @@ class Effect(Task[Result], Generic[P]):
                 "The effect's arguments cannot be decrypted. Check LANDED_ENCRYPTION_KEYS."
             )
         recorder = Unrestricted(
-            self._provider, contract, key=effect.idempotency_key, timeout_s=contract.timeout_s
+            self._provider, contract, key=effect.sent_key, timeout_s=contract.timeout_s
         )
         defaults = {
             p.name: p.default for p in self.function.parameters[1:] if p.default is not p.empty

@@ -319,7 +319,7 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
     is_shared = conn.execute(_SHARING, _identity(effect)).first() or markers.find(conn, digest)
     wanted: Mapping[str, str] = {} if is_shared else json.loads(effect.correlation or "{}")
     # Filter in the database, so that only a few events are parsed here.
-    sought = [str(effect.idempotency_key), *list(wanted.values())[:1]]
+    sought = [str(effect.sent_key), *list(wanted.values())[:1]]
     held = _held(effect.recipient, types, effect.first_started_at)
     is_plain = all(map(_PLAIN.fullmatch, sought))
     if is_plain:
@@ -332,7 +332,7 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
             if is_plain and not any(text.encode() in body for text in sought):
                 continue  # the body is encrypted, so the database could not filter it
             if _names(
-                body, str(effect.idempotency_key), wanted if row.tenant == effect.tenant else {}
+                body, str(effect.sent_key), wanted if row.tenant == effect.tenant else {}
             ):
                 return Proof(body, f"{row.type} {row.receipt_id}", hashlib.sha256(body).digest())
     return None
@@ -377,7 +377,7 @@ def _may_be_named(row: Any, words: set[bytes]) -> bool:
     ``words`` is the set of words in the events' bodies. An effect matches if the set contains its
     idempotency key, or the arguments that form its key. False positives are possible.
     """
-    if str(row.idempotency_key).encode() in words:
+    if str(row.sent_key).encode() in words:
         return True
     values = list(json.loads(row.correlation or "{}").values())
     return bool(values) and all(
@@ -414,7 +414,7 @@ def _contains(conn: Connection, value: str) -> ColumnElement[bool]:
 
 _UNRESOLVED: Final = select(
     effects.c.effect_id,
-    effects.c.idempotency_key,
+    func.coalesce(effects.c.provider_key, effects.c.idempotency_key).label("sent_key"),
     effects.c.correlation,
 ).where(
     effects.c.recipient == bindparam("recipient"),

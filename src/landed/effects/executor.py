@@ -14,8 +14,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from landed._internal.keys import UnreadablePayload, if_readable
+from landed.db import lineage
 from landed.db.connection import AppConnection
-from landed.effects import attempts, completion
+from landed.effects import attempts, completion, restores
 from landed.effects.attempts import GRACE_US, BegunAttempt
 from landed.effects.context import WorkerContext
 from landed.effects.contracts import Contract
@@ -105,6 +106,10 @@ class RecipientAgent(QueueRunner[W]):
         """Return this worker's queue lease on the effect ``item``, as a one-item list."""
         return [item.claim]
 
+    def _is_paused(self) -> bool:
+        """Return whether a detected restore waits for an operator."""
+        return lineage.last_sighting(self.database.context).is_paused
+
     def _read(self, db: AppConnection, claims: Sequence[queue.Claim]) -> list[ClaimedEffect]:
         found = {one.effect_id: one for one in views(db.conn, [c.subject_id for c in claims])}
         self._worker_context.crash_point("crash-13")
@@ -133,6 +138,8 @@ class Executor(RecipientAgent[AttemptToSend]):
 
         Both the concurrency limits and the provider's rate limit apply.
         """
+        if self._is_paused():
+            return queue.ClaimRequest(limit=0)
         limiter = self._rate_limiter
         free = min(self.slots + limiter.elsewhere, self._total_max) - self.held.total()
         limit = limiter.available(min(free, BATCH_MAX))
@@ -293,8 +300,12 @@ class Executor(RecipientAgent[AttemptToSend]):
         if effect is None or effect.state in TERMINAL or effect.state is EffectState.PARKED:
             queue.finish(db.conn, [claim])
             return
+        if lineage.is_sending_blocked(db):
+            queue.requeue(db, claim, delay_us=WAIT_US)
+            return
         now_us = db.now_us()
         contract = worker_context.contract(db.conn, effect)
+        effect = restores.recheck(db, effect, contract)
         if contract is not None and completion.expire(
             db, effect, contract, now_us=now_us, delays=worker_context.delays(effect)
         ):

@@ -77,6 +77,10 @@ class EffectReason(StrEnum):
     UNRECORDED_ERROR = "unrecorded_error"
     REJECTED_REPEAT = "rejected_repeat"
     UNKNOWN_AFTER_RETRIES = "unknown_after_retries"
+    RESTORED = "restored"
+    """The database was restored, and may have lost the record of an attempt."""
+    ENQUEUED_AGAIN = "enqueued_again"
+    """The effect may repeat one that a restore has lost, whose idempotency key is not known."""
 
 
 HALTING: Final = frozenset(
@@ -90,6 +94,7 @@ HALTING: Final = frozenset(
         EffectReason.UNRECORDED_ERROR,
         EffectReason.REJECTED_REPEAT,
         EffectReason.UNKNOWN_AFTER_RETRIES,
+        EffectReason.ENQUEUED_AGAIN,
     }
 )
 """Reasons for which an unknown effect is not retried, even if its provider deduplicates."""

@@ -16,10 +16,11 @@ from uuid import UUID
 
 from sqlalchemy import ColumnElement, exists
 
+from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
 from landed.db.tables import effects
-from landed.effects import attempts, completion, evidence
+from landed.effects import attempts, completion, evidence, restores
 from landed.effects.attempts import AttemptNotBegun, sanitize
 from landed.effects.context import WorkerContext
 from landed.effects.contracts import Contract
@@ -57,6 +58,8 @@ A = TypeVar("A", bound=tuple[Any, ...])
 _LATER_US: Final = 5_000_000
 _EVIDENCE_AGE_US: Final = 60_000_000
 """Older events are not watched. An effect's next scheduled check finds them."""
+_BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAIN)
+"""Evidence could be about another write than the one in question. An incident is open."""
 _HELD_US: Final = 30_000_000
 _RECHECK_US: Final = 900_000_000
 """How often to check an effect that waits for an operator, in case a later release adds a lookup."""
@@ -151,7 +154,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     def capacity(self) -> queue.ClaimRequest:
         """Return how many more effects this loop may dequeue within its concurrency limit."""
-        free = self.slots - self.held.total()
+        free = 0 if self._is_paused() else self.slots - self.held.total()
         return queue.ClaimRequest(limit=free, default_limit=free)
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[ClaimedEffect]:
@@ -213,16 +216,16 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         if effect.state is EffectState.PARKED and not effect.is_contradicted:
             queue.finish(db.conn, [claim])
             return None
-        if effect.state is EffectState.SENDING:
+        if effect.state is EffectState.SENDING or lineage.is_sending_blocked(db):
             # The queue row is updated when the open attempt ends or is recovered.
             queue.requeue(db, claim, delay_us=_LATER_US, keep_expired_leases=True)
             return None
-        is_blocked = effect.reason == EffectReason.BLOCKED_WRITE.value
-        if effect.state is EffectState.UNKNOWN and is_blocked:
-            # Evidence of the first write says nothing about the blocked one. The incident is open.
+        contract = worker_context.contract(db.conn, effect)
+        if restores.recheck(db, effect, contract) is not effect:
+            return None  # it was marked as unknown, and its next check is scheduled
+        if effect.state is EffectState.UNKNOWN and effect.reason in _BEYOND_EVIDENCE:
             queue.requeue(db, claim, delay_us=None)
             return None
-        contract = worker_context.contract(db.conn, effect)
         effect_type = worker_context.effect_type(effect)
         is_sendable = effect.state in (EffectState.PENDING, EffectState.RETRY)
         is_overtaken = (

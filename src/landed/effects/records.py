@@ -53,7 +53,7 @@ from landed.db.statements import (
     insert_and_run,
     sql_literals,
 )
-from landed.db.tables import contracts, effect_causes, effects, order_heads, order_versions
+from landed.db.tables import contracts, effect_causes, effects, lineage, order_heads, order_versions
 from landed.db.types import PAYLOAD
 from landed.effects import compacted
 from landed.effects.contracts import Contract, contract_of, idempotency_key, key_after
@@ -77,6 +77,8 @@ class EffectView(Struct, frozen=True, gc=False):
     payload: StoredPayload | None
     fingerprint: bytes
     idempotency_key: UUID
+    provider_key: UUID | None
+    triggered_at: int | None
     contract_digest: bytes
     order_domain: str | None
     order_key: str | None
@@ -117,6 +119,16 @@ class EffectView(Struct, frozen=True, gc=False):
     def is_compacted(self) -> bool:
         """Whether retention has deleted the effect, so that only its state and fingerprint are known."""
         return self.erased_level == _COMPACTED
+
+    @property
+    def sent_key(self) -> UUID:
+        """The idempotency key that the provider receives. It is final once an attempt has started."""
+        return self.provider_key or self.idempotency_key
+
+    @property
+    def has_stable_key(self) -> bool:
+        """Whether the effect was enqueued with ``stable_key=True``."""
+        return self.provider_key == self.idempotency_key
 
     @property
     def is_given_up(self) -> bool:
@@ -279,13 +291,14 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
     statement = insert_into(conn, order_heads).values(
         order_domain=order.domain, order_key=order.key, last_seq=0
     )
-    head = conn.execute(
+    floor = select(lineage.c.version_floor).scalar_subquery()
+    head, restored = conn.execute(
         statement.on_conflict_do_update(
             index_elements=["order_domain", "order_key"],
             set_={"last_seq": order_heads.c.last_seq},
-        ).returning(order_heads.c.last_version)
-    ).scalar_one()
-    version = order.version if order.version is not None else (head or 0) + 1
+        ).returning(order_heads.c.last_version, floor)
+    ).one()
+    version = order.version if order.version is not None else max(head or 0, restored or 0) + 1
     has_row = exists().where(
         order_versions.c.order_domain == order.domain,
         order_versions.c.order_key == order.key,
@@ -355,6 +368,7 @@ class EffectRequest(Struct, frozen=True, kw_only=True):
     not_after_us: int | None = None
     correlation: str = "{}"
     tenant: str | None = None
+    has_stable_key: bool = False
     after: EffectView | None = None
     """The rejected effect that this one retries."""
 
@@ -406,6 +420,8 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         "payload_form": intent.fingerprint.form,
         "fingerprint": _fingerprint(db, intent),
         "idempotency_key": identity,
+        "provider_key": identity if intent.has_stable_key else None,
+        "triggered_at": intent.cause.delayed_since_us(intent.after_us),
         "marker": identity.bytes,
         "contract_digest": intent.contract_digest,
         "order_domain": None if intent.order is None else intent.order.domain,
@@ -532,6 +548,7 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
         cause=cause,
         correlation=rejected.correlation,
         tenant=rejected.tenant,
+        has_stable_key=rejected.has_stable_key,
         after=rejected,
     )
     requested = request(db, intent)
@@ -581,6 +598,8 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "payload_form": TEXT,
     "fingerprint": BYTES,
     "idempotency_key": ID,
+    "provider_key": ID,
+    "triggered_at": NUMBER,
     "marker": BYTES,
     "contract_digest": BYTES,
     "order_domain": TEXT,

@@ -469,7 +469,7 @@ def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
     """
     effect, headers = begun.effect, {}
     if contract.key is not None:
-        headers[contract.key.header] = str(effect.idempotency_key)
+        headers[contract.key.header] = str(effect.sent_key)
     if contract.fence is not None and effect.order_key is not None and effect.version is not None:
         fence = FenceText(effect.recipient, effect.order_key, effect.version)
         headers[contract.fence.header] = fence_text(fence)

@@ -139,6 +139,7 @@ class Trigger(Enum):
     EXPIRED = "expired"
     SUPERSEDED = "superseded"
     ERASE = "erase"
+    RESTORED = "restored"
 
 
 class TransitionKind(Enum):
@@ -221,6 +222,7 @@ TABLE: Final = MappingProxyType(
         Trigger.EXPIRED: "cancelled cancelled = = = cancelled =",
         Trigger.SUPERSEDED: "cancelled cancelled = = = cancelled =",
         Trigger.ERASE: "x x x x x x =",
+        Trigger.RESTORED: "unknown unknown unknown = unknown unknown =",
     }
 )
 

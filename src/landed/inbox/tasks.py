@@ -21,7 +21,7 @@ from landed.worker import tasks
 from landed.worker.failures import Call
 from landed.worker.handlers import CallBuilder
 from landed.worker.registry import Handler, ReceivedEvent, Registry, TransportRef
-from landed.worker.transactions import Cause
+from landed.worker.transactions import LIVE, Cause
 
 
 class StoredEvent(Struct, frozen=True):
@@ -127,6 +127,11 @@ def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
         raise TenantError(
             f"The event has no tenant ({type(e).__name__}: {e}). Fix tenant= of {row.namespace}."
         ) from None
+def _since_us(event: ReceivedEvent[Any]) -> int:
+    """Return the earliest time at which a delivery of this event could have been handled."""
+    if event.occurred_us is not None:
+        return min(event.occurred_us, event.received_us)
+    return event.received_us if event.origin == LIVE else 0
 
 
 def load_events(
@@ -152,6 +157,7 @@ def load_events(
                 handler=name,
                 origin=row.origin,
                 tenant=event.tenant,
+                since_us=_since_us(event),
             ),
             subject=f"{event.id or event.receipt_id}"
             + (f" ({event.subject})" if event.subject else ""),

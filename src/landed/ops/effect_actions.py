@@ -12,7 +12,7 @@ from sqlalchemy import Connection, insert
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
 from landed.db.tables import reconciliations
-from landed.effects import completion, records
+from landed.effects import completion, records, restores
 from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL, Certainty, EffectReason, EffectState, Finality, Method
 from landed.effects.records import EFFECT, EffectView, effect_queue, moved, reconcile_queue, view
@@ -110,7 +110,7 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     """Enqueue a rejected effect (outgoing API call) again, as a copy with a new idempotency key."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        cause = Cause(kind="operator", id=str(action.action_id))
+        cause = Cause(kind="operator", id=str(action.action_id), since_us=effect.settled_at)
         made = records.repeat(db, effect, cause)
         incidents.transfer(db.conn, effect.effect_id, made.effect_id, action.action_id)
         before, after = _states(effect, effect.state)
@@ -153,6 +153,10 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
+        checked = restores.recheck(db, effect, target.contract, is_cancelling=True)
+        if checked is not effect:
+            before, after = _states(effect, checked.state)
+            return before, {**after, "is_cancel_requested": True}
         verdict = decide(Trigger.CANCEL, situation_of(effect.history, target.contract))
         if verdict.kind is TransitionKind.MOVE:
             values = {

@@ -200,6 +200,12 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "Any of the attempts may have been executed. Check at {recipient}.",
         _RESOLVE,
     ),
+    "enqueued_again": IncidentText(
+        "{act} may repeat an effect that a restore has lost",
+        "The work that enqueued it may also have run between the backup and the restore, possibly with "
+        "another id. This effect was not sent. Search {recipient} for the operation, not for the id.",
+        _RESOLVE,
+    ),
     "absent": IncidentText(
         "{act} was not executed",
         "{detail}. It is not retried automatically.",
@@ -345,6 +351,11 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "{detail}. Its messages stay queued until you resume it.",
         (ActionOption("resume", "Resume", is_main=True),),
     ),
+    "database_restored": IncidentText(
+        "appears to be restored from a backup, so effects are paused",
+        "{detail}. Run `landed restore`. If no committed transaction was lost, as after an upgrade or "
+        "a move, run `landed restore --nothing-lost`.",
+    ),
     "broker_unavailable": IncidentText(
         "cannot use its broker",
         "{detail}. The messages wait, and Landed continues as soon as the broker is available.",
@@ -486,6 +497,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     "receipt_conflict": "conflict",
     "destination_gone": "stopped",
     "broker_unavailable": "broker_unavailable",
+    "database_restored": "database_restored",
     **dict.fromkeys(QUARANTINE_TEXT, "quarantined"),
 }
 """The key in ``KINDS``, by the stored kind of an incident."""
@@ -571,7 +583,9 @@ class Subjects:
         error = _error(self._errors.get(effect.effect_id))
         # The operator can search for the key at the provider.
         sought = (
-            [("Idempotency key", str(effect.idempotency_key))] if kind == "unknown_outcome" else []
+            [("Idempotency key", str(effect.sent_key))]
+            if kind == "unknown_outcome" and effect.reason != EffectReason.ENQUEUED_AGAIN
+            else []
         )
         if kind == "unknown_outcome" and effect.history.is_halted:
             kind = str(effect.reason)
@@ -616,7 +630,10 @@ class Subjects:
         name = incident["subject_id"]
         query = select(stopped_queues.c.reason).where(stopped_queues.c.queue == name)
         reason = self._conn.execute(query).scalar()
-        return SubjectInfo(kind, name, {"detail": reason or incident["description"]})
+        words = {"detail": reason or incident["description"]}
+        if kind == "database_restored":
+            words["command"] = "landed restore --app MODULE:APP --reason TEXT"
+        return SubjectInfo(kind, name, words)
 
     def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
         """Show how two payloads that arrived with the same event id differ.

@@ -48,6 +48,7 @@ _PAGE: Final = 500
 _IDS: Final = (
     (effects, "effect_id"),
     (effects, "idempotency_key"),
+    (effects, "provider_key"),
     (receipts, "receipt_id"),
     (outbox, "outbox_id"),
 )

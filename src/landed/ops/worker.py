@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import WorkerDatabase
@@ -34,10 +34,12 @@ from landed.worker.dispatcher import Dispatcher
 from landed.worker.failures import HandlingSettings
 from landed.worker.handlers import HandlerRunner
 from landed.worker.loops import GRACE_S, POLL_S, Loop, Wakeup, WorkerRun
+from landed.worker.restores import RestoreWatcher
 from landed.worker.runtime import Runtime
 from landed.worker.scheduler import Scheduler
 
 _DEREGISTER_S: Final = 2.0
+_LAST_MARK_S: Final = 1.0
 LOADERS: Final = {"handle": load_events, "settled": load_results}
 """The loaders of the ``handle`` queue, by kind of task."""
 
@@ -67,6 +69,10 @@ def create_worker(
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
     loops = create_loops(context, queues=queues, slots=concurrency)
+    watcher = RestoreWatcher(
+        context.database, is_detecting=not runtime.is_dev, is_borrowed=borrowed is not None
+    )
+    loops.insert(0, watcher)
     for loop in loops:
         if isinstance(loop, HandlerRunner) and borrowed is None:
             runtime.reserve_connections(loop.connections_needed())
@@ -218,6 +224,7 @@ class Worker:
                 )
                 self._listen(stack)
                 await dispatcher.run()
+            await self._mark_end()
         finally:
             heartbeat.cancel()
             await asyncio.wait([heartbeat])
@@ -249,6 +256,12 @@ class Worker:
                 async with asyncio.timeout(_DEREGISTER_S):
                     await writing  # otherwise it could insert the row again
                     await write(heartbeat.delete)
+
+    async def _mark_end(self) -> None:
+        for loop in self.agents:
+            if isinstance(loop, RestoreWatcher):
+                with suppress(StorageError, TimeoutError):  # an outage must not delay the shutdown
+                    await asyncio.wait_for(loop.mark_end(), _LAST_MARK_S)
 
     def _listen(self, stack: ExitStack) -> None:
         runtime, engine = self._runtime, self._database.engine

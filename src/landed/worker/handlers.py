@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import json
 import random
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -462,8 +463,12 @@ def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
     arguments = readable(row.body)
     if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
         raise ConfigurationError(mismatch)
+    headers = json.loads(row.headers)
+    # A postponed job counts from its first time, because the postponement may be repeated work.
+    since_us = headers.get("since_us", row.created_at + max(0, headers.get("after_us", 0)))
+    since_us = min(since_us, row.not_before or since_us)
     cause = Cause(
-        kind="job", id=f"{row.type}/{row.message_id}", handler=row.type, tenant=row.tenant
+        kind="job", id=f"{row.type}/{row.message_id}", handler=row.type, tenant=row.tenant, since_us=since_us
     )
     subject = format_subject(unscoped(cause.id), row.tenant)
     return Call(argument=arguments, cause=cause, subject=subject, span={"key": subject})

@@ -359,6 +359,9 @@ def _enqueue(
     _reject_running_job(tx, job, key, tenant)
     digest = tx.db.context.content_digest(arguments)
     after_us = 0 if after is None else after // _MICROSECOND
+    headers = {"digest": digest.hex(), "after_us": after_us}
+    if (since_us := tx.cause.delayed_since_us(after_us)) is not None:
+        headers["since_us"] = since_us
     message = tasks.OutboxMessage(
         kind="job",
         destination=f"handler:{job}",
@@ -369,7 +372,7 @@ def _enqueue(
         type=job,
         body=arguments,
         queue=tasks.HANDLE_QUEUE,
-        headers=json.dumps({"digest": digest.hex(), "after_us": after_us}),
+        headers=json.dumps(headers),
     )
     if tx.run(lambda: tasks.add_once(tx.db, message, after_us=after_us or None)):
         return "pending", True

@@ -19,6 +19,7 @@ from landed.db.connection import (
     AppConnection,
 )
 from landed.db.database import WorkerDatabase
+from landed.db.lineage import is_sending_blocked, last_sighting
 from landed.worker.jobs import enqueue_tick
 from landed.worker.registry import CronSchedule, Registry
 from landed.worker.transactions import (
@@ -54,6 +55,7 @@ class Scheduler:
         self._database = database
         self._registry = registry
         self._positions: dict[str, _Position] = {}
+        self._restores = ""
         self.now: Callable[[], datetime] = lambda: datetime.fromtimestamp(
             database.context.wall_us() / 1_000_000, UTC
         )
@@ -62,6 +64,9 @@ class Scheduler:
     async def run_once(self) -> int:
         """Enqueue the runs of cron jobs that are due, and return their number."""
         count = 0
+        if (restores := last_sighting(self._database.context).restores) != self._restores:
+            self._restores = restores
+            self._positions.clear()  # the restored database lacks the ticks since its backup
         for name, cron in self._registry.schedules.items():
             now, position = self.now(), self._positions.get(name)
             if position is None or not position.done_until <= now < position.next_check:
@@ -78,13 +83,14 @@ class Scheduler:
         now: datetime,
         db: AppConnection,
     ) -> tuple[_Position, int]:
-        if position is None:
+        if position is None or is_sending_blocked(db):  # a restore moves the stored cursor back
             stored = migrations.write_if_absent(db.conn, _CURSOR + name, now.isoformat())
             start = datetime.fromisoformat(stored)
         else:
             start = position.done_until
         # A start in the future, from a clock that was wrong, yields nothing and is overwritten.
         due = takewhile(lambda tick: tick <= now, schedule.ticks_after(start))
+        first = next(schedule.ticks_after(start), now)
         if schedule.catch_up:
             ticks = list(islice(due, _BATCH))
         else:
@@ -100,8 +106,9 @@ class Scheduler:
         until = ticks[-1] if len(ticks) == _BATCH else now
         # The cursor's row lock comes first, so that workers cannot deadlock on the ticks.
         migrations.write(db.conn, _CURSOR + name, until.isoformat())
-        tx = Tx(db, cause=Cause(kind="cron", id=name))
         for tick in ticks:
-            enqueue_tick(tx, name, tick)
+            # The latest tick also does the work of those that are skipped.
+            since_us = int((tick if schedule.catch_up else first).timestamp() * 1_000_000)
+            enqueue_tick(Tx(db, cause=Cause(kind="cron", id=name, since_us=since_us)), name, tick)
         next_check = min([until + _CURSOR_EVERY, *islice(schedule.ticks_after(until), 1)])
         return _Position(until, next_check), len(ticks)

@@ -99,6 +99,15 @@ class Cause(Struct, frozen=True, kw_only=True):
     origin: str = "live"
     tenant: str | None = None
     """The tenant of the task that is running."""
+    since_us: int | None = None
+    """The earliest time at which this work could have run, in microseconds since the Unix epoch.
+
+    Work from before a restore may have run already. ``None`` means that the work is new.
+    """
+
+    def delayed_since_us(self, delay_us: int | None) -> int | None:
+        """Return ``since_us`` for a job or effect that this work enqueues with a delay."""
+        return None if self.since_us is None else self.since_us + max(0, delay_us or 0)
 
 
 class Tx:

@@ -1,0 +1,156 @@
+"""The ``landed restore`` command."""
+
+from __future__ import annotations
+
+from collections import Counter
+from datetime import datetime
+from functools import partial
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from landed._internal.errors import ConfigurationError
+from landed.cli.operator import CommandResult, OpenedDatabase, when, with_options
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sqlalchemy import Connection
+
+    from landed.db.connection import AppConnection
+    from landed.ops.audit import Action
+    from landed.ops.restores import Recorded
+
+_MINUTES_MAX: Final = 30 * 24 * 60
+_OUTCOMES: Final = {
+    "retry": "retried with the same idempotency key",
+    "lookup": "looked up at the provider",
+    "incident": "to be resolved by an operator",
+}
+_TO_APPLY: Final = "Nothing was changed. To apply this, run the same command with --yes."
+
+
+def _restore(
+    db: OpenedDatabase,
+    action: Action,
+    is_confirmed: Annotated[
+        bool, typer.Option("--yes", help="Apply the changes. Without this, only show a preview.")
+    ] = False,
+    is_dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Only show a preview, even with --yes.")
+    ] = False,
+    is_lossless: Annotated[
+        bool,
+        typer.Option(
+            "--nothing-lost", help="No committed transaction was lost, as after pg_upgrade."
+        ),
+    ] = False,
+    backup_time: Annotated[
+        str | None,
+        typer.Option(
+            metavar="TIME",
+            help="When the backup was started, such as 2026-05-03T04:00Z. Default: the last time "
+            "that a worker ran before it.",
+        ),
+    ] = None,
+    suspect_for: Annotated[
+        int,
+        typer.Option(
+            metavar="MINUTES",
+            min=0,
+            max=_MINUTES_MAX,
+            help="Also treat every effect that is enqueued in the next MINUTES as unknown, while "
+            "clients retry lost requests.",
+        ),
+    ] = 0,
+) -> CommandResult:
+    """Prepare a database that was restored from a backup. Run this before workers start.
+
+    Effects that may have run since the backup are marked as unknown. New effects get new idempotency keys, so
+    a reused id cannot receive a lost effect's result. You can interrupt this command and run it again.
+
+    Example: landed restore --app shop:landed --reason "disk failure, backup of Monday" --yes
+    """
+    from landed.ops import restores
+
+    is_dry_run = is_dry_run or not is_confirmed
+    if is_lossless:
+        if backup_time is not None or suspect_for:
+            raise ConfigurationError(
+                "--nothing-lost cannot be combined with --backup-time or --suspect-for."
+            )
+        result = _record(db, partial(restores.dismiss, action=action), is_dry_run=is_dry_run).result
+        was_paused = result.before["is_paused"]
+        line = "Effects resume unchanged." if was_paused else "Effects are not paused."
+        document = {"is_dry_run": is_dry_run, "was_paused": was_paused}
+        return CommandResult(document, [line, _TO_APPLY] if is_dry_run and was_paused else [line])
+    confirm = partial(
+        restores.confirm,
+        action=action,
+        backup_us=_parse_time(backup_time),
+        suspect_us=suspect_for * 60_000_000,
+    )
+    recorded = _record(db, confirm, is_dry_run=is_dry_run)
+    counts, last = _mark(db, recorded, is_dry_run=is_dry_run), recorded.restores[-1]
+    lines = [
+        f"Transactions between {when(last.lost_from)} and {when(last.at)} may be lost.",
+        f"Effects {'to mark' if is_dry_run else 'marked'} as unknown: {counts.total():,}",
+        *(f"  {counts[name]:,} {text}" for name, text in _OUTCOMES.items() if counts[name]),
+        _TO_APPLY
+        if is_dry_run
+        else "Start the workers, and backfill the events that were received in that interval.",
+    ]
+    unknown = {name: counts[name] for name in restores.OUTCOMES}
+    document = {"is_dry_run": is_dry_run, **recorded.result.after, "unknown": unknown}
+    return CommandResult(document, lines)
+
+
+restore = with_options(_restore)
+
+
+def _record(
+    db: OpenedDatabase, record: Callable[[AppConnection], Recorded], *, is_dry_run: bool
+) -> Recorded:
+    from landed.db import lineage
+
+    def work(conn: Connection) -> Recorded:
+        savepoint = conn.begin_nested()
+        recorded = record(db.app_context.on(conn))
+        if is_dry_run:
+            savepoint.rollback()
+        else:
+            savepoint.commit()
+        return recorded
+
+    recorded = db.transact(work)
+    if not is_dry_run:
+        lineage.remember(db.app_context, recorded.sighting)
+    return recorded
+
+
+def _mark(db: OpenedDatabase, recorded: Recorded, *, is_dry_run: bool) -> Counter[str]:
+    from landed.ops import restores
+
+    ids = db.read(lambda conn: restores.find_open(db.app_context.on(conn)))
+    registry = None if db.app is None else db.registry
+    counts: Counter[str] = Counter()
+    for start in range(0, len(ids), restores.BATCH):
+        batch = ids[start : start + restores.BATCH]
+        counts += db.act(restores.mark, batch, recorded.restores, registry, is_dry_run=is_dry_run)
+        if len(ids) > restores.BATCH:
+            typer.echo(f"{start + len(batch):,} of {len(ids):,} open effects", err=True)
+    return counts
+
+
+def _parse_time(text: str | None) -> int | None:
+    if text is None:
+        return None
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        time = None
+    if time is None or time.tzinfo is None:
+        raise ConfigurationError(
+            f"--backup-time takes a time with a time zone, such as 2026-05-03T04:00Z, not {text!r}."
+        )
+    return int(time.timestamp() * 1_000_000)

@@ -1,0 +1,213 @@
+"""The database's history of restores, and the evidence that reveals a new one.
+
+One row holds the history, the database's identity and a counter that workers advance. A restored
+database has another identity, or a lower counter than a running process has seen. On SQLite, the
+last value of the counter is also stored in a file next to the database.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+from msgspec import Struct
+from sqlalchemy import ColumnElement, Connection, Text, exists, literal_column, or_, select
+from sqlalchemy.exc import DBAPIError
+
+from landed.db.connection import AppConnection, AppContext, is_postgres
+from landed.db.statements import NUMBER, TEXT
+from landed.db.tables import lineage
+
+
+class Restore(Struct, frozen=True, kw_only=True):
+    """One loss of committed transactions. Times are microseconds since the Unix epoch."""
+
+    epoch: str
+    """A random value, so that two restores of one backup lead to different idempotency keys."""
+    lost_from: int
+    """A time before the first lost transaction."""
+    copied_until: int
+    """Rows that were created until this time are known to come from the backup."""
+    at: int
+    """A time after the last lost transaction."""
+    suspect_until: int = 0
+    """Every effect that is enqueued before this time may repeat a lost one."""
+    is_pending: bool = False
+    """Whether the restore was detected, and no operator has confirmed it."""
+
+
+def decode_restores(stored: str) -> tuple[Restore, ...]:
+    """Parse the ``restores`` column, which lists the oldest restore first."""
+    return msgspec.json.decode(stored, type=tuple[Restore, ...])
+
+
+def read_restores(conn: Connection) -> tuple[Restore, ...]:
+    """Return the restores that this database has been through, oldest first."""
+    return decode_restores(read_stored(conn))
+
+
+def read_stored(conn: Connection) -> str:
+    """Return the ``restores`` column as it is stored."""
+    return conn.scalar(select(lineage.c.restores)) or "[]"
+
+
+# --- The identity of a PostgreSQL database
+
+
+class Identity(Struct, frozen=True, kw_only=True):
+    """The values that identify a PostgreSQL database. A value that cannot be read is ``None``."""
+
+    server: str | None = None
+    """The start time of the server, and the object id of a table."""
+    objects: str | None = None
+    """The object ids of the database and of a table. Restoring a dump changes them."""
+    cluster: str | None = None
+    timeline: str | None = None
+    """Changes when a standby is promoted, and at the end of a point-in-time recovery."""
+
+
+_STARTED: Final = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())"
+_SERVER: Final = f"{_STARTED}::text || '/' || {lineage.name}.tableoid::text"
+_OBJECTS: Final = (
+    "(SELECT oid::text FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())"
+    f" || '/' || {lineage.name}.tableoid::text"
+)
+_CLUSTER: Final = "(SELECT system_identifier::text FROM pg_catalog.pg_control_system())"
+# pg_control_checkpoint() would report the old timeline until the first checkpoint.
+_TIMELINE: Final = "left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8)"
+_REPLAYED: Final = "extract(epoch FROM pg_catalog.pg_last_xact_replay_timestamp())"
+
+
+def read_identity(conn: Connection, stored: Identity) -> Identity:
+    """Return the database's identity. It equals ``stored`` if the server has not changed."""
+    if not is_postgres(conn.dialect):
+        return Identity()
+    columns = literal_column(_SERVER, Text), literal_column(_OBJECTS, Text)
+    server, objects = conn.execute(select(*columns).select_from(lineage)).one()
+    if (server, objects) == (stored.server, stored.objects):
+        return stored
+    cluster, timeline = _read_optional(conn, _CLUSTER), _read_optional(conn, _TIMELINE)
+    return Identity(server=server, objects=objects, cluster=cluster, timeline=timeline)
+
+
+def read_last_streamed_us(conn: Connection) -> int | None:
+    """Return the time of the last commit that this server received as a live standby, or ``None``.
+
+    A point-in-time recovery returns ``None``, because it replays commits from before its start.
+    """
+    replayed = _read_optional(
+        conn, f"CASE WHEN {_REPLAYED} > {_STARTED} THEN ({_REPLAYED} * 1000000)::bigint END"
+    )
+    return None if replayed is None else int(replayed)
+
+
+def _read_optional(conn: Connection, expression: str) -> Any:
+    """Evaluate an SQL expression, or return ``None`` if a managed service denies its functions."""
+    try:
+        with conn.begin_nested():
+            return conn.exec_driver_sql(f"SELECT {expression}").scalar()
+    except DBAPIError as e:
+        if e.connection_invalidated:
+            raise
+        return None
+
+
+# --- What this process has seen
+
+
+class Sighting(Struct, frozen=True, kw_only=True):
+    """The committed state of the lineage row when a process last checked it."""
+
+    installation: str = ""
+    at: int = 0
+    marks: int = 0
+    server: str | None = None
+    restores: str = "[]"
+    is_paused: bool = False
+    sidecar: str | None = None
+    """The path of the file in which SQLite's last sighting is stored."""
+
+
+_NOTHING_SEEN: Final = Sighting()
+
+
+def last_sighting(context: AppContext) -> Sighting:
+    """Return this process's last sighting, or the defaults if it has not checked the database."""
+    seen: Sighting = context.cache.get("lineage", _NOTHING_SEEN)
+    return seen
+
+
+def has_sighting(context: AppContext) -> bool:
+    """Return whether this process has checked the database."""
+    return "lineage" in context.cache
+
+
+def remember(context: AppContext, sighting: Sighting) -> None:
+    """Store a sighting in this process and, on SQLite, next to the database."""
+    context.cache["lineage"] = sighting
+    if sighting.sidecar is None:
+        return
+    stored = Sighting(installation=sighting.installation, at=sighting.at, marks=sighting.marks)
+    draft = Path(f"{sighting.sidecar}.{secrets.token_hex(4)}")
+    try:
+        draft.write_bytes(msgspec.json.encode(stored))
+        draft.replace(sighting.sidecar)
+    except OSError:  # an older value only makes detection less sensitive
+        with suppress(OSError):
+            draft.unlink()
+
+
+def sidecar_of(conn: Connection) -> str | None:
+    """Return the path for a SQLite database's sightings, or ``None`` if it cannot have one."""
+    if is_postgres(conn.dialect):
+        return None
+    path = conn.exec_driver_sql(
+        "SELECT file FROM pragma_database_list WHERE name = 'main'"
+    ).scalar()
+    return f"{path}-landed" if path and os.access(Path(path).parent, os.W_OK) else None
+
+
+def read_sidecar(path: str) -> Sighting | None:
+    """Return the sighting in a sidecar file, or ``None`` if there is no such file."""
+    try:
+        return msgspec.json.decode(Path(path).read_bytes(), type=Sighting)
+    except FileNotFoundError:
+        return None
+    except (OSError, msgspec.DecodeError):  # another user's file, or a power failure
+        return _NOTHING_SEEN
+
+
+# --- The condition for sending
+
+SEEN_TYPES: Final = {"seen_marks": NUMBER, "seen_server": TEXT, "seen_restores": TEXT}
+"""The parameters that ``has_changed`` needs."""
+
+
+def seen_values(seen: Sighting) -> dict[str, Any]:
+    """Return the values of the ``SEEN_TYPES`` parameters."""
+    return {"seen_marks": seen.marks, "seen_server": seen.server, "seen_restores": seen.restores}
+
+
+def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnElement[bool]:
+    """Return an SQL condition that the database may not be the one that this process checked.
+
+    ``seen`` maps the names in ``SEEN_TYPES`` to values or SQL expressions. With ``or_paused``, the
+    condition is also true while a detected restore waits for an operator.
+    """
+    changes = [lineage.c.marks < seen["seen_marks"], lineage.c.restores != seen["seen_restores"]]
+    if on_postgres and seen["seen_server"] is not None:
+        changes.append(literal_column(f"({_SERVER})", Text) != seen["seen_server"])
+    if or_paused:
+        changes.append(lineage.c.is_paused)
+    return exists().select_from(lineage).where(or_(*changes)).correlate_except(lineage)
+
+
+def is_sending_blocked(db: AppConnection) -> bool:
+    """Return whether this process must not send effects, because of a possible restore."""
+    seen = seen_values(last_sighting(db.context))
+    blocked = has_changed(seen, on_postgres=is_postgres(db.conn.dialect), or_paused=True)
+    return bool(db.conn.scalar(select(blocked)))

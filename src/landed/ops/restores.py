@@ -1,0 +1,151 @@
+"""The operator's confirmation of a restore, and the marking of the effects that it concerns."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from msgspec.structs import replace
+from sqlalchemy import select
+
+from landed._internal.task_errors import ActionRejectedError
+from landed.db import lineage
+from landed.db.connection import AppConnection
+from landed.db.lineage import Restore, Sighting
+from landed.db.tables import effects
+from landed.effects import records
+from landed.effects.contracts import Contract
+from landed.effects.models import EffectState
+from landed.effects.records import EffectView
+from landed.effects.registry import effects_of
+from landed.effects.restores import needs_operator, recheck, suspicion_of
+from landed.effects.transitions import may_resend
+from landed.ops.audit import Action, ActionResult, Details, perform
+from landed.worker import incidents, restores
+from landed.worker.registry import Registry
+
+BATCH: Final = 200
+OUTCOMES: Final = ("retry", "lookup", "incident")
+"""How an effect that is marked as unknown is expected to be resolved."""
+_REPEAT_US: Final = 3_600_000_000
+_MARKED: Final = (EffectState.PENDING, EffectState.RETRY, EffectState.SENDING, EffectState.UNKNOWN)
+"""A parked effect is marked only when it is retried or cancelled, so that it is not resent by itself."""
+
+
+class Recorded(NamedTuple):
+    """The history of restores after an operator's statement."""
+
+    restores: tuple[Restore, ...]
+    sighting: Sighting
+    """Pass it to ``lineage.remember`` once the transaction has committed."""
+    result: ActionResult
+
+
+def confirm(
+    db: AppConnection, action: Action, *, backup_us: int | None = None, suspect_us: int = 0
+) -> Recorded:
+    """Record that the database was restored, and end the pause if the restore was detected.
+
+    If no worker has run since a restore was recorded within the last hour, that restore is amended.
+
+    Args:
+        db: The connection, in a transaction.
+        action: Who confirms the restore, and why.
+        backup_us: When the backup was started, in microseconds since the Unix epoch. By default,
+            the last time that a worker ran before the backup.
+        suspect_us: For how long from now every new effect is suspect.
+    """
+    sighting = restores.check(db).sighting
+
+    def work() -> tuple[Details, Details]:
+        row, now_us = restores.lock_row(db), db.now_us()
+        history = list(lineage.decode_restores(row.restores))
+        is_repeat = bool(history) and history[-1].at > max(row.marked_at, now_us - _REPEAT_US)
+        if not row.is_paused and not is_repeat:
+            copied_until = row.marked_at + restores.COPIED_US
+            history.append(
+                restores.new_restore(
+                    lost_from=row.marked_at, copied_until=copied_until, now_us=now_us
+                )
+            )
+        last = history[-1]
+        if backup_us is not None:
+            if backup_us > last.at:
+                raise ActionRejectedError("The backup's time must be before the restore.")
+            copied_until = min(backup_us + restores.COPIED_US, last.at - 1)
+            last = replace(last, lost_from=backup_us, copied_until=copied_until)
+        if suspect_us:
+            last = replace(last, suspect_until=max(last.suspect_until, now_us + suspect_us))
+        history[-1] = last
+        _store(db, action, [replace(restore, is_pending=False) for restore in history])
+        after = {"epoch": last.epoch, "lost_from_us": last.lost_from, "lost_until_us": last.at}
+        return {"is_paused": row.is_paused}, {**after, "suspect_until_us": last.suspect_until}
+
+    result = perform(db, action, "database.restore", restores.SUBJECT, work)
+    return Recorded(lineage.read_restores(db.conn), sighting, result)
+
+
+def dismiss(db: AppConnection, action: Action) -> Recorded:
+    """Record that a detected change of the database lost no transaction, and end the pause."""
+    sighting = restores.check(db).sighting
+
+    def work() -> tuple[Details, Details]:
+        row = restores.lock_row(db)
+        if row.is_paused:
+            history = lineage.decode_restores(row.restores)
+            _store(db, action, [restore for restore in history if not restore.is_pending])
+        return {"is_paused": row.is_paused}, {"is_paused": False}
+
+    result = perform(db, action, "database.nothing_lost", restores.SUBJECT, work)
+    return Recorded(lineage.read_restores(db.conn), sighting, result)
+
+
+def _store(db: AppConnection, action: Action, history: Sequence[Restore]) -> None:
+    restores.store_restores(db, history)
+    incidents.close_subject(db, subject_id=restores.SUBJECT, by=action.actor, note=action.reason)
+
+
+def find_open(db: AppConnection) -> list[UUID]:
+    """Return the ids of all unfinished effects."""
+    query = select(effects.c.effect_id).where(records.is_not_terminal(effects.c.state))
+    return sorted(db.conn.scalars(query))
+
+
+def mark(
+    db: AppConnection,
+    effect_ids: list[UUID],
+    history: Sequence[Restore],
+    registry: Registry | None,
+    *,
+    is_dry_run: bool,
+) -> Counter[str]:
+    """Mark the suspect effects among ``effect_ids`` as unknown, and count them by ``OUTCOMES``."""
+    counts: Counter[str] = Counter()
+    contracts, now_us = records.load_all(db.conn), db.now_us()
+    for effect in records.views(db.conn, effect_ids):
+        suspicion = suspicion_of(effect, history)
+        if suspicion is None or effect.state not in _MARKED:
+            continue
+        contract = _adjusted(contracts[effect.contract_digest], effect, registry)
+        attempts = replace(
+            effect.history,
+            key_known_since_us=effect.key_known_since or suspicion.since_us,
+            is_absence_final=False,
+        )
+        if needs_operator(suspicion, contract):
+            counts["incident"] += 1
+        elif contract.lookup is not None:
+            counts["lookup"] += 1
+        else:
+            counts["retry" if may_resend(attempts, contract, now_us=now_us) else "incident"] += 1
+        if not is_dry_run:
+            recheck(db, effect, contract)
+    return counts
+
+
+def _adjusted(contract: Contract, effect: EffectView, registry: Registry | None) -> Contract:
+    types = {} if registry is None else effects_of(registry).effect_types
+    effect_type = types.get((effect.recipient, effect.effect_type))
+    return contract if effect_type is None else effect_type.adjust(contract)

@@ -1,0 +1,275 @@
+"""Detection of a restored database, and the recording of a restore.
+
+A detected restore pauses effects until an operator confirms it. A failover is recorded without a
+pause. ``landed.effects.restores`` decides which effects a recorded restore concerns.
+"""
+
+from __future__ import annotations
+
+import logging
+import secrets
+from collections.abc import Sequence
+from typing import Any, Final, NamedTuple
+
+import msgspec
+from sqlalchemy import ColumnElement, Connection, Row, bindparam, exists, or_, select, update
+
+from landed._internal.config import environment_flag
+from landed.db import lineage
+from landed.db.connection import AppConnection, insert_into
+from landed.db.database import WorkerDatabase
+from landed.db.lineage import Identity, Restore, Sighting
+from landed.db.migrations import installation
+from landed.db.statements import StatementParts
+from landed.db.tables import effects, outbox, queue, receipts
+from landed.db.tables import lineage as lineage_row
+from landed.worker import incidents
+from landed.worker.dispatcher import ConditionalLoop
+
+DATABASE_RESTORED: Final = "database_restored"
+"""The kind of the incident that is open while effects are paused."""
+SUBJECT: Final = "database"
+MARK_EVERY_S: Final = 15.0
+COPIED_US: Final = 60_000_000
+"""A backup may hold rows that are this much newer than its last mark. Workers mark more often."""
+FAILOVER_US: Final = 600_000_000
+"""A promoted standby whose last commit is older than this is treated as a restored backup."""
+_FIX: Final = (
+    "No effects are sent until you run `landed restore`. If no committed transaction was lost, as "
+    "after an upgrade or a move, run `landed restore --nothing-lost`."
+)
+_LOG: Final = logging.getLogger("landed")
+
+
+class Checked(NamedTuple):
+    """The result of ``check``."""
+
+    sighting: Sighting
+    """Pass it to ``lineage.remember`` once the transaction has committed."""
+    is_new_restore: bool
+
+
+class _Loss(NamedTuple):
+    evidence: str
+    streamed_us: int | None = None
+    """For a failover, the time of the last commit that reached the new primary."""
+
+
+def lock_row(db: AppConnection) -> Row[Any]:
+    """Lock and return the lineage row. It is created if it is missing."""
+    locked = select(lineage_row).with_for_update()
+    if (row := db.conn.execute(locked).first()) is not None:
+        return row
+    values = {"id": 1, "is_paused": False, "marked_at": db.now}
+    db.conn.execute(insert_into(db.conn, lineage_row).values(values).on_conflict_do_nothing())
+    return db.conn.execute(locked).one()
+
+
+def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = False) -> Checked:
+    """Compare the database with its last known state, and record a restore if it went back.
+
+    Args:
+        db: The connection, in a transaction.
+        is_detecting: Whether to look for a restore. Otherwise the database is accepted as it is.
+        is_marking: Whether to advance the counter, which shows that effects may follow.
+    """
+    in_memory = lineage.last_sighting(db.context)
+    row, now_us = lock_row(db), db.now_us()
+    stored = msgspec.json.decode(row.identity, type=Identity)
+    identity = lineage.read_identity(db.conn, stored)
+    sidecar = lineage.sidecar_of(db.conn)
+    in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
+    witnesses = [
+        seen
+        for seen in (in_memory, in_file)
+        # A restore that was recorded after a sighting already accounts for it.
+        if seen and seen.installation == installation(db) and seen.at >= row.restored_at
+    ]
+    loss = None
+    if is_detecting:
+        is_behind = any(seen.marks > row.marks for seen in witnesses)
+        loss = _find_loss(db.conn, stored, identity, now_us, is_behind=is_behind)
+        if loss is None and sidecar and in_file is None and row.marks and not row.is_paused:
+            loss = _find_copy(db.conn, sidecar)
+    if loss is not None and _has_rows(db.conn, effects, outbox, receipts):
+        seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
+        _record(db, row, loss, now_us, max(seen_us, default=None))
+    else:
+        loss = None
+    values: dict[str, object] = {}
+    if identity != stored:
+        values["identity"] = msgspec.json.encode(identity).decode()
+    # The counter never goes back, so that a later backup of the lost history is behind it too.
+    marks = max([row.marks, *(seen.marks for seen in witnesses)])
+    if is_marking:
+        values |= {"marks": marks + 1, "marked_at": now_us}
+    elif marks != row.marks:
+        values["marks"] = marks
+    if values:
+        db.conn.execute(update(lineage_row).values(values))
+    latest = row if loss is None else lock_row(db)
+    sighting = Sighting(
+        installation=installation(db),
+        at=now_us,
+        marks=marks + is_marking,
+        server=identity.server,
+        restores=latest.restores,
+        is_paused=latest.is_paused,
+        sidecar=sidecar,
+    )
+    if loss is None and sidecar and in_file is None:
+        # Otherwise a crash right after the commit would look like a copied file.
+        lineage.remember(db.context, msgspec.structs.replace(sighting, marks=row.marks))
+    return Checked(sighting, is_new_restore=loss is not None)
+
+
+def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
+    """Look for a restore before this process enqueues anything."""
+    environment_flag("LANDED_LOSSLESS_FAILOVER")  # an invalid value must fail now
+    checked = check(db, is_detecting=is_detecting)
+    if checked.is_new_restore:
+        return
+    lineage.remember(db.context, msgspec.structs.replace(checked.sighting, sidecar=None))
+    if checked.sighting.is_paused:
+        _LOG.error("The database was restored from a backup. %s", _FIX)
+
+
+def _find_loss(
+    conn: Connection, stored: Identity, found: Identity, now_us: int, *, is_behind: bool
+) -> _Loss | None:
+    def differs(name: str) -> bool:
+        values = getattr(stored, name), getattr(found, name)
+        return None not in values and values[0] != values[1]
+
+    if differs("cluster"):
+        return _Loss("The database is in another PostgreSQL cluster")
+    if differs("objects"):
+        return _Loss("The tables were recreated, as by pg_restore")
+    if differs("timeline") or (differs("server") and None in (stored.timeline, found.timeline)):
+        streamed_us = lineage.read_last_streamed_us(conn)
+        if streamed_us is not None and now_us - streamed_us <= FAILOVER_US:
+            if environment_flag("LANDED_LOSSLESS_FAILOVER") and not is_behind:
+                return None
+            return _Loss("A standby was promoted", streamed_us)
+        if streamed_us is not None or differs("timeline"):
+            return _Loss("PostgreSQL is on a new timeline, as after a point-in-time recovery")
+    return _Loss("The database is older than it was at an earlier check") if is_behind else None
+
+
+def _find_copy(conn: Connection, sidecar: str) -> _Loss | None:
+    evidence = f"The database file was copied or moved, because {sidecar} is missing"
+    if _has_rows(conn, queue):
+        return _Loss(evidence)
+    _LOG.warning("%s. If it is a restored backup, run `landed restore`.", evidence)
+    return None
+
+
+def _has_rows(conn: Connection, *tables: Any) -> bool:
+    return bool(conn.scalar(select(or_(*(exists().select_from(table) for table in tables)))))
+
+
+def _record(
+    db: AppConnection, row: Row[Any], loss: _Loss, now_us: int, seen_us: int | None
+) -> None:
+    """Add a detected restore to the history. ``seen_us`` is when the old database was last seen."""
+    is_failover = loss.streamed_us is not None
+    # A process that kept running may have enqueued effects in the restored database already.
+    copied_until = row.marked_at + COPIED_US if seen_us is None else max(seen_us, row.marked_at)
+    restore = new_restore(
+        lost_from=loss.streamed_us or row.marked_at,
+        copied_until=loss.streamed_us or copied_until,
+        now_us=now_us,
+    )
+    restore = msgspec.structs.replace(restore, is_pending=not is_failover)
+    store_restores(db, [*lineage.decode_restores(row.restores), restore])
+    if is_failover:
+        _LOG.warning(
+            "%s, so the latest commits may be lost. Effects that may have run are treated as "
+            "unknown. If replication is synchronous, set LANDED_LOSSLESS_FAILOVER=1.",
+            loss.evidence,
+        )
+        return
+    _LOG.error("%s. %s", loss.evidence, _FIX)
+    incident = incidents.NewIncident(
+        kind=DATABASE_RESTORED,
+        subject_kind=SUBJECT,
+        subject_id=SUBJECT,
+        severity="critical",
+        description=loss.evidence,
+        cause=incidents.cause_digest(DATABASE_RESTORED),
+    )
+    incidents.open_incident(db, incident)
+
+
+def new_restore(*, lost_from: int, copied_until: int, now_us: int) -> Restore:
+    """Return a restore that happened before ``now_us``, with a new random epoch."""
+    return Restore(
+        epoch=secrets.token_hex(16),
+        lost_from=min(lost_from, now_us),
+        copied_until=min(copied_until, now_us - 1),
+        at=now_us,
+    )
+
+
+def store_restores(db: AppConnection, restores: Sequence[Restore]) -> None:
+    """Replace the history of restores. Effects are paused while one of them is pending."""
+    db.conn.execute(
+        update(lineage_row).values(
+            restores=msgspec.json.encode(restores).decode(),
+            is_paused=any(restore.is_pending for restore in restores),
+            restored_at=db.now,
+            # The time in milliseconds exceeds every version that the lost transactions assigned.
+            version_floor=restores[-1].at // 1000 if restores else 0,
+        )
+    )
+
+
+class RestoreWatcher(ConditionalLoop):
+    """The worker loop that notices a restore or a failover, and advances the database's counter.
+
+    The statement that starts an attempt fails its condition until this loop has seen the change.
+    """
+
+    name = "restores"
+    interval_s = MARK_EVERY_S
+
+    def __init__(self, database: WorkerDatabase, *, is_detecting: bool, is_borrowed: bool) -> None:
+        self._database = database
+        self._is_borrowed = is_borrowed
+        self._is_detecting = is_detecting
+        self._has_run = False
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return an SQL condition that the database has changed since the last check."""
+
+        def parameter(name: str) -> Any:
+            def value() -> Any:
+                return lineage.seen_values(lineage.last_sighting(self._database.context))[name]
+
+            return bindparam(name, callable_=value, type_=lineage.SEEN_TYPES[name])
+
+        seen = {name: parameter(name) for name in lineage.SEEN_TYPES}
+        return lineage.has_changed(seen, on_postgres=parts.is_postgres, or_paused=False)
+
+    async def run_once(self) -> int:
+        """Check the database. Return 1 if its history of restores has changed, and otherwise 0."""
+        context = self._database.context
+        if (
+            self._is_borrowed
+        ):  # a test's transaction is rolled back, which would look like a restore
+            if not lineage.has_sighting(context):
+                stored = await self._database.query(lambda db: lineage.read_stored(db.conn))
+                lineage.remember(context, Sighting(restores=stored))
+            return 0
+        before = lineage.last_sighting(context)
+        checked = await self._database.transact(
+            lambda db: check(db, is_detecting=self._is_detecting, is_marking=True)
+        )
+        lineage.remember(context, checked.sighting)
+        self._has_run = True
+        return int(checked.sighting.restores != before.restores)
+
+    async def mark_end(self) -> None:
+        """Advance the counter as the worker stops, so that every earlier backup is behind it."""
+        if self._has_run:
+            await self.run_once()
