@@ -73,7 +73,7 @@ class Identity(Struct, frozen=True, kw_only=True):
 _STARTED: Final = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())"
 _SERVER: Final = f"{_STARTED}::text || '/' || {lineage.name}.tableoid::text"
 _OBJECTS: Final = (
-    "(SELECT oid::text FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())"
+    "(SELECT oid::text FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())"  # noqa: S608  # no input
     f" || '/' || {lineage.name}.tableoid::text"
 )
 _CLUSTER: Final = "(SELECT system_identifier::text FROM pg_catalog.pg_control_system())"

@@ -1,0 +1,325 @@
+"""``landed restore``, the detection of a restore, and the rule for each kind of lost work."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import time
+from datetime import UTC, datetime, timedelta
+
+import httpx
+import pytest
+from sqlalchemy import select, update
+from sqlalchemy.orm import Session
+
+from landed import Api, Contract, Fence, NotFound
+from landed.cli.app import run
+from landed.db import tables
+from landed._internal.task_errors import EffectInProgressError
+from landed.ops import restores
+from landed.testing import invariants
+from tests.both_databases.restore.shop import Shop, command
+from tests.support.pages import Page
+
+ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
+ON_POSTGRES = pytest.mark.parametrize("database", ["postgres"], indirect=True)
+
+
+async def lose(database, provider, enqueue=lambda shop: shop.order("a"), **options):
+    """Enqueue work, back up, run the work, and restore the backup."""
+    async with Shop(database.url, provider, **options) as shop:
+        await enqueue(shop)
+        backup = database.back_up()
+        await shop.work()
+    database.restore(backup)
+    return backup
+
+
+async def test_the_command_previews_marks_and_audits_and_can_be_repeated(
+    database, provider, monkeypatch, capsys
+):
+    async def enqueue(shop):
+        await shop.order("a")
+        await shop.transact(lambda db: shop.mail.later(db, "x", "x", after=timedelta(hours=1)))
+
+    await lose(database, provider, enqueue)
+    monkeypatch.setattr(restores, "BATCH", 2)
+    expected = {"retry": 2, "lookup": 0, "incident": 2}
+    assert command(database.url)["unknown"] == expected
+    assert command(database.url, "--yes", "--dry-run")["unknown"] == expected
+    assert "4 of 5 open effects" in capsys.readouterr().err
+    first, second = command(database.url, "--yes"), command(database.url, "--yes")
+    assert (first["unknown"], sum(second["unknown"].values())) == (expected, 0)
+    assert first["epoch"] == second["epoch"]
+    async with Shop(database.url, provider) as shop:
+        await shop.work()
+        assert not provider.twice()
+        assert (await shop.charge.get("1")).succeeded
+        assert (await shop.mail.get("1")).state == "unknown"
+        assert (await shop.mail.get("x")).state == "pending"
+        assert shop.incidents() == {"unknown_outcome": 3}  # mail, notify, and the done's effect
+        assert shop.rows(select(tables.audit_log.c.action)) == [("database.restore",)] * 2
+        invariants(shop.landed)
+
+
+@ON_SQLITE
+async def test_each_restore_of_a_backup_gives_a_reused_id_another_key(database, provider):
+    backup = await lose(database, provider)
+    for sale in ("b", "c"):
+        database.restore(backup)
+        command(database.url, "--yes")
+        async with Shop(database.url, provider) as shop:
+            await shop.order(sale)
+            await shop.work("effect")
+            assert (await shop.charge.get("2")).value == {"sale": sale}
+
+
+@ON_SQLITE
+async def test_the_key_lifetime_counts_from_the_earliest_possible_send(database, provider):
+    await lose(database, provider)
+    provider.responses.clear()  # the provider has forgotten its keys
+    async with Shop(database.url, provider) as shop:
+        pass
+    later = Shop(database.url, provider)
+    wall_ms = later.landed.runtime.clock.wall_ms
+    later.landed.runtime.clock = type("Clock", (), {})()
+    later.landed.runtime.clock.wall_ms = lambda: wall_ms() + 25 * 3_600_000
+    later.landed.runtime.clock.monotonic_ms = shop.landed.runtime.clock.monotonic_ms
+    command(database.url, "--yes")
+    async with later:
+        await later.work()
+        assert (await later.charge.get("1")).state == "unknown"
+        assert later.incidents()["key_expired"] == 2
+    assert not provider.twice()
+
+
+async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
+    database, provider, caplog, capsys
+):
+    async with Shop(database.url, provider) as shop:
+        await shop.order("a")
+        backup = database.back_up()
+        await shop.work("handle")
+    database.restore(backup)
+    async with Shop(database.url, provider) as shop:
+        await shop.deliver("b", time.time())
+        await shop.work()
+        assert (provider.executed, shop.incidents()) == ({}, {"database_restored": 1})
+        assert "`landed restore --nothing-lost`" in caplog.text
+        assert run(["incidents", "list", "--database", database.url]) in (0, 1)
+        assert "restored from a backup" in capsys.readouterr().out
+        assert command(database.url, "--nothing-lost", "--yes")["was_paused"]
+        await shop.work()
+        assert (provider.executed.total(), shop.incidents()) == (10, {})
+
+
+async def test_a_running_worker_sends_nothing_even_before_it_notices(database, provider):
+    async with Shop(database.url, provider) as shop:
+        await shop.order("a")
+        backup = database.back_up()
+        worker = shop.landed.worker(concurrency=1)
+        await worker.run_until_idle()
+        database.restore(backup)
+        watcher, *others = worker.agents
+        for loop in others:
+            await loop.run_once()
+        assert not provider.twice()
+        noticed = asyncio.Event()
+        check = watcher.run_once
+
+        async def run_once():
+            count = await check()
+            noticed.set()
+            return count
+
+        watcher.run_once, worker.poll_s = run_once, 0.01
+        async with asyncio.timeout(30):
+            running = asyncio.create_task(worker.run())
+            await noticed.wait()
+            assert shop.incidents()["database_restored"] == 1
+            await asyncio.to_thread(command, database.url, "--yes")
+            while not (await shop.ship.get("a")).succeeded:
+                await asyncio.sleep(0.01)
+            worker.stop()
+            await running
+    assert not provider.twice()
+
+
+@ON_SQLITE
+async def test_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expired(
+    database, provider
+):
+    async def enqueue(shop):
+        await shop.transact(lambda db: shop.sell.later(db, "a"))
+
+    await lose(database, provider, enqueue)
+    command(database.url, "--yes")
+    async with Shop(database.url, provider) as shop:
+        await shop.work("handle")
+        assert not await shop.transact(lambda db: shop.ship.cancel(db, "a"))
+        with pytest.raises(EffectInProgressError):
+            await shop.transact(lambda db: shop.notify.later(db, "b", "a", replaces="a"))
+        with shop.engine.begin() as conn:
+            conn.execute(update(tables.effects).values(not_after=1))
+        await shop.work("housekeeping")
+        states = shop.rows(select(tables.effects.c.state))
+        assert states == [("unknown",)] * 4
+
+
+@ON_SQLITE
+async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(database, provider):
+    await lose(database, provider, lambda shop: shop.deliver("a", time.time()))
+    command(database.url, "--yes")
+    shop, asked = Shop(database.url, provider), []
+
+    async def find(api, key: str, sale: str):
+        asked.append(key)
+        return NotFound()
+
+    shop.mail.lookup(final_after=timedelta(0))(find)
+    shop.notify.lookup(final_after=timedelta(0))(find)
+    async with shop:
+        await shop.work()
+    # The absence is not final yet: a request from just before the restore may still arrive.
+    assert (asked, provider.twice()) == (["a"], [])
+
+
+@ON_SQLITE
+async def test_suspect_for_covers_a_request_that_a_client_repeats(database, provider):
+    async with Shop(database.url, provider) as shop:
+        backup = database.back_up()
+        await shop.order("a")
+        await shop.work()
+    database.restore(backup)
+    command(database.url, "--yes", "--suspect-for", "10")
+    async with Shop(database.url, provider) as shop:
+        await shop.order("a")
+        await shop.work()
+        assert (provider.twice(), shop.incidents()) == ([], {"unknown_outcome": 3})
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("is_restarted", [True, False])
+async def test_a_sweep_that_catches_up_on_lost_ticks_is_suspect(database, provider, is_restarted):
+    def create():
+        shop = Shop(database.url, provider)
+
+        @shop.landed.job(cron="0 * * * *")
+        def sweep(db: Session):
+            shop.mail.later(db, "unpaid", "unpaid")
+
+        return shop
+
+    async def work_at(worker, hours):
+        scheduler = next(loop for loop in worker.agents if loop.name == "cron")
+        scheduler.now = lambda: datetime.now(UTC) + timedelta(hours=hours)
+        await worker.run_until_idle()
+
+    async with create() as shop, create() as other:
+        worker = shop.landed.worker()
+        await work_at(worker, -3)
+        backup = database.back_up()
+        await work_at(worker, 0)
+        database.restore(backup)
+        command(database.url, "--yes")
+        await work_at(other.landed.worker() if is_restarted else worker, 2)
+        assert provider.executed == {("mail", "unpaid"): 1}
+        assert shop.incidents() == {"unknown_outcome": 1}
+
+
+async def test_assigned_versions_continue_above_the_lost_ones(database, provider):
+    versions = []
+
+    def respond(request):
+        versions.append(int(request.headers["landed-fence"].rpartition("/")[2]))
+        return httpx.Response(200)
+
+    shop = Shop(database.url, provider)
+    api = Api("crm", "https://crm.example", contract=Contract(fence=Fence()))
+    api.transport = httpx.MockTransport(respond)
+
+    @shop.landed.effect(api, order_by="{user}")
+    async def rename(api, name: str, user: int):
+        return await api.post("/names")
+
+    async def send(*names):
+        for name in names:
+            await shop.transact(lambda db, name=name: rename.later(db, name, 1))
+            await shop.work("effect")
+
+    async with shop:
+        backup = database.back_up()
+        await send("a", "b")
+        database.restore(backup)
+        command(database.url, "--yes")
+        await send("c", "d")
+    assert versions == sorted(set(versions))
+    assert len(versions) == 4
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("has_open_work", [False, True])
+async def test_a_copied_file_is_paused_only_if_it_has_open_work(database, provider, has_open_work):
+    async with Shop(database.url, provider) as shop:
+        await shop.order("a")
+        await shop.work(*["handle"] * has_open_work)
+    copy = shutil.copy(database.back_up(), database.folder / "copy.db")
+    async with Shop(f"sqlite:///{copy}", provider) as shop:
+        assert shop.incidents()["database_restored"] == has_open_work
+
+
+@ON_POSTGRES
+async def test_a_clone_of_an_unused_template_is_not_a_restore(database, provider):
+    async with Shop(database.url, provider) as shop:
+        await shop.work()
+    clone = database.cluster.create(database.name)
+    async with Shop(database.cluster.url(clone), provider) as shop:
+        await shop.order("a")
+        await shop.work()
+        assert (provider.executed.total(), shop.incidents()) == (5, {})
+    database.cluster.drop(clone)
+
+
+@ON_SQLITE
+async def test_development_mode_does_not_look_for_restores(database, provider, monkeypatch):
+    await lose(database, provider)
+    monkeypatch.setenv("LANDED_DEV", "1")
+    async with Shop(database.url, provider) as shop:
+        await shop.work()
+        assert shop.incidents() == {}
+
+
+@ON_SQLITE
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["--backup-time", "2026-05-03"], "with a time zone"),
+        (["--backup-time", "2999-01-01T00:00Z"], "before the restore"),
+        (["--nothing-lost", "--suspect-for", "5"], "cannot be combined"),
+    ],
+)
+async def test_invalid_options_are_rejected(database, provider, capsys, arguments, message):
+    async with Shop(database.url, provider):
+        pass
+    assert run(["restore", "--database", database.url, "--reason", "r", "--yes", *arguments]) != 0
+    assert message in capsys.readouterr().err
+
+
+@ON_SQLITE
+async def test_the_guide_declares_an_effect_that_keeps_its_key(database, provider):
+    bank = provider.api("payments", idempotency_ttl=timedelta(days=1))
+    keys = []
+    bank.transport = httpx.MockTransport(
+        lambda request: keys.append(request.headers["idempotency-key"]) or httpx.Response(200)
+    )
+    shop = Shop(database.url, provider)
+    page = Page("docs/guides/restore.md", landed=shop.landed, payments=bank)
+    page.run_sync("stable_key=True")
+    async with shop:
+        backup = database.back_up()
+        for _ in range(2):
+            await shop.transact(lambda db: page["refund"].later(db, "ch_1", 500))
+            await shop.work()
+            database.restore(backup)
+            command(database.url, "--yes")
+    assert keys == [keys[0]] * 2
