@@ -35,7 +35,11 @@ def load_results(db: AppConnection, _registry: Registry, rows: Sequence[OutboxRo
         return Call(
             argument=effect,
             cause=Cause(
-                kind="settlement", id=str(row.cause_id), handler=handler.name, tenant=effect.tenant, since_us=since_us
+                kind="settlement",
+                id=str(row.cause_id),
+                handler=handler.name,
+                tenant=effect.tenant,
+                since_us=since_us,
             ),
             subject=subject,
             span={"key": subject, "effect": row.cause_id},

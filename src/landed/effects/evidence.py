@@ -331,9 +331,7 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
             body = if_readable(row.body) or b""
             if is_plain and not any(text.encode() in body for text in sought):
                 continue  # the body is encrypted, so the database could not filter it
-            if _names(
-                body, str(effect.sent_key), wanted if row.tenant == effect.tenant else {}
-            ):
+            if _names(body, str(effect.sent_key), wanted if row.tenant == effect.tenant else {}):
                 return Proof(body, f"{row.type} {row.receipt_id}", hashlib.sha256(body).digest())
     return None
 

@@ -127,6 +127,8 @@ def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
         raise TenantError(
             f"The event has no tenant ({type(e).__name__}: {e}). Fix tenant= of {row.namespace}."
         ) from None
+
+
 def _since_us(event: ReceivedEvent[Any]) -> int:
     """Return the earliest time at which a delivery of this event could have been handled."""
     if event.occurred_us is not None:

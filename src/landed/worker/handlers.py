@@ -468,7 +468,11 @@ def _build_job(row: tasks.OutboxRow, handler: Handler) -> Call:
     since_us = headers.get("since_us", row.created_at + max(0, headers.get("after_us", 0)))
     since_us = min(since_us, row.not_before or since_us)
     cause = Cause(
-        kind="job", id=f"{row.type}/{row.message_id}", handler=row.type, tenant=row.tenant, since_us=since_us
+        kind="job",
+        id=f"{row.type}/{row.message_id}",
+        handler=row.type,
+        tenant=row.tenant,
+        since_us=since_us,
     )
     subject = format_subject(unscoped(cause.id), row.tenant)
     return Call(argument=arguments, cause=cause, subject=subject, span={"key": subject})

@@ -7,7 +7,6 @@ import io
 import json
 import sqlite3
 import subprocess
-import time
 from collections import Counter
 from contextlib import closing, redirect_stdout
 from datetime import timedelta
@@ -19,6 +18,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, Result
+from landed._internal.clock import SystemClock
 from landed.cli.app import run
 from landed.db import tables
 from landed.providers import Stripe
@@ -31,6 +31,10 @@ orders = Table(
     Column("id", Integer, primary_key=True, autoincrement=False),
     Column("sale", Text),
 )
+
+
+def now():
+    return SystemClock().wall_ms() / 1000
 
 
 class Provider:
@@ -148,11 +152,11 @@ class Shop:
     async def deliver(self, sale, created):
         """Deliver the webhook of a sale."""
         event = {"id": f"evt_{sale}", "type": "charge.succeeded", "created": int(created)}
-        body, now = json.dumps({**event, "data": {"object": {"id": sale}}}), int(time.time())
-        signature = hmac.digest(SECRET.encode(), f"{now}.{body}".encode(), "sha256").hex()
+        body, at = json.dumps({**event, "data": {"object": {"id": sale}}}), int(now())
+        signature = hmac.digest(SECRET.encode(), f"{at}.{body}".encode(), "sha256").hex()
         transport = httpx.ASGITransport(self.landed.asgi(only="webhooks"))
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
-            headers = {"stripe-signature": f"t={now},v1={signature}"}
+            headers = {"stripe-signature": f"t={at},v1={signature}"}
             headers["content-type"] = "application/json"
             response = await client.post("/stripe", content=body, headers=headers)
         assert response.is_success, response.text
@@ -168,7 +172,9 @@ class Shop:
     def incidents(self):
         """Return the kinds of the open incidents."""
         is_open = tables.incidents.c.state != "closed"
-        return Counter(kind for (kind,) in self.rows(select(tables.incidents.c.kind).where(is_open)))
+        return Counter(
+            kind for (kind,) in self.rows(select(tables.incidents.c.kind).where(is_open))
+        )
 
 
 def command(url, *arguments):
@@ -202,7 +208,9 @@ class Database:
 
     def _run(self, program, *arguments):
         target = f"--dbname={self.cluster.conninfo(self.name)}"
-        subprocess.run([self.cluster.programs / program, target, *arguments], check=True, timeout=60)
+        subprocess.run(
+            [self.cluster.programs / program, target, *arguments], check=True, timeout=60
+        )
 
 
 def _copy(source, target):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import time
 from contextlib import AsyncExitStack
 
 import pytest
@@ -13,14 +12,14 @@ from landed.db import tables
 from landed.effects import restores
 from landed.testing import invariants
 from landed.worker.transactions import Cause
-from tests.both_databases.restore.shop import Shop, command, orders
+from tests.both_databases.restore.shop import Shop, command, now, orders
 
 QUEUES = [(), ("handle",), ("effect",), ("effect", "reconcile")]
 
 
 async def run_history(database, provider, seed, steps=14):
     rng, backups, webhooks = random.Random(seed), [], {}
-    driver = rng.choice([None, "psycopg" if database.cluster else "aiosqlite"])
+    driver = rng.choice([None, "postgresql+asyncpg" if database.cluster else "sqlite+aiosqlite"])
     async with AsyncExitStack() as process:
 
         async def start():
@@ -38,7 +37,7 @@ async def run_history(database, provider, seed, steps=14):
                 case "job":
                     await shop.transact(lambda db, s=shop, sale=sale: s.sell.later(db, sale))
                 case "webhook":
-                    webhooks[sale] = time.time()
+                    webhooks[sale] = now()
                     await shop.deliver(sale, webhooks[sale])
                 case "work":
                     await shop.work(*rng.choice(QUEUES))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import time
 from datetime import UTC, datetime, timedelta
 
 import httpx
@@ -13,12 +12,12 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
 from landed import Api, Contract, Fence, NotFound
+from landed._internal.task_errors import EffectInProgressError
 from landed.cli.app import run
 from landed.db import tables
-from landed._internal.task_errors import EffectInProgressError
 from landed.ops import restores
 from landed.testing import invariants
-from tests.both_databases.restore.shop import Shop, command
+from tests.both_databases.restore.shop import Shop, command, now
 from tests.support.pages import Page
 
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
@@ -102,7 +101,7 @@ async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
         await shop.work("handle")
     database.restore(backup)
     async with Shop(database.url, provider) as shop:
-        await shop.deliver("b", time.time())
+        await shop.deliver("b", now())
         await shop.work()
         assert (provider.executed, shop.incidents()) == ({}, {"database_restored": 1})
         assert "`landed restore --nothing-lost`" in caplog.text
@@ -168,7 +167,7 @@ async def test_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expir
 
 @ON_SQLITE
 async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(database, provider):
-    await lose(database, provider, lambda shop: shop.deliver("a", time.time()))
+    await lose(database, provider, lambda shop: shop.deliver("a", now()))
     command(database.url, "--yes")
     shop, asked = Shop(database.url, provider), []
 
@@ -212,7 +211,7 @@ async def test_a_sweep_that_catches_up_on_lost_ticks_is_suspect(database, provid
 
     async def work_at(worker, hours):
         scheduler = next(loop for loop in worker.agents if loop.name == "cron")
-        scheduler.now = lambda: datetime.now(UTC) + timedelta(hours=hours)
+        scheduler.now = lambda: datetime.fromtimestamp(now(), UTC) + timedelta(hours=hours)
         await worker.run_until_idle()
 
     async with create() as shop, create() as other:

@@ -1,0 +1,105 @@
+"""Physical copies of PostgreSQL, used by an unprivileged role."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import psycopg
+import pytest
+
+from tests.both_databases.restore.shop import Shop, command
+from tests.integration.fleet.servers import Server, ground
+
+pytestmark = pytest.mark.slow
+DENIED = "pg_control_system(), pg_current_wal_lsn(), pg_walfile_name(pg_lsn)"
+
+
+class Servers:
+    """Two servers that take turns on one port, so that the application's URL stays valid."""
+
+    def __init__(self, stack, *, is_managed):
+        place = stack.enter_context(ground())
+        self.old, self.new = Server(place, "old"), Server(place, "new")
+        stack.callback(self.old.stop)
+        stack.callback(self.new.stop)
+        self.data = place.home / "new"
+        self.old.make()
+        self.old.start()
+        self.url = f"postgresql+psycopg://app@127.0.0.1:{self.old.port}/postgres"
+        self.execute("CREATE ROLE app LOGIN; GRANT CREATE ON DATABASE postgres TO app")
+        self.execute("GRANT CREATE ON SCHEMA public TO app")
+        if is_managed:
+            self.execute(f"REVOKE EXECUTE ON FUNCTION {DENIED} FROM PUBLIC")
+
+    def execute(self, statement):
+        with psycopg.connect(self.old.conninfo, autocommit=True) as connection:
+            connection.execute(statement)
+
+    def replace_old(self):
+        self.old.crash()
+        self.new.port = self.old.port
+        self.new.start()
+
+
+async def assert_recovered(servers, provider):
+    async with Shop(servers.url, provider) as shop:
+        await shop.order("new")
+        await shop.work()
+        assert not provider.twice()
+        assert (await shop.charge.get("1")).value == {"sale": "a"}
+        assert provider.executed["charge", "new"] == 1
+        return shop.incidents()
+
+
+async def test_a_recovered_base_backup_pauses_effects(provider):
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=False)
+        async with Shop(servers.url, provider) as shop:
+            await shop.order("a")
+            servers.new.copy(servers.old)
+            await shop.order("lost")
+            await shop.work()
+        (servers.data / "postgresql.auto.conf").write_text("")  # it must not follow itself
+        servers.replace_old()
+        servers.new.promote()
+        sent = provider.executed.total()
+        async with Shop(servers.url, provider) as shop:
+            await shop.work()
+            assert (provider.executed.total(), shop.incidents()) == (sent, {"database_restored": 1})
+        command(servers.url, "--yes")
+        assert await assert_recovered(servers, provider) == {"unknown_outcome": 3}
+
+
+@pytest.mark.parametrize(
+    ("is_managed", "is_lossless"), [(False, False), (True, False), (False, True)]
+)
+async def test_a_failover_needs_no_command(provider, monkeypatch, is_managed, is_lossless):
+    monkeypatch.setenv("LANDED_LOSSLESS_FAILOVER", str(is_lossless))
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=is_managed)
+        async with Shop(servers.url, provider) as shop:
+            servers.new.copy(servers.old)
+            servers.new.start()
+            await shop.order("a")
+            orders = "SELECT count(*) FROM orders"
+            servers.new._wait(lambda: servers.new.ask(orders) == 1, "it does not follow")
+            servers.new.promote()
+            if not is_lossless:
+                await shop.order("lost")
+                await shop.work()
+        servers.old.crash()
+        servers.url = servers.url.replace(str(servers.old.port), str(servers.new.port))
+        incidents = await assert_recovered(servers, provider)
+        assert incidents == ({} if is_lossless else {"unknown_outcome": 3})
+
+
+@pytest.mark.parametrize("is_managed", [False, True])
+async def test_a_crash_of_the_server_is_not_a_restore(provider, is_managed):
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=is_managed)
+        async with Shop(servers.url, provider) as shop:
+            await shop.work()
+            await shop.order("a")
+        servers.old.crash()
+        servers.old.start()
+        assert await assert_recovered(servers, provider) == {}
