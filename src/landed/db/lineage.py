@@ -47,11 +47,10 @@ def decode_restores(stored: str) -> tuple[Restore, ...]:
 
 def read_restores(conn: Connection) -> tuple[Restore, ...]:
     """Return the restores that this database has been through, oldest first."""
-    return decode_restores(read_stored(conn))
+    return decode_restores(_read_stored(conn))
 
 
-def read_stored(conn: Connection) -> str:
-    """Return the ``restores`` column as it is stored."""
+def _read_stored(conn: Connection) -> str:
     return conn.scalar(select(lineage.c.restores)) or "[]"
 
 
@@ -141,9 +140,11 @@ def last_sighting(context: AppContext) -> Sighting:
     return seen
 
 
-def has_sighting(context: AppContext) -> bool:
-    """Return whether this process has checked the database."""
-    return "lineage" in context.cache
+def _current_sighting(db: AppConnection) -> Sighting:
+    """Return this process's last sighting. Without one, as in a test, accept the stored history."""
+    if "lineage" not in db.context.cache:
+        remember(db.context, Sighting(restores=_read_stored(db.conn)))
+    return last_sighting(db.context)
 
 
 def remember(context: AppContext, sighting: Sighting) -> None:
@@ -208,6 +209,6 @@ def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnEleme
 
 def is_sending_blocked(db: AppConnection) -> bool:
     """Return whether this process must not send effects, because of a possible restore."""
-    seen = seen_values(last_sighting(db.context))
+    seen = seen_values(_current_sighting(db))
     blocked = has_changed(seen, on_postgres=is_postgres(db.conn.dialect), or_paused=True)
     return bool(db.conn.scalar(select(blocked)))

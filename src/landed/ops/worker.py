@@ -69,10 +69,6 @@ def create_worker(
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
     loops = create_loops(context, queues=queues, slots=concurrency)
-    watcher = RestoreWatcher(
-        context.database, is_detecting=not runtime.is_dev, is_borrowed=borrowed is not None
-    )
-    loops.insert(0, watcher)
     for loop in loops:
         if isinstance(loop, HandlerRunner) and borrowed is None:
             runtime.reserve_connections(loop.connections_needed())
@@ -186,6 +182,10 @@ class Worker:
     ) -> None:
         self.agents = list(agents)
         self.poll_s = POLL_S
+        # A test's transaction is rolled back, which would look like a restore.
+        is_watched = runtime is not None and runtime.borrowed is None
+        is_dev = runtime is not None and runtime.is_dev
+        self._watchers = [RestoreWatcher(database, is_detecting=not is_dev)] if is_watched else []
         self._database = database
         self._runtime = runtime
         self._serves_all_queues = serves_all_queues
@@ -210,7 +210,7 @@ class Worker:
         self._worker_run.poll_s = self.poll_s
         wakeup = Wakeup() if self._runtime is None else self._runtime.wakeup
         dispatcher = Dispatcher(
-            self.agents,
+            [*self._watchers, *self.agents],
             self._database,
             self._worker_run,
             on_event=self._on_event,
@@ -258,10 +258,10 @@ class Worker:
                     await write(heartbeat.delete)
 
     async def _mark_end(self) -> None:
-        for loop in self.agents:
-            if isinstance(loop, RestoreWatcher):
-                with suppress(StorageError, TimeoutError):  # an outage must not delay the shutdown
-                    await asyncio.wait_for(loop.mark_end(), _LAST_MARK_S)
+        """Advance the database's counter, so that every earlier backup is behind it."""
+        for watcher in self._watchers:
+            with suppress(StorageError, TimeoutError):  # an outage must not delay the shutdown
+                await asyncio.wait_for(watcher.run_once(), _LAST_MARK_S)
 
     def _listen(self, stack: ExitStack) -> None:
         runtime, engine = self._runtime, self._database.engine
@@ -291,7 +291,7 @@ class Worker:
         total = 0
         for _ in range(rounds_max):
             done = 0
-            for loop in self.agents:
+            for loop in (*self._watchers, *self.agents):
                 done += await loop.run_once()
             total += done
             if done == 0 or self._worker_run.is_stopping:

@@ -233,11 +233,9 @@ class RestoreWatcher(ConditionalLoop):
     name = "restores"
     interval_s = MARK_EVERY_S
 
-    def __init__(self, database: WorkerDatabase, *, is_detecting: bool, is_borrowed: bool) -> None:
+    def __init__(self, database: WorkerDatabase, *, is_detecting: bool) -> None:
         self._database = database
-        self._is_borrowed = is_borrowed
         self._is_detecting = is_detecting
-        self._has_run = False
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return an SQL condition that the database has changed since the last check."""
@@ -254,22 +252,9 @@ class RestoreWatcher(ConditionalLoop):
     async def run_once(self) -> int:
         """Check the database. Return 1 if its history of restores has changed, and otherwise 0."""
         context = self._database.context
-        if (
-            self._is_borrowed
-        ):  # a test's transaction is rolled back, which would look like a restore
-            if not lineage.has_sighting(context):
-                stored = await self._database.query(lambda db: lineage.read_stored(db.conn))
-                lineage.remember(context, Sighting(restores=stored))
-            return 0
         before = lineage.last_sighting(context)
         checked = await self._database.transact(
             lambda db: check(db, is_detecting=self._is_detecting, is_marking=True)
         )
         lineage.remember(context, checked.sighting)
-        self._has_run = True
         return int(checked.sighting.restores != before.restores)
-
-    async def mark_end(self) -> None:
-        """Advance the counter as the worker stops, so that every earlier backup is behind it."""
-        if self._has_run:
-            await self.run_once()

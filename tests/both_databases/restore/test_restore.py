@@ -119,8 +119,8 @@ async def test_a_running_worker_sends_nothing_even_before_it_notices(database, p
         worker = shop.landed.worker(concurrency=1)
         await worker.run_until_idle()
         database.restore(backup)
-        watcher, *others = worker.agents
-        for loop in others:
+        (watcher,) = worker._watchers
+        for loop in worker.agents:
             await loop.run_once()
         assert not provider.twice()
         noticed = asyncio.Event()

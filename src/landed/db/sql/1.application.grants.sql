@@ -27,6 +27,7 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON
     landed.landed_idempotency_keys,
     landed.landed_incidents,
     landed.landed_ingest_clock,
+    landed.landed_lineage,
     landed.landed_meta,
     landed.landed_order_heads,
     landed.landed_order_versions,

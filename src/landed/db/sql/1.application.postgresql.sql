@@ -190,6 +190,18 @@ INSERT INTO landed.landed_meta (name, value) VALUES ('installation', encode(sha2
 
 INSERT INTO landed.landed_meta (name, value) VALUES ('digest_key', encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())), 'hex'));
 
+CREATE TABLE landed.landed_lineage (
+    id INTEGER NOT NULL,
+    identity TEXT DEFAULT '{}' NOT NULL,
+    marks BIGINT DEFAULT 0 NOT NULL,
+    marked_at BIGINT NOT NULL,
+    restores TEXT DEFAULT '[]' NOT NULL,
+    restored_at BIGINT DEFAULT 0 NOT NULL,
+    version_floor BIGINT DEFAULT 0 NOT NULL,
+    is_paused BOOLEAN NOT NULL,
+    PRIMARY KEY (id)
+);
+
 CREATE TABLE landed.landed_outbox (
     outbox_id UUID NOT NULL,
     kind TEXT NOT NULL,
@@ -241,6 +253,8 @@ CREATE TABLE landed.landed_effects (
     payload_form TEXT NOT NULL,
     fingerprint BYTEA NOT NULL,
     idempotency_key UUID NOT NULL,
+    provider_key UUID,
+    triggered_at BIGINT,
     contract_digest BYTEA NOT NULL,
     order_domain TEXT,
     order_key TEXT,
@@ -296,6 +310,8 @@ CREATE INDEX landed_effects_deadline ON landed.landed_effects (not_after) WHERE 
 CREATE INDEX landed_effects_finished ON landed.landed_effects (settled_at) WHERE settled_at IS NOT NULL;
 
 CREATE INDEX landed_effects_open_order ON landed.landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
+
+CREATE INDEX landed_effects_provider_key ON landed.landed_effects (provider_key) WHERE provider_key IS NOT NULL;
 
 CREATE INDEX landed_effects_retry ON landed.landed_effects (created_at) WHERE state = 'retry';
 

@@ -180,6 +180,18 @@ INSERT INTO main.landed_meta (name, value) VALUES ('installation', lower(hex(ran
 
 INSERT INTO main.landed_meta (name, value) VALUES ('digest_key', lower(hex(randomblob(32))));
 
+CREATE TABLE main.landed_lineage (
+    id INTEGER NOT NULL,
+    identity TEXT DEFAULT '{}' NOT NULL,
+    marks BIGINT DEFAULT 0 NOT NULL,
+    marked_at BIGINT NOT NULL,
+    restores TEXT DEFAULT '[]' NOT NULL,
+    restored_at BIGINT DEFAULT 0 NOT NULL,
+    version_floor BIGINT DEFAULT 0 NOT NULL,
+    is_paused BOOLEAN NOT NULL,
+    PRIMARY KEY (id)
+);
+
 CREATE TABLE main.landed_outbox (
     outbox_id CHAR(32) NOT NULL,
     kind TEXT NOT NULL,
@@ -229,6 +241,8 @@ CREATE TABLE main.landed_effects (
     payload_form TEXT NOT NULL,
     fingerprint BLOB NOT NULL,
     idempotency_key CHAR(32) NOT NULL,
+    provider_key CHAR(32),
+    triggered_at BIGINT,
     contract_digest BLOB NOT NULL,
     order_domain TEXT,
     order_key TEXT,
@@ -284,6 +298,8 @@ CREATE INDEX main.landed_effects_deadline ON landed_effects (not_after) WHERE no
 CREATE INDEX main.landed_effects_finished ON landed_effects (settled_at) WHERE settled_at IS NOT NULL;
 
 CREATE INDEX main.landed_effects_open_order ON landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
+
+CREATE INDEX main.landed_effects_provider_key ON landed_effects (provider_key) WHERE provider_key IS NOT NULL;
 
 CREATE INDEX main.landed_effects_retry ON landed_effects (created_at) WHERE state = 'retry';
 
