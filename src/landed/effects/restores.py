@@ -28,7 +28,7 @@ from landed.db.lineage import Restore
 from landed.db.tables import attempts
 from landed.effects import records
 from landed.effects.contracts import Ambiguity, Contract, key_in_epoch
-from landed.effects.models import HALTING, EffectReason, EffectState
+from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
 from landed.effects.records import EFFECT, EffectView
 from landed.effects.transitions import TransitionKind, Trigger, decide, situation_of
 from landed.worker import incidents, queue
@@ -100,6 +100,8 @@ def recheck(
     Raises:
         RetryTransactionError: The effect was changed concurrently.
     """
+    if effect.state in TERMINAL:
+        return effect
     restores = lineage.read_restores(db.conn)
     suspicion = suspicion_of(effect, restores)
     if suspicion is None:

@@ -21,7 +21,7 @@ from landed.db.database import WorkerDatabase
 from landed.db.lineage import Identity, Restore, Sighting
 from landed.db.migrations import installation
 from landed.db.statements import StatementParts
-from landed.db.tables import effects, outbox, queue, receipts
+from landed.db.tables import effects, markers, outbox, queue, receipts
 from landed.db.tables import lineage as lineage_row
 from landed.worker import incidents
 from landed.worker.dispatcher import ConditionalLoop
@@ -91,7 +91,7 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
         loss = _find_loss(db.conn, stored, identity, now_us, is_behind=is_behind)
         if loss is None and sidecar and in_file is None and row.marks and not row.is_paused:
             loss = _find_copy(db.conn, sidecar)
-    if loss is not None and _has_rows(db.conn, effects, outbox, receipts):
+    if loss is not None and _has_rows(db.conn, effects, outbox, receipts, markers):
         seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
         _record(db, row, loss, now_us, max(seen_us, default=None))
     else:
