@@ -20,6 +20,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from landed.log import testing
+from landed.worker import counters
 from tests.support import jetstream, postgres
 from tests.support.compiled import share_compiled_statements
 from tests.support.logs_on_postgres import LogDatabase
@@ -47,6 +48,13 @@ if not os.environ.get("LANDED_TEST_AFRESH") and (_folder := postgres.in_memory()
 _REAL_ROOMS = tuple(
     Path(__file__).parent / name for name in ("integration", "browser", "both_databases", "brokers")
 )
+
+
+@pytest.fixture(autouse=True)
+def _discard_counts() -> Iterator[None]:
+    """An application that was not closed would write its metrics during a later test."""
+    yield
+    counters.discard_all()
 
 
 def _needs_real_loop(item: pytest.Function) -> bool:

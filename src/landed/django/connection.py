@@ -114,6 +114,11 @@ def _borrowed_engine(alias: str, driver: str) -> Engine:
     return _create_engine(URL.create(driver), creator=connect, poolclass=NullPool)
 
 
+def is_test_run() -> bool:
+    """Return whether Django's test runner or pytest-django is active."""
+    return hasattr(sys.modules.get("django.core.mail"), "outbox")
+
+
 def create_pool(alias: str) -> Engine:
     """Create a SQLAlchemy engine with its own connection pool for a Django database.
 
@@ -127,8 +132,8 @@ def create_pool(alias: str) -> Engine:
         "pool_use_lifo": True,
         "pool_pre_ping": wrapper.settings_dict["CONN_HEALTH_CHECKS"],
     }
-    if hasattr(sys.modules.get("django.core.mail"), "outbox"):
-        # Django's test runner is active. An idle connection would keep it from dropping its database.
+    if is_test_run():
+        # An idle connection would keep the test runner from dropping its database.
         options = {"poolclass": NullPool}
     url = URL.create(_driver_of(wrapper), database=str(wrapper.settings_dict["NAME"]))
     engine = _create_engine(url, creator=lambda: _Owned(_connect(alias)), **options)

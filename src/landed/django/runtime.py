@@ -35,6 +35,7 @@ from landed.django.connection import (
     create_pool,
     is_in_memory,
     is_test_block,
+    is_test_run,
     run_commit_hooks,
     wrapper_of,
 )
@@ -126,6 +127,11 @@ class DjangoRuntime(Runtime):
         return create_pool(self.alias)
 
     # --- Startup ----------------------------------------------------------------------------------
+
+    @property
+    def is_in_test(self) -> bool:
+        """Whether tests are running. After them, the settings name the real database again."""
+        return super().is_in_test or is_test_run()
 
     def prepare(self) -> None:
         """Set up Landed's tables, and the application's jobs and handlers, before their first use.

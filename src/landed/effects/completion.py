@@ -814,13 +814,13 @@ def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
 
 def alert_age_us(db: AppConnection) -> int:
     """Return the age of the oldest undelivered alert in microseconds, or 0 if there is none."""
-    age = db.conn.execute(
-        select(db.now - func.min(outbox.c.created_at)).where(
-            outbox.c.destination == "alerts",
-            outbox.c.kind == "alert",
-            outbox.c.state.in_(sql_literals("queued", "parked")),
-        )
-    ).scalar()
+    is_open = outbox.c.state.in_(sql_literals("queued", "parked"))
+    alerts = select(outbox.c.created_at).where(
+        outbox.c.destination == "alerts", outbox.c.kind == "alert", is_open
+    )
+    # The order of the index of open tasks, so that SQLite uses it even if most tasks are open.
+    ordered = alerts.order_by(outbox.c.order_key, outbox.c.order_seq).limit(10_000).subquery()
+    age = db.conn.scalar(select(db.now - func.min(ordered.c.created_at)))
     return 0 if age is None else max(0, int(age))
 
 

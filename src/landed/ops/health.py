@@ -47,7 +47,7 @@ class SharedRead(Generic[T]):
         Raises:
             StorageError: The database failed, or did not respond in time.
         """
-        if runtime.borrowed is not None:  # a test's connection belongs to its thread
+        if runtime.is_in_test:  # a test's connection belongs to its thread
             return runtime.query_sync(self._work)
         with self._lock:
             running, now_s = self._running.get(runtime), time.monotonic()

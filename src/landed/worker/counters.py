@@ -75,10 +75,13 @@ class Counters:
 
     Args:
         get_engine: Returns the database.
+        is_enabled: Returns whether to count.
     """
 
-    def __init__(self, get_engine: Callable[[], Engine]) -> None:
-        self.is_enabled = True
+    def __init__(
+        self, get_engine: Callable[[], Engine], is_enabled: Callable[[], bool] = lambda: True
+    ) -> None:
+        self.is_enabled = is_enabled
         self._get_engine = get_engine
         self._pruned_minute = 0
         self._is_failing = False
@@ -107,7 +110,7 @@ class Counters:
         self._add(key, round((seconds or 0) * _US))
 
     def _add(self, key: Key, duration_us: int) -> None:
-        if not self.is_enabled:
+        if not self.is_enabled():
             return
         with self._lock:
             _accumulate(self._counts, key, 1, duration_us)
@@ -129,6 +132,9 @@ class Counters:
     def _run(self) -> None:
         while True:
             is_closing = self._closing.wait(FLUSH_S)
+            with self._lock:
+                if self._thread is not threading.current_thread():  # its counts were discarded
+                    return
             self._flush(may_retry=not is_closing)
             with self._lock:
                 if not self._counts:
@@ -138,7 +144,9 @@ class Counters:
     def _flush(self, *, may_retry: bool) -> None:
         with self._lock:
             counts, self._counts = self._counts, {}
-        minute = max((key.minute for key in counts), default=0)
+        if not counts:
+            return
+        minute = max(key.minute for key in counts)
         must_prune = minute >= self._pruned_minute + _PRUNE_EVERY_MINUTES
 
         def work(conn: Connection) -> None:
@@ -172,14 +180,14 @@ def _close_all() -> None:
         counters.close()
 
 
-def _reset_all() -> None:
-    """Discard the counts that a forked child has inherited, because its parent writes them."""
+def discard_all() -> None:
+    """Discard all unwritten counts, such as those that a forked child has inherited from its parent."""
     for counters in list(_INSTANCES):
         counters._reset()
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_reset_all)
+    os.register_at_fork(after_in_child=discard_all)
 
 
 def _accumulate(counts: dict[K, tuple[int, int]], key: K, count: int, duration_us: int) -> None:

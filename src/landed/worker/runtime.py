@@ -15,7 +15,7 @@ from threading import Lock
 from typing import Any, Final, NamedTuple, TypeVar
 
 from sqlalchemy import Connection, Engine, event
-from sqlalchemy.ext.asyncio import AsyncEngine
+from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 from sqlalchemy.orm import Session
 from sqlalchemy.util.concurrency import await_only, in_greenlet
 
@@ -115,7 +115,7 @@ class Runtime:
         self.rng = random.Random()  # noqa: S311  # only for jitter
         self.on_event: EventCallback = _log_event
         self.wakeup = Wakeup(self._notify_remote)
-        self.counters = Counters(lambda: self.engine)
+        self.counters = Counters(lambda: self.engine, lambda: not self.is_in_test)
         self.declarations: list[Callable[[Registry], object]] = []
         """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
         self.secrets: dict[object, Secrets] = {}
@@ -270,6 +270,13 @@ class Runtime:
         """Whether the application has completed startup, or is running in a test harness."""
         return self._is_prepared or self.borrowed is not None
 
+    @property
+    def is_in_test(self) -> bool:
+        """Whether a test owns the database, so that Landed's own threads must not connect to it."""
+        return self.borrowed is not None or isinstance(
+            self.sessions.kw.get("bind"), Connection | AsyncConnection
+        )
+
     def prepare(self) -> None:
         """Start up: validate and migrate the database, then run the ``on_prepare`` callbacks.
 
@@ -316,14 +323,12 @@ class Runtime:
         """
         self._reset()
         self.borrowed, self.app_context = database, database.context
-        self.counters.is_enabled = False  # its thread would write outside the test's transaction
         try:
             self.registry.freeze()
             yield
         finally:
             self._reset()
             self.borrowed = self.run_queue = None
-            self.counters.is_enabled = True
 
     def _reset(self) -> None:
         self._is_open = self._is_prepared = False

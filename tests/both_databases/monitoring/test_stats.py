@@ -129,6 +129,18 @@ def test_queue_lengths_are_bounded_and_the_age_ignores_running_tasks(ledger_db, 
     assert [one.oldest_due_s for one in found] == pytest.approx([300, 50, 0, 0], abs=20)
 
 
+@pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+def test_postgres_does_not_compile_the_query_of_the_queue_lengths(ledger_db):
+    """With a backlog of 200,000 tasks, compiling it took two seconds."""
+
+    def read(db):
+        db.conn.exec_driver_sql("SET LOCAL jit = on")
+        stats.queues(db)
+        return db.conn.exec_driver_sql("SHOW jit").scalar()
+
+    assert run(ledger_db, read) == "off"
+
+
 async def test_a_worker_is_listed_until_it_stops_and_a_dead_one_for_an_hour(ledger_db):
     for age_s in (120, 4_000):
 

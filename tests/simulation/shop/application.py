@@ -196,7 +196,7 @@ class Shop:
         runtime = self.landed.runtime
         runtime.app_context = AppContext(runtime.name, DIGEST_KEY, clock)
         runtime.on_event = on_event
-        runtime.counters.is_enabled = False  # its thread would make runs unrepeatable
+        runtime.counters.is_enabled = lambda: False  # its thread would make runs unrepeatable
         runtime.engine = self.engine = database_file().engine
         runtime.rng.seed(0)
         # Hours instead of weeks, so that erasure happens within a run.

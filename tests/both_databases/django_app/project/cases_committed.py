@@ -23,7 +23,8 @@ from django.core.asgi import get_asgi_application
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
 from django.db.models.functions import Floor
-from django.test import Client
+from django.http import HttpResponse
+from django.test import Client, RequestFactory
 from trials import effects
 from trials.effects import doubtful, events, expire, landed, refund, slow
 from trials.models import Entry, Order
@@ -84,11 +85,21 @@ def test_probes_need_no_login_and_a_scrape_needs_the_token(monkeypatch, settings
     @landed.once(key=lambda number: number, name="counted")
     def counted(number: int) -> None: ...
 
+    @landed.once(name="view")
+    def view(request):
+        return HttpResponse("created")
+
     for _ in range(3):
+        counted(1)  # under the test runner, nothing is counted
+    monkeypatch.delattr(mail, "outbox")
+    for _ in range(2):
         counted(1)
+        view(RequestFactory().post("/", headers={"idempotency-key": "k"}))
+    assert client.get("/landed/readyz").status_code == 200
     asyncio.run(landed.close())
     scraped = client.get("/landed/metrics", headers={"authorization": "Bearer scraper"}).text
     assert 'landed_idempotent_replays_total{application="shop",function="counted"} 2.0' in scraped
+    assert 'landed_idempotent_replays_total{application="shop",function="view"} 1.0' in scraped
 
 
 def signed(type, **data):
