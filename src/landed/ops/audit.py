@@ -17,7 +17,7 @@ from sqlalchemy import Connection, RowMapping, select
 from landed._internal.keys import StoredPayload, get_encryption_keys, readable
 from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
 from landed.db.connection import AppConnection, insert_into
-from landed.db.tables import audit_log, effects, payloads, quarantine
+from landed.db.tables import audit_log, effects, outbox, payloads, quarantine
 from landed.inbox import quarantine as quarantined_events
 from landed.inbox import runs
 from landed.inbox.classification import SourceConfig
@@ -231,6 +231,7 @@ _CONTENTS: Final = {
         (quarantine.c.receipt_id, quarantine.c.payload),
     ),
     "effect": ((effects.c.effect_id, effects.c.payload), (effects.c.effect_id, effects.c.result)),
+    "outbox": ((outbox.c.outbox_id, outbox.c.body),),
 }
 
 KINDS: Final = tuple(_CONTENTS)
@@ -240,8 +241,8 @@ KINDS: Final = tuple(_CONTENTS)
 def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
     """Return decrypted payloads for an operator to view, and record the access in the audit log.
 
-    ``kind`` is ``receipt`` for a received event's body, or ``effect`` for an outgoing call's
-    arguments and result. Erased payloads are omitted.
+    ``kind`` is ``receipt`` for a received event's body, ``effect`` for an effect's arguments and
+    result, or ``outbox`` for a job's arguments or a message's body. Erased payloads are omitted.
 
     Raises:
         PayloadUnreadableError: An encryption key is missing.
@@ -284,6 +285,6 @@ def list_payload_access(
     """Return the audit records of payload access, newest first, optionally only for ``ids``."""
     query = select(audit_log).where(audit_log.c.action.in_([REVEAL, TIMELINE]))
     if ids is not None:
-        subjects = [f"{kind}/{id}" for kind in (*_CONTENTS, "outbox") for id in ids]
+        subjects = [f"{kind}/{id}" for kind in _CONTENTS for id in ids]
         query = query.where(audit_log.c.subject.in_(subjects))
     return list(conn.execute(query.order_by(audit_log.c.at.desc()).limit(limit)).mappings())

@@ -279,6 +279,25 @@ def _afterwards(
     return {**now, "timeline": None}
 
 
+def effect_target(
+    conn: Connection, registry: Registry | None, effect: EffectView
+) -> EffectToChange:
+    """Return an effect with the contract and the ``done`` callbacks that an operator action needs.
+
+    Raises:
+        ActionRejectedError: The application is not loaded.
+    """
+    contract = records.load(conn, effect.contract_digest)
+    if contract is None or registry is None:
+        raise ActionRejectedError(
+            "This resolution needs your application, to run the effect's `done` "
+            "callbacks. Pass --app MODULE:APP."
+        )
+    declared = effects_of(registry).effect_types.get((effect.recipient, effect.effect_type))
+    listening = () if declared is None else tuple(sorted(declared.done_handlers))
+    return EffectToChange(effect.effect_id, contract, Delays(done_handlers=listening))
+
+
 class _Resolver:
     """A helper that applies an operator's resolution to each item that an incident affects."""
 
@@ -325,7 +344,7 @@ class _Resolver:
             self._effect(effect, do)
 
     def _effect(self, effect: EffectView, do: str) -> None:
-        target = self._target(effect)
+        target = effect_target(self._db.conn, self._registry, effect)
         if do == "resume":
             part = self._part(str(effect.effect_id))
             effect_actions.release(self._db, part, target)
@@ -355,19 +374,6 @@ class _Resolver:
             effect_actions.cancel(self._db, part, target)
         else:
             effect_actions.requeue(self._db, part, target)
-
-    def _target(self, effect: EffectView) -> EffectToChange:
-        contract = records.load(self._db.conn, effect.contract_digest)
-        if contract is None or self._registry is None:
-            raise ActionRejectedError(
-                "This resolution needs your application, to run the effect's `done` "
-                "callbacks. Pass --app MODULE:APP."
-            )
-        declared = effects_of(self._registry).effect_types.get(
-            (effect.recipient, effect.effect_type)
-        )
-        listening = () if declared is None else tuple(sorted(declared.done_handlers))
-        return EffectToChange(effect.effect_id, contract, Delays(done_handlers=listening))
 
     def _events(self, ids: Sequence[UUID], do: str) -> None:
         if do == "release":

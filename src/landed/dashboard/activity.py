@@ -1,0 +1,318 @@
+"""The JSON API of the activity page and the workers page. It treats every parameter as hostile."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+from uuid import NAMESPACE_URL, UUID, uuid4, uuid5
+
+from sqlalchemy import Connection
+
+from landed._internal.errors import StorageError
+from landed._internal.task_errors import ActionRejectedError
+from landed.db.connection import AppConnection, transact
+from landed.db.types import is_storable
+from landed.ops import audit, stats, task_actions
+from landed.ops.activity import (
+    COUNT_MAX,
+    KINDS,
+    STATES,
+    TIME_MAX_US,
+    Activity,
+    Filter,
+    Item,
+    Position,
+)
+from landed.ops.incident_text import moment
+from landed.ops.incidents import format_timeline
+from landed.ops.resolution import WHY_CHARS_MIN
+from landed.ops.timeline import load_timelines
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime
+
+Json = dict[str, Any]
+
+BULK_MAX: Final = 100
+"""The most items in one request. Each has its own transaction."""
+TEXT_MAX: Final = 500
+_PAYLOAD_BYTES_SHOWN: Final = 65_536
+_RELATED_MAX: Final = 20
+_LOCK_WAIT_MS: Final = 500
+_US: Final = 1_000_000
+_EPOCH: Final = datetime.fromtimestamp(0, UTC)
+_CURSOR: Final = re.compile(r"([0-9]{1,17})-([0-9a-f]{32})")
+_PERIODS: Final = {
+    "15m": (900, 60),
+    "1h": (3_600, 60),
+    "6h": (21_600, 300),
+    "24h": (86_400, 1_800),
+    "7d": (604_800, 10_800),
+}
+"""The length of each period and of its chart's steps, in seconds."""
+_PARAMETERS: Final = (
+    *("kind", "state", "function", "tenant", "key"),
+    *("period", "since", "until", "before"),
+)
+_SERIES: Final = {
+    "succeeded": "succeeded",
+    "accepted": "accepted",
+    "rejected": "failed",
+    "failed": "failed",
+    "unknown": "unknown",
+}
+"""The chart's series, by outcome. Deferred attempts did not run, so they are left out."""
+
+
+class InvalidRequestError(Exception):
+    """A filter or a request body is invalid. The message does not quote it."""
+
+
+def check_text(name: str, value: object) -> str:
+    """Return a parameter without surrounding whitespace, if it is a short string that can be stored."""
+    if not isinstance(value, str) or len(value) > TEXT_MAX or not is_storable(value):
+        raise InvalidRequestError(
+            f"{name} must be a valid string of at most {TEXT_MAX} characters."
+        )
+    return value.strip()
+
+
+def _choice(query: Mapping[str, str], name: str, choices: Collection[str]) -> str | None:
+    value = query.get(name) or None
+    if value is not None and value not in choices:
+        raise InvalidRequestError(f"{name} must be one of: {', '.join(choices)}.")
+    return value
+
+
+def _time_us(query: Mapping[str, str], name: str, default: int) -> int:
+    if not query.get(name):
+        return default
+    try:
+        at_us = (datetime.fromisoformat(query[name]) - _EPOCH) // timedelta(microseconds=1)
+    except (ValueError, TypeError, OverflowError):
+        raise InvalidRequestError(
+            f"{name} must be a time with a time zone, such as 2026-12-24T18:00Z."
+        ) from None
+    return min(max(at_us, 0), TIME_MAX_US)
+
+
+def parse_filter(query: Mapping[str, str], now_us: int) -> Filter:
+    """Return the filter that a query string describes.
+
+    Raises:
+        InvalidRequestError: A parameter is unknown or invalid.
+    """
+    if not set(query) <= set(_PARAMETERS):
+        raise InvalidRequestError(f"The only filters are: {', '.join(_PARAMETERS)}.")
+    since_us = _time_us(query, "since", 0)
+    if period := _choice(query, "period", _PERIODS):
+        since_us = max(since_us, now_us - _PERIODS[period][0] * _US)
+    before = Position(_time_us(query, "until", TIME_MAX_US), UUID(int=0))
+    if query.get("before"):
+        if not (cursor := _CURSOR.fullmatch(query["before"])):
+            raise InvalidRequestError("before must be the cursor from the previous page.")
+        before = min(before, Position(int(cursor[1]), UUID(cursor[2])))
+    return Filter(
+        kind=_choice(query, "kind", KINDS),
+        state=_choice(query, "state", STATES),
+        function=check_text("function", query.get("function", "")) or None,
+        tenant=check_text("tenant", query.get("tenant", "")) or None,
+        key=check_text("key", query.get("key", "")) or None,
+        since_us=since_us,
+        before=before,
+    )
+
+
+# --- Reading
+
+
+def activity_page(db: AppConnection, query: Mapping[str, str]) -> Json:
+    """Return one page of the activity list, with the counts and the chart that are shown above it."""
+    activity = Activity(db)
+    filter = parse_filter(query, activity.now_us)
+    items, last = activity.page(filter)
+    return {
+        "items": [_format_item(item) for item in items],
+        "next": last and f"{last.at_us}-{last.id.hex}",
+        "counts": activity.counts(),
+        "count_max": COUNT_MAX,
+        "functions": [{"kind": one.kind, "name": one.name} for one in activity.functions],
+        "chart": _chart(db, filter, query.get("period") or "1h", activity.now_us),
+    }
+
+
+def _format_item(item: Item) -> Json:
+    names = ("kind", "state", "function", "subject", "detail", "tenant", "attempts", "actions")
+    return {
+        "id": str(item.position.id),
+        "at": moment(item.position.at_us),
+        "due_at": moment(item.due_us),
+        "is_contradicted": item.is_contradicted,
+        **{name: getattr(item, name) for name in names},
+    }
+
+
+def _chart(db: AppConnection, filter: Filter, period: str, now_us: int) -> Json:
+    """Return the attempts per step and outcome, for the filter's kind and function."""
+    length_s, step_s = _PERIODS[period]
+    step_us = step_s * _US
+    end_us = now_us - now_us % step_us + step_us
+    steps: dict[int, Counter[str]] = {
+        start: Counter() for start in range(end_us - length_s * _US, end_us, step_us)
+    }
+    kind = {"event": "handler"}.get(filter.kind or "", filter.kind)
+    points = stats.activity(
+        db,
+        since_us=min(steps),
+        step_s=step_s,
+        kind=None if filter.function else kind,  # a done callback is counted as a handler
+        function=filter.function,
+    )
+    for point in points:
+        if point.start_us in steps and point.outcome in _SERIES:
+            steps[point.start_us][_SERIES[point.outcome]] += point.count
+    return {
+        "period": period,
+        "step_s": step_s,
+        "steps": [{"at": moment(start), **counts} for start, counts in steps.items()],
+    }
+
+
+def item_page(db: AppConnection, id: UUID) -> Json | None:
+    """Return an item with its timeline and the items that it is related to, or ``None``."""
+    timeline = load_timelines(db, [id]).get(id)
+    activity = Activity(db)
+    items = activity.load([id])
+    if timeline is None or not items:
+        return None
+    related = []
+    for kind, other in timeline.related[:_RELATED_MAX]:
+        if kind in ("effect", "receipt", "settlement"):
+            related.append(UUID(other))
+    return {
+        "item": _format_item(items[0]),
+        "explanation": timeline.explanation,
+        "waits_for": timeline.waits_for,
+        "timeline": format_timeline(timeline.lines, activity.now_us),
+        "related": [_format_item(item) for item in activity.with_handlers(related)],
+    }
+
+
+def workers_page(db: AppConnection, registry: Registry) -> Json:
+    """Return the workers, the lengths of the queues, and the schedules of this release."""
+    activity = Activity(db)
+    now = datetime.fromtimestamp(activity.now_us / _US, UTC)
+    latest = activity.latest_jobs(registry.schedules)
+    return {
+        "workers": [
+            {
+                "name": f"{one.host}:{one.pid}",
+                "version": one.version,
+                "started_at": moment(one.started_at),
+                "seen_at": moment(one.seen_at),
+                "is_alive": one.is_alive,
+            }
+            for one in stats.workers(db)
+        ],
+        "queues": [
+            {
+                "function": one.task_name.removeprefix("handler:"),
+                "is_lookup": one.queue.startswith("reconcile:"),
+                "due": one.due,
+                "scheduled": one.scheduled,
+                "oldest_due_s": one.oldest_due_s,
+            }
+            for one in stats.queues(db)
+            if one.due or one.scheduled
+        ],
+        "count_max": stats.DEPTH_MAX,
+        "schedules": [
+            {
+                "function": name,
+                "cron": schedule.expression,
+                "timezone": str(schedule.timezone),
+                "last": _format_item(latest[name]) if name in latest else None,
+                "next_at": next((tick.isoformat() for tick in schedule.ticks_after(now)), None),
+            }
+            for name, schedule in sorted(registry.schedules.items())
+        ],
+    }
+
+
+# --- Actions. These functions block
+
+
+def _transact(runtime: Runtime, work: Callable[[AppConnection], Any]) -> Any:
+    runtime.prepare()
+
+    def run(conn: Connection) -> Any:
+        return work(runtime.app_context.on(conn))
+
+    return transact(runtime.engine, run, wait_ms=_LOCK_WAIT_MS, tries_max=2)
+
+
+def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:
+    """Retry or cancel the items in a request, and return the result for each.
+
+    Raises:
+        InvalidRequestError: The request is invalid. Nothing was changed.
+        StorageError: The outcome of a commit is unknown. Repeat the request with the same ``key``.
+    """
+    verb, ids = body["action"], body["ids"]
+    reason = check_text("reason", body.get("reason", ""))
+    if verb not in ("retry", "cancel"):
+        raise InvalidRequestError("action must be retry or cancel.")
+    if not isinstance(ids, list) or not 0 < len(ids) <= BULK_MAX:
+        raise InvalidRequestError(f"ids must be a list of 1 to {BULK_MAX} ids.")
+    results = []
+    for id in dict.fromkeys(map(UUID, ids)):
+        action_id = uuid5(uuid5(NAMESPACE_URL, f"{actor}/{key}"), f"{verb}/{id}")
+        action = audit.Action(action_id=action_id, actor=actor, reason=reason)
+
+        def work(db: AppConnection, id: UUID = id, action: audit.Action = action) -> None:
+            task_actions.apply(db, runtime.registry, verb, id, action)
+
+        error = None
+        try:
+            _transact(runtime, work)
+        except ActionRejectedError as e:
+            error = str(e)
+        except StorageError as e:
+            if not e.is_outcome_known:
+                raise
+            error = "It is locked, probably because it is running, or the database failed. Try again."
+        results.append({"id": str(id), "is_applied": error is None, "error": error})
+    return {"results": results}
+
+
+def reveal(runtime: Runtime, id: UUID, body: Json, *, actor: str) -> Json:
+    """Return an item's payloads, and record the access in the audit log.
+
+    Raises:
+        InvalidRequestError: The reason is missing.
+        PayloadUnreadableError: An encryption key is missing.
+    """
+    reason = check_text("reason", body.get("reason", ""))
+    if len(reason) < WHY_CHARS_MIN:
+        raise InvalidRequestError(
+            "Enter a short reason. It is stored in the audit log with your name."
+        )
+    action = audit.Action(action_id=uuid4(), actor=actor, reason=reason)
+
+    def work(db: AppConnection) -> list[bytes]:
+        items, timeline = Activity(db).load([id]), load_timelines(db, [id]).get(id)
+        if not items or timeline is None:
+            return []
+        if items[0].kind == "publication":  # its timeline may be that of the event that caused it
+            return audit.reveal(db, action, "outbox", id)
+        return audit.reveal(db, action, timeline.kind, timeline.id)
+
+    return {
+        "payloads": [
+            {"text": one[:_PAYLOAD_BYTES_SHOWN].decode(errors="replace"), "bytes": len(one)}
+            for one in _transact(runtime, work)
+        ],
+        "bytes_shown": _PAYLOAD_BYTES_SHOWN,
+    }

@@ -1,0 +1,537 @@
+"""The activity list: events, jobs, effects and publications, newest first.
+
+No query here grows with the number of finished tasks. Each table has one index on function, state and
+time. A page takes the newest rows of every matching function and state from it, and merges them. A rare
+function or state is therefore as fast as a common one.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import (
+    ARRAY,
+    Column,
+    ColumnElement,
+    Row,
+    Select,
+    Table,
+    Text,
+    and_,
+    cast,
+    func,
+    select,
+    text,
+    true,
+    tuple_,
+)
+
+from landed._internal.tenants import unscoped
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.tables import UNHANDLED_RECEIPTS, effects, incidents, outbox, queue, receipts
+from landed.effects.models import EffectReason
+from landed.effects.records import EFFECT
+from landed.inbox import releases
+from landed.ops.timeline import subjects_named
+from landed.worker.incidents import IS_OPEN
+from landed.worker.queue import task_names
+from landed.worker.tasks import OUTBOX
+
+PAGE_SIZE: Final = 50
+COUNT_MAX: Final = 10_000
+"""Counting stops here, so that a backlog cannot slow the page down."""
+FUNCTIONS_MAX: Final = 2_000
+_MATCHES_MAX: Final = 200
+TIME_MAX_US: Final = 10**17
+"""The latest time that a filter or a cursor may have. A version 7 UUID can hold it."""
+
+KINDS: Final = ("event", "job", "effect", "publication")
+_KIND_OF_TASK: Final = {
+    "handle": "event",
+    "job": "job",
+    "settled": "effect",
+    "event": "publication",
+}
+"""An effect's ``done`` callback is listed with the effects. Alerts are not listed."""
+
+STATES: Final[Mapping[str, tuple[str, ...]]] = {
+    "running": ("running",),
+    "waiting": ("waiting",),
+    "retrying": ("retrying",),
+    "accepted": ("accepted",),
+    "unknown": ("unknown",),
+    "failed": ("failed", "rejected"),
+    "succeeded": ("succeeded",),
+    "cancelled": ("cancelled", "given_up"),
+    "quarantined": ("quarantined",),
+    "ignored": ("ignored",),
+}
+"""The states of items, by the filter that selects them."""
+
+
+class _Source(NamedTuple):
+    """A table that is listed, and the states of its items by stored state."""
+
+    table: Table
+    id: Column[Any]
+    function: Column[Any]
+    finished_at: Column[Any]
+    unfinished: Mapping[str, str]
+    finished: Mapping[str, str]
+
+
+_TASKS: Final = _Source(
+    outbox,
+    *outbox.c["outbox_id", "destination", "done_at"],
+    unfinished={"queued": "waiting", "parked": "failed", "cancelled": "cancelled"},
+    finished={"done": "succeeded", "cancelled": "cancelled"},
+)
+_EFFECTS: Final = _Source(
+    effects,
+    *effects.c["effect_id", "effect_type", "settled_at"],
+    unfinished={
+        "pending": "waiting",
+        "sending": "running",
+        "retry": "retrying",
+        "accepted": "accepted",
+        "unknown": "unknown",
+        "parked": "failed",
+    },
+    finished={
+        "confirmed": "succeeded",
+        "rejected": "rejected",
+        "fenced": "rejected",
+        "cancelled": "cancelled",
+    },
+)
+_UNHANDLED: Final = {"ignored": "ignored", "quarantined": "quarantined", "rejected": "cancelled"}
+# Literal conditions, because a partial index is used only if they match its definition.
+_FAILING: Final = "state = 'queued' AND last_error IS NOT NULL"
+_UNFINISHED_TASKS: Final = "state IN ('queued','parked')"
+_UNFINISHED_EFFECTS: Final = "state NOT IN ('confirmed','rejected','fenced','cancelled')"
+
+
+class Position(NamedTuple):
+    """An item's place in the list: when it finished, or else when it was created."""
+
+    at_us: int
+    id: UUID
+
+
+def _created(id: UUID) -> Position:
+    return Position((id.int >> 80) * 1_000, id)  # a version 7 UUID starts with its milliseconds
+
+
+def _first_id(at_us: int) -> UUID:
+    """Return the lowest id whose time is not before ``at_us``."""
+    return UUID(int=-(-at_us // 1_000) << 80)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Filter:
+    """The conditions that all items of a page meet. ``None`` matches everything."""
+
+    kind: str | None = None
+    """One of ``KINDS``."""
+    state: str | None = None
+    """A key of ``STATES``."""
+    function: str | None = None
+    tenant: str | None = None
+    key: str | None = None
+    """A key, a subject such as ``order/77``, a provider's event id, or any of Landed's ids."""
+    since_us: int = 0
+    before: Position = Position(TIME_MAX_US, UUID(int=0))  # noqa: RUF009  # immutable
+    """The end of the period, or the last item of the previous page. It is excluded."""
+
+    def has_state(self, state: str) -> bool:
+        """Return whether items in this state match."""
+        return self.state is None or state in STATES[self.state]
+
+    def has_function(self, kind: str, function: str | None) -> bool:
+        """Return whether items of this kind and function match."""
+        return self.kind in (None, kind) and self.function in (None, function)
+
+    def has(self, item: Item) -> bool:
+        """Return whether an item meets every condition other than ``key``."""
+        return (
+            self.has_state(item.state)
+            and self.has_function(item.kind, item.function)
+            and self.tenant in (None, item.tenant)
+            and self.since_us <= item.position.at_us
+            and item.position < self.before
+        )
+
+    def created_within(self, id: ColumnElement[UUID]) -> ColumnElement[bool]:
+        """Return the condition on time for rows whose position is derived from their id."""
+        at_us, last = self.before
+        end = min(max(last, _first_id(at_us)), _first_id(at_us + 1))
+        return and_(id >= _first_id(self.since_us), id < end)
+
+    def of_tenant(self, tenant: ColumnElement[str]) -> ColumnElement[bool]:
+        """Return the condition on a tenant column."""
+        return true() if self.tenant is None else tenant == self.tenant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Item:
+    """One row of the list. It has no payload, and no error message, which could quote one."""
+
+    position: Position
+    kind: str
+    state: str
+    function: str | None
+    """``None`` for an event that reached no handler."""
+    subject: str
+    detail: str
+    """The event's type, the effect's recipient or the message's type."""
+    tenant: str | None
+    attempts: int = 0
+    due_us: int | None = None
+    actions: tuple[str, ...] = ()
+    """``retry`` and ``cancel``, if the state allows them. ``ops/task_actions.py`` checks them again."""
+    is_contradicted: bool = False
+    """The recipient reports that it executed an effect that is recorded as not executed."""
+
+
+class Function(NamedTuple):
+    """A handler, job, effect, ``done`` callback or outbox that has stored items."""
+
+    kind: str
+    name: str
+    source: _Source
+    stored_name: str
+
+
+class Activity:
+    """A reader of the activity list within one database transaction."""
+
+    def __init__(self, db: AppConnection) -> None:
+        self._db = db
+        self._conn = db.conn
+        self.now_us: int = db.conn.execute(select(db.now)).scalar_one()
+
+    def page(self, filter: Filter) -> tuple[list[Item], Position | None]:
+        """Return up to ``PAGE_SIZE`` items, newest first, and the next page's ``before`` if any."""
+        if filter.key is None:
+            positions = sorted(self._positions(filter), reverse=True)[: PAGE_SIZE + 1]
+            # An item may have changed since its position was read, so the filter is applied again.
+            loaded = _newest_first(self.load([one.id for one in positions[:PAGE_SIZE]]))
+            items = [item for item in loaded if filter.has(item)]
+        else:
+            matches = _newest_first(self.with_handlers(self._named(filter.key)))
+            items = [item for item in matches if filter.has(item)]
+            positions = [item.position for item in items]
+        return items[:PAGE_SIZE], positions[PAGE_SIZE - 1] if len(positions) > PAGE_SIZE else None
+
+    def latest_jobs(self, names: Collection[str]) -> dict[str | None, Item]:
+        """Return the newest item of each of these jobs that has one, by name."""
+        jobs = [f"handler:{name}" for name in names]
+        positions = self._newest(_TASKS, jobs, Filter(), each=1, limit=None)
+        items = _newest_first(self.load([one.id for one in positions]))
+        return {item.function: item for item in reversed(items)}
+
+    def counts(self) -> dict[str, int]:
+        """Return the numbers of unfinished items by state. Each stops at ``COUNT_MAX``."""
+
+        def count(table: Table, condition: str, *others: ColumnElement[bool]) -> Any:
+            rows = select(table.c.state).where(text(condition), *others).limit(COUNT_MAX)
+            return select(func.count()).select_from(rows.subquery()).scalar_subquery()
+
+        is_listed = outbox.c.kind.in_(_KIND_OF_TASK)
+        is_idle = is_listed, outbox.c.outbox_id.not_in(self._running)
+        is_new = outbox.c.state.concat("") == "queued", outbox.c.last_error.is_(None)
+        queries = {
+            "running": count(effects, "state = 'sending'")
+            + count(outbox, "1 = 1", is_listed, outbox.c.outbox_id.in_(self._running)),
+            "waiting": count(effects, _UNFINISHED_EFFECTS, effects.c.state.concat("") == "pending")
+            + count(outbox, _UNFINISHED_TASKS, *is_new, *is_idle),
+            "retrying": count(effects, "state = 'retry'") + count(outbox, _FAILING, *is_idle),
+            "unknown": count(
+                effects, "state IN ('unknown','accepted')", effects.c.state.concat("") == "unknown"
+            ),
+        }
+        row = self._conn.execute(select(*queries.values())).one()
+        return {state: min(number, COUNT_MAX) for state, number in zip(queries, row, strict=True)}
+
+    @cached_property
+    def functions(self) -> list[Function]:
+        """The functions that have stored items, including those of earlier releases."""
+        names = _distinct(outbox.c.destination)
+        first = select(outbox.c.kind).where(outbox.c.destination == names.c.name)
+        kind = first.order_by(*outbox.c["state", "done_at"]).limit(1).scalar_subquery()
+        found = [
+            Function(_KIND_OF_TASK[stored_kind], name.removeprefix("handler:"), _TASKS, name)
+            for name, stored_kind in self._conn.execute(select(names.c.name, kind))
+            if stored_kind in _KIND_OF_TASK
+        ]
+        for name in self._conn.scalars(select(_distinct(effects.c.effect_type))):
+            found.append(Function("effect", name, _EFFECTS, name))
+        return sorted(found, key=lambda one: (KINDS.index(one.kind), one.name))
+
+    # --- Finding the ids of a page
+
+    @cached_property
+    def _running(self) -> set[UUID]:
+        """The tasks that a worker holds. Only due entries are read, because only they are claimed."""
+        names = task_names(self._db)
+        query = select(queue.c.subject_id).where(
+            queue.c.queue.in_({name for name, _ in names}),
+            queue.c.task_name.in_({name for _, name in names}),
+            queue.c.ready_at <= self.now_us,
+            queue.c.lease_until > self.now_us,
+            queue.c.kind.concat("") == OUTBOX,
+        )
+        return set(self._conn.scalars(query.limit(COUNT_MAX))) if names else set()
+
+    def _positions(self, filter: Filter) -> Iterator[Position]:
+        chosen = [one for one in self.functions if filter.has_function(one.kind, one.name)]
+        names = [one.stored_name for one in chosen if one.source is _EFFECTS]
+        yield from self._newest(_EFFECTS, names, filter)
+        names = [one.stored_name for one in chosen if one.source is _TASKS]
+        if filter.state in ("running", "retrying"):
+            yield from self._few_tasks(names, filter)
+        else:
+            yield from self._newest(_TASKS, names, filter)
+        if filter.has_function("event", None):
+            yield from self._unhandled_events(filter)
+
+    def _newest(
+        self,
+        source: _Source,
+        names: Sequence[str],
+        filter: Filter,
+        *,
+        each: int = PAGE_SIZE + 1,
+        limit: int | None = PAGE_SIZE + 1,
+    ) -> Iterator[Position]:
+        """Yield the newest unfinished and finished rows, up to ``each`` per function and state."""
+        row = source.table.alias("candidate")
+        id, finished_at = row.c[source.id.name], row.c[source.finished_at.name]
+        is_unfinished = and_(finished_at.is_(None), filter.created_within(id))
+        if source is _TASKS and filter.state == "waiting":
+            is_unfinished &= row.c.last_error.is_(None) & id.not_in(self._running)
+        is_finished = and_(
+            finished_at.between(filter.since_us, filter.before.at_us),
+            tuple_(finished_at, id) < tuple(filter.before),
+        )
+        for states, condition in (source.unfinished, is_unfinished), (source.finished, is_finished):
+            stored = [name for name, state in states.items() if filter.has_state(state)]
+            if not names or not stored:
+                continue
+            function, state = self._values(names, "functions"), self._values(stored, "states")
+            newest = (
+                select(finished_at, id)
+                .where(row.c[source.function.name] == function.c.value, row.c.state == state.c.value)
+                .where(condition, filter.of_tenant(row.c.tenant))
+                .order_by(finished_at.desc(), id.desc())
+                .limit(each)
+                .correlate(function, state)
+            )
+            pairs = function.join(state, true())
+            if is_postgres(self._conn.dialect):
+                lateral = newest.lateral()
+                merged: Select[Any] = select(lateral).select_from(pairs.join(lateral, true()))
+            else:  # SQLite has no LATERAL
+                is_chosen = source.id.in_(newest.with_only_columns(id))
+                merged = select(source.finished_at, source.id)
+                merged = merged.select_from(pairs.join(source.table, is_chosen))
+            order = [column.desc() for column in merged.selected_columns]
+            for at_us, found in self._conn.execute(merged.order_by(*order).limit(limit)):
+                yield _position(found, at_us)
+
+    def _values(self, values: Sequence[str], name: str) -> Any:
+        """Return a table with one column, ``value``."""
+        if is_postgres(self._conn.dialect):
+            rows = func.unnest(cast(list(values), ARRAY(Text)))
+            return rows.table_valued("value", name=name).render_derived()
+        return func.json_each(json.dumps(values)).table_valued("value", name=name)
+
+    def _few_tasks(self, names: Sequence[str], filter: Filter) -> Iterator[Position]:
+        """Yield running or retrying tasks, without reading the backlog that they are part of."""
+        is_running = outbox.c.outbox_id.in_(self._running)
+        condition = is_running if filter.state == "running" else and_(text(_FAILING), ~is_running)
+        # Otherwise the planner may walk the primary key for its order, past every finished task.
+        few = select(*outbox.c["outbox_id", "destination", "tenant"]).where(condition).cte("few")
+        few = few.prefix_with("MATERIALIZED")
+        query = select(few.c.outbox_id).where(
+            few.c.destination.in_(names),
+            filter.created_within(few.c.outbox_id),
+            filter.of_tenant(few.c.tenant),
+        )
+        query = query.order_by(few.c.outbox_id.desc()).limit(PAGE_SIZE + 1)
+        return map(_created, self._conn.scalars(query))
+
+    def _unhandled_events(self, filter: Filter) -> Iterator[Position]:
+        id, disposition = receipts.c["receipt_id", "disposition"]
+        for stored, state in _UNHANDLED.items():
+            if filter.has_state(state):
+                # A range instead of "=" keeps the disposition in the order, which only this index has.
+                query = select(id).where(
+                    text(UNHANDLED_RECEIPTS),
+                    disposition.between(stored, stored)
+                    if is_postgres(self._conn.dialect)
+                    else disposition == stored,
+                    filter.created_within(id),
+                    filter.of_tenant(receipts.c.tenant),
+                )
+                query = query.order_by(disposition.desc(), id.desc()).limit(PAGE_SIZE + 1)
+                yield from map(_created, self._conn.scalars(query))
+
+    def _named(self, key: str) -> list[UUID]:
+        """Return the ids of the events, jobs, effects and publications with this key or id."""
+        names = [one.stored_name for one in self.functions if one.source is _TASKS]
+        query = select(outbox.c.outbox_id).where(
+            outbox.c.destination.in_(names), outbox.c.message_id == key
+        )
+        return [*subjects_named(self._conn, key, limit=_MATCHES_MAX), *self._conn.scalars(query)]
+
+    # --- Loading items
+
+    def with_handlers(self, ids: Collection[UUID]) -> list[Item]:
+        """Return the items with these ids, and the tasks that they caused."""
+        caused = select(outbox.c.outbox_id).where(outbox.c.cause_id.in_(ids)).limit(_MATCHES_MAX)
+        return self.load([*ids, *self._conn.scalars(caused)])
+
+    def load(self, ids: Collection[UUID]) -> list[Item]:
+        """Return the items with these ids, in no particular order. Unknown ids are left out."""
+        if not ids:
+            return []
+        task_rows = self._rows(outbox.c.outbox_id, ids, _TASK_COLUMNS)
+        wanted = {*ids, *(row.cause_id for row in task_rows.values() if row.cause_id)}
+        effect_rows = self._rows(effects.c.effect_id, wanted, _EFFECT_COLUMNS)
+        event_rows = self._rows(receipts.c.receipt_id, wanted, _EVENT_COLUMNS)
+        entries = select(*queue.c["subject_id", "ready_at", "lease_until", "claims"]).where(
+            queue.c.kind.in_([OUTBOX, EFFECT]), queue.c.subject_id.in_(ids)
+        )
+        queued = {row.subject_id: row for row in self._conn.execute(entries)}
+        reported = select(incidents.c.subject_id).where(
+            IS_OPEN, incidents.c.subject_id.in_([str(id) for id in effect_rows])
+        )
+        with_incident = set(map(UUID, self._conn.scalars(reported)))
+        items = []
+        for id in set(ids):
+            if (row := task_rows.get(id)) and row.kind in _KIND_OF_TASK:
+                cause = event_rows.get(row.cause_id) or effect_rows.get(row.cause_id)
+                items.append(self._task(row, cause, queued.get(id)))
+            elif row := effect_rows.get(id):
+                items.append(self._effect(row, queued.get(id), has_incident=id in with_incident))
+            elif (row := event_rows.get(id)) and row.disposition in _UNHANDLED:
+                items.append(_unhandled_event(row))
+        return items
+
+    def _rows(self, id: Column[Any], ids: Collection[UUID], columns: str) -> dict[UUID, Row[Any]]:
+        query = select(id, *(id.table.c[name] for name in columns.split())).where(id.in_(ids))
+        return {row[0]: row for row in self._conn.execute(query)}
+
+    @cached_property
+    def _prefixes(self) -> Mapping[str, str]:
+        return releases.abouts(self._conn)
+
+    def _task(self, row: Row[Any], cause: Row[Any] | None, entry: Row[Any] | None) -> Item:
+        state = {**_TASKS.unfinished, **_TASKS.finished}[row.state]
+        if state == "waiting" and entry is not None and (entry.lease_until or 0) > self.now_us:
+            state = "running"
+        elif state == "waiting" and row.last_error is not None:
+            state = "retrying"
+        subject, detail = unscoped(row.message_id), row.type
+        if row.kind == "job":
+            subject, detail = releases.format_key(self._prefixes, row.type, row.message_id), ""
+        elif row.kind == "handle" and cause is not None:
+            subject = cause.subject or cause.event_id or str(row.cause_id)
+        elif row.kind == "settled" and cause is not None:
+            subject, detail = self._effect_subject(cause), "done callback"
+        actions = _ACTIONS.get(state, ())
+        if row.kind == "event" and (state != "waiting" or entry is None or entry.claims):
+            actions = tuple(action for action in actions if action != "cancel")
+        return Item(
+            position=_position(row.outbox_id, row.done_at),
+            kind=_KIND_OF_TASK[row.kind],
+            state=state,
+            function=row.destination.removeprefix("handler:"),
+            subject=subject,
+            detail=detail,
+            tenant=row.tenant,
+            # The stored number counts the failed attempts that were followed by a retry.
+            attempts=row.attempts + (state in ("running", "succeeded", "failed")),
+            due_us=_due(state, entry),
+            actions=actions,
+        )
+
+    def _effect(self, row: Row[Any], entry: Row[Any] | None, *, has_incident: bool) -> Item:
+        state = {**_EFFECTS.unfinished, **_EFFECTS.finished}[row.state]
+        if state == "cancelled" and row.reason == EffectReason.GIVEN_UP.value:
+            state = "given_up"
+        actions = _ACTIONS.get(state, ())
+        if row.state == "rejected" and has_incident:
+            actions = ("retry",)
+        return Item(
+            position=_position(row.effect_id, row.settled_at),
+            kind="effect",
+            state=state,
+            function=row.effect_type,
+            subject=self._effect_subject(row),
+            detail=row.recipient,
+            tenant=row.tenant,
+            attempts=row.attempt_no,
+            due_us=_due(state, entry),
+            actions=() if row.is_contradicted else actions,
+            is_contradicted=row.is_contradicted and state != "succeeded",
+        )
+
+    def _effect_subject(self, row: Row[Any]) -> str:
+        if row.effect_key is None:  # erased
+            return str(row.effect_id)
+        return releases.format_key(self._prefixes, row.effect_type, row.effect_key)
+
+
+_TASK_COLUMNS: Final = (
+    "kind destination message_id cause_id type state attempts last_error done_at tenant"
+)
+_EFFECT_COLUMNS: Final = (
+    "recipient effect_type effect_key state reason attempt_no is_contradicted settled_at tenant"
+)
+_EVENT_COLUMNS: Final = "event_id type subject disposition tenant"
+_ACTIONS: Final[Mapping[str, tuple[str, ...]]] = {
+    "waiting": ("cancel",),
+    "retrying": ("retry", "cancel"),
+    "failed": ("retry", "cancel"),
+}
+
+
+def _unhandled_event(row: Row[Any]) -> Item:
+    return Item(
+        position=_created(row.receipt_id),
+        kind="event",
+        state=_UNHANDLED[row.disposition],
+        function=None,
+        subject=row.subject or row.event_id or str(row.receipt_id),
+        detail=row.type,
+        tenant=row.tenant,
+    )
+
+
+def _position(id: UUID, finished_us: int | None) -> Position:
+    return _created(id) if finished_us is None else Position(finished_us, id)
+
+
+def _due(state: str, entry: Row[Any] | None) -> int | None:
+    return entry.ready_at if entry is not None and state in ("waiting", "retrying") else None
+
+
+def _newest_first(items: Iterable[Item]) -> list[Item]:
+    return sorted(items, key=lambda item: item.position, reverse=True)
+
+
+def _distinct(column: Column[Any]) -> Any:
+    """Return a subquery of a column's distinct values that takes one index probe for each."""
+    value = column.table.alias("probe").c[column.name]
+    lowest = select(value).order_by(value).limit(1)
+    names = select(lowest.scalar_subquery().label("name")).cte("names", recursive=True)
+    following = lowest.where(value > names.c.name).scalar_subquery()
+    names = names.union_all(select(following).where(names.c.name.is_not(None)))
+    return select(names).where(names.c.name.is_not(None)).limit(FUNCTIONS_MAX).subquery()

@@ -1,0 +1,138 @@
+"""Retrying and cancelling single items of the activity list.
+
+These actions never decide an unknown outcome. That needs evidence and an approver, so it is possible
+only by resolving the incident (``ops/resolution.py``).
+"""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+from uuid import UUID
+
+from sqlalchemy import Column, ColumnElement, Connection, select
+
+from landed._internal.task_errors import ActionRejectedError
+from landed.db.connection import AppConnection
+from landed.db.tables import effects, outbox, queue
+from landed.effects.models import EffectReason, EffectState
+from landed.effects.records import EFFECT, EffectView, view
+from landed.ops import effect_actions
+from landed.ops.activity import Activity, Item
+from landed.ops.audit import Action, Details, find, perform
+from landed.ops.resolution import WHY_CHARS_MIN, ReasonMissingError, effect_target
+from landed.worker import incidents, tasks
+from landed.worker import queue as task_queue
+from landed.worker.registry import Registry
+from landed.worker.tasks import OUTBOX
+
+Verb = Literal["retry", "cancel"]
+
+_MAY_HAVE_RUN: Final = "It may have been executed, so it is neither resent nor cancelled here."
+_REJECTIONS: Final = {
+    "running": "It is running. Wait until the attempt ends.",
+    "waiting": "It has not failed. It runs when it is due.",
+    "accepted": "The recipient has accepted it and will report the result.",
+    "unknown": f"Its outcome is unknown. {_MAY_HAVE_RUN} If Landed cannot find out, resolve its incident.",
+    "given_up": f"It was given up with an unknown outcome. {_MAY_HAVE_RUN}",
+    "succeeded": "It has already succeeded.",
+    "cancelled": "It was already cancelled.",
+    "rejected": "The recipient rejected it, and that result is final.",
+    "quarantined": "It is quarantined. Release or reject it in its incident.",
+    "ignored": "It has no handler.",
+}
+"""Why an action is not possible, by the item's state."""
+
+
+def apply(db: AppConnection, registry: Registry, verb: Verb, id: UUID, action: Action) -> None:
+    """Retry or cancel one event's handler, job, effect or publication, and audit that.
+
+    Repeating a call with the same ``action.action_id`` changes nothing.
+
+    Args:
+        db: A connection in a durable transaction.
+        registry: The application's functions. A cancelled effect's ``done`` callbacks are enqueued.
+        verb: The action.
+        id: The item's id.
+        action: The operator and the reason. The reason may be empty for most retries.
+
+    Raises:
+        ReasonMissingError: The action needs a reason.
+        ActionRejectedError: The item does not exist, or its state does not allow the action.
+    """
+    is_effect = _lock(db.conn, effects.c.effect_id, effects.c.effect_id == id)
+    if not is_effect:
+        # In the order of a handler's transaction. Workers do not claim a locked queue entry.
+        _lock(db.conn, outbox.c.outbox_id, outbox.c.outbox_id == id)
+        _lock(db.conn, queue.c.work_id, (queue.c.kind == OUTBOX) & (queue.c.subject_id == id))
+    if find(db.conn, action.action_id) is not None:
+        return
+    item = next(iter(Activity(db).load([id])), None)
+    if item is None:
+        raise ActionRejectedError("It does not exist, or retention has deleted it.")
+    if verb not in item.actions:
+        raise ActionRejectedError(_explain_rejection(item))
+    effect = view(db.conn, id) if is_effect else None
+    is_marked_failed = effect is not None and effect.reason == EffectReason.MARKED_FAILED.value
+    if (verb == "cancel" or is_marked_failed) and len(action.reason) < WHY_CHARS_MIN:
+        raise ReasonMissingError(
+            "Enter a short reason. It is stored in the audit log with your name."
+        )
+    reason = action.reason or "retried in the dashboard"
+    action = Action(action_id=action.action_id, actor=action.actor, reason=reason)
+    if effect is None:
+        _change_task(db, verb, item, action)
+    else:
+        _change_effect(db, registry, verb, effect, action)
+
+
+def _lock(conn: Connection, column: Column[UUID], condition: ColumnElement[bool]) -> bool:
+    """Lock a row, so that its state cannot change after the check. Return whether it exists."""
+    return conn.execute(select(column).where(condition).with_for_update()).first() is not None
+
+
+def _explain_rejection(item: Item) -> str:
+    if item.is_contradicted:
+        return "The recipient reports that it was executed. Resolve its incident."
+    if item.kind == "publication" and item.state in ("waiting", "retrying", "failed"):
+        if item.state != "waiting" or not item.actions:
+            return "An attempt may have delivered it. If it keeps failing, discard it in its incident."
+    return _REJECTIONS[item.state]
+
+
+def _change_task(db: AppConnection, verb: Verb, item: Item, action: Action) -> None:
+    ids = [item.position.id]
+
+    def work() -> tuple[Details, Details]:
+        if verb == "retry":
+            tasks.retry(db, ids)
+            incidents.mark_retrying(db.conn, ids, action.action_id)
+        else:
+            tasks.cancel(db.conn, ids, why=f"Cancelled by {action.actor}: {action.reason}")
+            incidents.close_subjects(db, ids, by=action.actor, note=action.reason)
+        return {"state": item.state}, {"state": "queued" if verb == "retry" else "cancelled"}
+
+    perform(db, action, f"task.{verb}", f"{OUTBOX}/{ids[0]}", work)
+
+
+def _change_effect(
+    db: AppConnection, registry: Registry, verb: Verb, effect: EffectView, action: Action
+) -> None:
+    is_unproven = effect.first_unknown_attempt is not None and not effect.is_absence_final
+    if is_unproven or effect.has_late_success:
+        raise ActionRejectedError(_MAY_HAVE_RUN)
+    target = effect_target(db.conn, registry, effect)
+    if verb == "cancel":
+        effect_actions.cancel(db, action, target)
+    elif effect.held_by is not None:
+        raise ActionRejectedError(f"{effect.held_by} put it on hold. Resume it in its incident.")
+    elif effect.state is EffectState.REJECTED:
+        effect_actions.repeat(db, action, target)
+    elif effect.state is EffectState.PARKED:
+        effect_actions.requeue(db, action, target)
+    else:
+
+        def work() -> tuple[Details, Details]:
+            task_queue.make_due(db, EFFECT, [effect.effect_id])
+            return {"state": effect.state.value}, {"state": effect.state.value}
+
+        perform(db, action, "effect.retry", f"{EFFECT}/{effect.effect_id}", work)
