@@ -79,6 +79,14 @@ def check_text(name: str, value: object) -> str:
     return value.strip()
 
 
+def parse_id(text: str) -> UUID:
+    """Return the id in a URL."""
+    try:
+        return UUID(text)
+    except ValueError:
+        raise InvalidRequestError("The id must be a UUID.") from None
+
+
 def _choice(query: Mapping[str, str], name: str, choices: Collection[str]) -> str | None:
     value = query.get(name) or None
     if value is not None and value not in choices:
@@ -282,7 +290,9 @@ def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:
         except StorageError as e:
             if not e.is_outcome_known:
                 raise
-            error = "It is locked, probably because it is running, or the database failed. Try again."
+            error = (
+                "It is locked, probably because it is running, or the database failed. Try again."
+            )
         results.append({"id": str(id), "is_applied": error is None, "error": error})
     return {"results": results}
 

@@ -8,7 +8,15 @@ import json
 import logging
 import secrets
 import signal
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, MutableMapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Mapping,
+    MutableMapping,
+    Sequence,
+)
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
@@ -20,11 +28,13 @@ from sqlalchemy import Connection
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response, StreamingResponse
 
-from landed._internal.keys import get_encryption_keys
+from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
 from landed._internal.task_errors import ActionRejectedError
+from landed.dashboard import activity
+from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.dashboard.events import Events
-from landed.db.connection import transact
+from landed.db.connection import AppConnection, transact
 from landed.inbox.source import Intake
 from landed.ops import endpoints
 from landed.ops.audit import Action, audit_timelines
@@ -133,7 +143,8 @@ _LOG: Final = logging.getLogger("landed")
 _ACCESS_DENIED: Final = (
     "Access denied. The dashboard is open only to users whom landed.asgi(auth=…) accepts."
 )
-_PAGES: Final = {"": "index.html"}
+BODY_BYTES_MAX: Final = 2**20
+_PAGES: Final = {"": "index.html", "activity": "activity.html", "workers": "workers.html"}
 _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 
@@ -214,20 +225,34 @@ class Dashboard:
         actor = await self._authenticate(request)
         if actor is None:
             return PlainTextResponse(_ACCESS_DENIED, 403)
-        if request.method == "POST":
-            return await self._post(request, path.split("/"), actor)
-        query = request.query_params
+        try:
+            check_text("The path", path)
+            if request.method == "POST":
+                return await self._post(request, path.split("/"), actor)
+            return await self._get(path, request.query_params, actor)
+        except InvalidRequestError as e:
+            return JSONResponse({"title": str(e)}, 400)
+
+    async def _get(self, path: str, query: Mapping[str, str], actor: str) -> Response:
+        """Handle a GET request for a page, a static file or the dashboard's API."""
+        after = check_text("after", query.get("after", ""))
         match path.split("/"):
             case ["api", "incidents"]:
-                after = query.get("after", "")
-                return JSONResponse(
-                    await self._read(lambda t: t.document(self._name, actor, after))
+                document = await self._read(lambda t: t.document(self._name, actor, after))
+                return JSONResponse({**document, "is_dev": self._runtime.is_dev})
+            case ["api", "activity"]:
+                return await self._with_header(actor, lambda db: activity.activity_page(db, query))
+            case ["api", "activity", text]:
+                return await self._item(activity.parse_id(text), actor)
+            case ["api", "workers"]:
+                return await self._with_header(
+                    actor, lambda db: activity.workers_page(db, self._runtime.registry)
                 )
             case ["api", "incidents", id, "items"]:
                 await self._audit_access(actor, lambda conn: subjects_of(conn, id))
-                return JSONResponse(await self._read(lambda t: t.items(id, query.get("after", ""))))
+                return JSONResponse(await self._read(lambda t: t.items(id, after)))
             case ["api", "find"]:
-                text = query.get("q", "").strip()
+                text = check_text("q", query.get("q", ""))
                 await self._audit_access(actor, lambda conn: subjects_named(conn, text))
                 return JSONResponse({"found": await self._read(lambda t: t.find(text))})
             case ["api", "events"] if self._runtime.is_dev:
@@ -243,27 +268,47 @@ class Dashboard:
             return PlainTextResponse("Not found.", 404)
         return Response(found.data, media_type=found.kind)
 
+    async def _with_header(self, actor: str, read: Callable[[AppConnection], Json]) -> Response:
+        """Return a page's data together with that of the header bar."""
+        header = {"app": self._name, "actor": actor, "is_dev": self._runtime.is_dev}
+        document = await self._read(lambda t: {**read(t.db), "open_incidents": t.total()})
+        return JSONResponse({**header, **document})
+
+    async def _item(self, id: UUID, actor: str) -> Response:
+        await self._audit_access(actor, lambda _: [id])
+        found = await self._runtime.query(lambda db: activity.item_page(db, id))
+        if found is None:
+            return JSONResponse({"title": "It does not exist, or retention has deleted it."}, 404)
+        return JSONResponse(found)
+
     async def _post(self, request: Request, path: list[str], actor: str) -> Response:
         """Handle a POST request to the dashboard's API."""
         if not _is_same_origin(request):
             return JSONResponse({"title": "Only same-origin JSON requests are accepted."}, 403)
         key = request.headers.get("idempotency-key") or secrets.token_hex(8)
         try:
-            body = await request.json()
+            body = await _read_json(request)
             match path:
                 case ["api", "incidents", id]:
                     resolution = ResolutionRequest(
                         action=body["action"],
-                        reason=body.get("reason", "").strip(),
+                        reason=check_text("reason", body.get("reason", "")),
                         actor=actor,
                         key=key,
                         seen_us=int(body["version"]),
-                        approver=body.get("approver", "").strip() or None,
+                        approver=check_text("approver", body.get("approver", "")) or None,
                         no_approver=body.get("no_approver") is True,
                     )
                     status, result = await self._resolve(id, resolution)
+                case ["api", "activity"]:
+                    act = partial(activity.act, self._runtime, body, actor=actor, key=key)
+                    status, result = 200, await self._runtime.off_loop(act)
+                    self._runtime.notify()
+                case ["api", "activity", id, "payload"]:
+                    reveal = partial(activity.reveal, self._runtime, UUID(id), body, actor=actor)
+                    status, result = 200, await self._runtime.off_loop(reveal)
                 case ["api", "handled", id]:
-                    why = body.get("reason", "").strip()
+                    why = check_text("reason", body.get("reason", ""))
                     status, result = await self._replay(UUID(id), actor, why, key)
                 case ["api", "events"] if self._runtime.is_dev:
                     status, result = await Events(self._intake).send(body, key)
@@ -271,7 +316,9 @@ class Dashboard:
                     status, result = await Events(self._intake).again(id)
                 case _:
                     status, result = 404, {"title": "There is no such action."}
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except PayloadUnreadableError as e:
+            status, result = 409, {"title": str(e)}
+        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
             status, result = 400, {"title": "The request body is invalid."}
         return JSONResponse(result, status)
 
@@ -344,6 +391,15 @@ class Dashboard:
             return "you"
         found = None if self._auth is None else self._auth(request)
         return _operator_name(await found if inspect.isawaitable(found) else found)
+
+
+async def _read_json(request: Request) -> Any:
+    body = bytearray()
+    async for chunk in request.stream():
+        body += chunk
+        if len(body) > BODY_BYTES_MAX:
+            raise InvalidRequestError(f"The request body exceeds {BODY_BYTES_MAX} bytes.")
+    return json.loads(body)
 
 
 def _operator_name(user: object) -> str | None:

@@ -6,11 +6,10 @@ from collections.abc import Callable, MutableMapping
 from typing import Any, Final, Literal, NamedTuple
 
 from landed._internal.process import run_coroutine
-from landed.dashboard.app import Dashboard, is_monitoring
+from landed.dashboard.app import BODY_BYTES_MAX, Dashboard, is_monitoring
 from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
 from landed.ops import endpoints
 
-_BODY_BYTES_MAX: Final = 2**20
 _POLL: Final = WebhookResponse(
     200, {"content-type": "text/event-stream", "cache-control": "no-store"}, b"retry: 2000\n\n"
 )
@@ -68,7 +67,7 @@ def respond(
         return _POLL
     user = actor()
     body = b""
-    while chunk := request.read(_BODY_BYTES_MAX - len(body)):
+    while chunk := request.read(BODY_BYTES_MAX - len(body)):
         body += chunk
     dashboard = Dashboard(intake, auth=lambda _: user, only="dashboard")
     return run_coroutine(_call_asgi(dashboard, request, body))

@@ -132,6 +132,11 @@ Index(
     receipts.c.receipt_id,
     **only(UNHANDLED_RECEIPTS),
 )
+Index(
+    PREFIX + "receipts_tenant_activity",
+    *receipts.c["tenant", "disposition", "receipt_id"],
+    **only(f"tenant IS NOT NULL AND {UNHANDLED_RECEIPTS}"),
+)
 
 payloads: Final = Table(
     PREFIX + "payloads",
@@ -359,6 +364,11 @@ FINISHED_TASKS: Final = "state IN ('done','cancelled')"
 Index(PREFIX + "outbox_finished", outbox.c.done_at, **only(FINISHED_TASKS))
 # Serves every filter of the dashboard, which merges the newest rows of each function and state.
 Index(PREFIX + "outbox_activity", *outbox.c["destination", "state", "done_at", "outbox_id"])
+Index(
+    PREFIX + "outbox_tenant_activity",
+    *outbox.c["tenant", "destination", "state", "done_at", "outbox_id"],
+    **only("tenant IS NOT NULL"),
+)
 store(outbox, "fillfactor = 85")
 
 effects: Final = Table(
@@ -469,6 +479,11 @@ Index(
 )
 Index(PREFIX + "effects_finished", effects.c.settled_at, **only("settled_at IS NOT NULL"))
 Index(PREFIX + "effects_activity", *effects.c["effect_type", "state", "settled_at", "effect_id"])
+Index(
+    PREFIX + "effects_tenant_activity",
+    *effects.c["tenant", "effect_type", "state", "settled_at", "effect_id"],
+    **only("tenant IS NOT NULL"),
+)
 forbid_column_updates(
     effects,
     [

@@ -23,6 +23,7 @@ from sqlalchemy import (
     Table,
     Text,
     and_,
+    any_,
     cast,
     func,
     select,
@@ -30,6 +31,7 @@ from sqlalchemy import (
     true,
     tuple_,
 )
+from sqlalchemy.dialects.postgresql import array
 
 from landed._internal.tenants import unscoped
 from landed.db.connection import AppConnection, is_postgres
@@ -269,8 +271,8 @@ class Activity:
             for name, stored_kind in self._conn.execute(select(names.c.name, kind))
             if stored_kind in _KIND_OF_TASK
         ]
-        for name in self._conn.scalars(select(_distinct(effects.c.effect_type))):
-            found.append(Function("effect", name, _EFFECTS, name))
+        types = self._conn.scalars(select(_distinct(effects.c.effect_type)))
+        found += [Function("effect", name, _EFFECTS, name) for name in types]
         return sorted(found, key=lambda one: (KINDS.index(one.kind), one.name))
 
     # --- Finding the ids of a page
@@ -324,11 +326,12 @@ class Activity:
             if not names or not stored:
                 continue
             function, state = self._values(names, "functions"), self._values(stored, "states")
+            name = row.c[source.function.name]
             newest = (
                 select(finished_at, id)
-                .where(row.c[source.function.name] == function.c.value, row.c.state == state.c.value)
+                .where(self._leads(name, function.c.value), row.c.state == state.c.value)
                 .where(condition, filter.of_tenant(row.c.tenant))
-                .order_by(finished_at.desc(), id.desc())
+                .order_by(name.desc(), finished_at.desc(), id.desc())
                 .limit(each)
                 .correlate(function, state)
             )
@@ -343,6 +346,14 @@ class Activity:
             order = [column.desc() for column in merged.selected_columns]
             for at_us, found in self._conn.execute(merged.order_by(*order).limit(limit)):
                 yield _position(found, at_us)
+
+    def _leads(self, column: ColumnElement[str], value: Any) -> ColumnElement[bool]:
+        """Return ``column = value`` for the first column of an ``ORDER BY``.
+
+        After a plain ``=``, PostgreSQL drops the column from the order. An index on time alone then fits
+        too, and the search for a rare value reads all of it.
+        """
+        return column == (any_(array([value])) if is_postgres(self._conn.dialect) else value)
 
     def _values(self, values: Sequence[str], name: str) -> Any:
         """Return a table with one column, ``value``."""
@@ -370,12 +381,9 @@ class Activity:
         id, disposition = receipts.c["receipt_id", "disposition"]
         for stored, state in _UNHANDLED.items():
             if filter.has_state(state):
-                # A range instead of "=" keeps the disposition in the order, which only this index has.
                 query = select(id).where(
                     text(UNHANDLED_RECEIPTS),
-                    disposition.between(stored, stored)
-                    if is_postgres(self._conn.dialect)
-                    else disposition == stored,
+                    self._leads(disposition, stored),
                     filter.created_within(id),
                     filter.of_tenant(receipts.c.tenant),
                 )

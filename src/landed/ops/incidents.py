@@ -307,6 +307,8 @@ _FAILED_AGAIN: Final = {"text": "It failed again.", "tone": "bad"}
 ITEMS_SHOWN: Final = 10
 _FIRST_SHOWN: Final = 3
 _SCAN_MAX: Final = 200
+_TIME_DIGITS_MAX: Final = 18
+_AUDIT_SCAN_MAX: Final = 5_000
 VERB: Final = "incident."
 """The prefix of an incident's actions and subjects in the audit log."""
 
@@ -321,7 +323,8 @@ class Position(NamedTuple):
     def parse(cls, text: str) -> Position | None:
         """Parse a pagination cursor of the incident list. Return ``None`` if it is invalid."""
         since, _, id = text.partition("-")
-        return cls(int(since), id) if since.isdecimal() and id else None
+        is_time = since.isdecimal() and len(since) <= _TIME_DIGITS_MAX
+        return cls(int(since), id) if is_time and id else None
 
 
 class Decision(NamedTuple):
@@ -578,9 +581,11 @@ class IncidentList:
 
     def ended(self, *, limit: int = 5) -> list[Json]:
         """Return the most recent operator decisions on incidents as JSON, newest first."""
-        resolutions = select(audit_log).where(audit_log.c.action.startswith(VERB))
+        # Other audit records may far outnumber them, so only the newest records are searched.
+        recent = select(audit_log).order_by(audit_log.c.at.desc()).limit(_AUDIT_SCAN_MAX).subquery()
+        resolutions = select(recent).where(recent.c.action.startswith(VERB))
         newest = self.db.conn.execute(
-            resolutions.order_by(audit_log.c.at.desc()).limit(limit)
+            resolutions.order_by(recent.c.at.desc()).limit(limit)
         ).mappings()
         return [Decision.read(row).to_json() for row in newest]
 

@@ -93,9 +93,9 @@ def _lock(conn: Connection, column: Column[UUID], condition: ColumnElement[bool]
 def _explain_rejection(item: Item) -> str:
     if item.is_contradicted:
         return "The recipient reports that it was executed. Resolve its incident."
-    if item.kind == "publication" and item.state in ("waiting", "retrying", "failed"):
-        if item.state != "waiting" or not item.actions:
-            return "An attempt may have delivered it. If it keeps failing, discard it in its incident."
+    is_unfinished = item.state in ("waiting", "retrying", "failed")
+    if item.kind == "publication" and is_unfinished and "cancel" not in item.actions:
+        return "An attempt may have delivered it. If it keeps failing, discard it in its incident."
     return _REJECTIONS[item.state]
 
 
