@@ -33,7 +33,6 @@ from sqlalchemy import (
 )
 from sqlalchemy.dialects.postgresql import array
 
-from landed._internal.tenants import unscoped
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.tables import UNHANDLED_RECEIPTS, effects, incidents, outbox, queue, receipts
 from landed.effects.models import EffectReason
@@ -190,7 +189,7 @@ class Item:
     """``None`` for an event that reached no handler."""
     subject: str
     detail: str
-    """The event's type, the effect's recipient or the message's type."""
+    """The event's type, the effect's recipient or the message's order key."""
     tenant: str | None
     attempts: int = 0
     due_us: int | None = None
@@ -446,11 +445,13 @@ class Activity:
             state = "running"
         elif state == "waiting" and row.last_error is not None:
             state = "retrying"
-        subject, detail = unscoped(row.message_id), row.type
-        if row.kind == "job":
+        subject, detail = str(row.cause_id), row.type
+        if row.kind == "event":
+            subject, detail = row.type, f"key {row.order_key}" if row.order_key else ""
+        elif row.kind == "job":
             subject, detail = releases.format_key(self._prefixes, row.type, row.message_id), ""
         elif row.kind == "handle" and cause is not None:
-            subject = cause.subject or cause.event_id or str(row.cause_id)
+            subject = cause.subject or cause.event_id or subject
         elif row.kind == "settled" and cause is not None:
             subject, detail = self._effect_subject(cause), "done callback"
         actions = _ACTIONS.get(state, ())
@@ -498,7 +499,7 @@ class Activity:
 
 
 _TASK_COLUMNS: Final = (
-    "kind destination message_id cause_id type state attempts last_error done_at tenant"
+    "kind destination message_id cause_id type order_key state attempts last_error done_at tenant"
 )
 _EFFECT_COLUMNS: Final = (
     "recipient effect_type effect_key state reason attempt_no is_contradicted settled_at tenant"

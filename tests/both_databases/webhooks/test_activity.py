@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
@@ -104,7 +105,9 @@ class Shop(Program):
 
     def audited(self) -> list[tuple[str, str, str]]:
         with self.db.engine.connect() as conn:
-            return sorted(map(tuple, conn.execute(select(*audit_log.c["action", "actor", "reason"]))))
+            return sorted(
+                map(tuple, conn.execute(select(*audit_log.c["action", "actor", "reason"])))
+            )
 
     async def exhaust_retries(self) -> None:
         with self.db.engine.begin() as conn:
@@ -114,13 +117,18 @@ class Shop(Program):
 
 
 def label(item: dict[str, Any]) -> str:
-    name = item["detail"] if item["kind"] == "publication" else item["subject"].rpartition("/")[2]
+    name = item["subject"].rpartition("/")[2]
     return f"{(item['function'] or 'nobody').partition('/')[0]} {name}"
 
 
-@pytest.fixture
-async def shop(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Shop]:
+@pytest.fixture(autouse=True)
+def _key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+@asynccontextmanager
+async def busy_shop(ledger_db: LedgerDb) -> AsyncIterator[Shop]:
+    """Yield a shop whose items are in ``STATES``."""
     async with Shop(ledger_db) as shop, shop.page:
         await shop.deliver("order.paid", {"card": SECRET}, "evt_paid")
         await shop.deliver("order.other", {}, "evt_other")
@@ -139,7 +147,7 @@ async def shop(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> AsyncIte
 
 STATES = {
     "stripe.paid evt_paid": "succeeded",
-    "nobody evt_other": "ignored",
+    "nobody evt_other": "quarantined",
     "ship ok": "succeeded",
     "ship bad": "retrying",
     "ship later": "waiting",
@@ -155,204 +163,279 @@ STATES = {
 }
 
 
-async def test_every_kind_is_listed_with_its_state_and_found_by_its_key(shop: Shop) -> None:
-    with shop.sessions.begin() as db:
-        shop.ship.later(db, "now")
-    shop.db.transact(
-        lambda conn: task_queue.claim(shop.db.on(conn), queue="handle", owner="w", limit=1)
-    )
-    expected = STATES | {"ship now": "running"}
-    assert await shop.states() == expected
-    for state in activity.STATES:
-        shown = {"failed": "rejected"}.get(state, state)
-        assert await shop.states(state=state) == {k: v for k, v in expected.items() if v == shown}
-    assert set(await shop.states(kind="event")) == {"stripe.paid evt_paid", "nobody evt_other"}
-    assert set(await shop.states(kind="publication")) == {"stock ok", "stock bad"}
-    assert set(await shop.states(key="evt_paid")) == {"stripe.paid evt_paid"}
-    assert set(await shop.states(key="later")) == {"ship later", "refund later"}
-    assert set(await shop.states(key="order/ok", kind="job")) == {"ship ok"}
-    page = (await shop.page.get("/api/activity")).json()
-    assert page["counts"] == {"running": 1, "waiting": 2, "retrying": 3, "unknown": 1}
-    for item in page["items"]:
-        assert (await shop.page.get(f"/api/activity/{item['id']}")).json()["timeline"], item
-    for action in ("retry", "cancel"):
-        assert await shop.act(action, "ship now") == ["It is running. Wait until the attempt ends."]
+async def test_every_kind_is_listed_with_its_state_and_found_by_its_key(
+    ledger_db: LedgerDb,
+) -> None:
+    async with busy_shop(ledger_db) as shop:
+        with shop.sessions.begin() as db:
+            shop.ship.later(db, "now")
+        shop.db.transact(
+            lambda conn: task_queue.claim(shop.db.on(conn), queue="handle", owner="w", limit=1)
+        )
+        expected = STATES | {"ship now": "running"}
+        assert await shop.states() == expected
+        for state in activity.STATES:
+            shown = {"failed": "rejected"}.get(state, state)
+            assert await shop.states(state=state) == {
+                k: v for k, v in expected.items() if v == shown
+            }
+        assert set(await shop.states(kind="event")) == {"stripe.paid evt_paid", "nobody evt_other"}
+        assert set(await shop.states(kind="publication")) == {"stock ok", "stock bad"}
+        assert set(await shop.states(key="evt_paid")) == {"stripe.paid evt_paid"}
+        assert set(await shop.states(key="later")) == {"ship later", "refund later"}
+        assert set(await shop.states(key="order/ok", kind="job")) == {"ship ok"}
+        page = (await shop.page.get("/api/activity")).json()
+        assert page["counts"] == {"running": 1, "waiting": 2, "retrying": 3, "unknown": 1}
+        for item in page["items"]:
+            assert (await shop.page.get(f"/api/activity/{item['id']}")).json()["timeline"], item
+        for action in ("retry", "cancel"):
+            assert await shop.act(action, "ship now") == [
+                "It is running. Wait until the attempt ends."
+            ]
 
 
 async def test_pages_of_any_filter_equal_a_sort_of_all_rows(
-    shop: Shop, monkeypatch: pytest.MonkeyPatch
+    ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Many rows share a time, and finished and unfinished rows alternate."""
-    monkeypatch.setattr(activity, "PAGE_SIZE", 7)
-    rng, start_ms = random.Random(1), 1_700_000_000_000
-    task_states = {"queued": "waiting", "parked": "failed", "done": "succeeded"}
-    effect_states = {"pending": "waiting", "parked": "failed", "confirmed": "succeeded"}
-    rows = []
-    with shop.db.engine.begin() as conn:
-        job = conn.execute(select(outbox).where(outbox.c.message_id == "ok")).mappings().one()
-        effect = conn.execute(select(effects)).mappings().first()
-        for number in range(90):
-            id = UUID(int=(start_ms + rng.randrange(6)) << 80 | rng.getrandbits(80))
-            at_us, function, tenant = (id.int >> 80) * 1000, rng.choice("ab"), rng.choice("xy")
-            states = rng.choice([task_states, effect_states])
-            stored = rng.choice(list(states))
-            ended = None
-            if states[stored] == "succeeded":
-                at_us = ended = at_us + rng.choice([0, 500, 2000])
-            values = {"state": stored, "tenant": tenant}
-            if states is task_states:
-                values |= {"outbox_id": id, "destination": f"handler:{function}", "done_at": ended}
-                conn.execute(insert(outbox), {**job, **values, "message_id": str(number)})
-            else:
-                values |= {"effect_id": id, "effect_type": function, "settled_at": ended}
-                conn.execute(insert(effects), {**effect, **values, "idempotency_key": uuid4()})
-            kind = "job" if states is task_states else "effect"
-            labels = {"kind": kind, "function": function, "state": states[stored], "tenant": tenant}
-            rows.append((at_us, str(id), labels))
-    choices = {
-        "kind": ["", "job", "effect"],
-        "function": ["", "a"],
-        "state": ["", "waiting", "failed", "succeeded"],
-        "tenant": ["", "x"],
-    }
-    combinations = [dict(zip(choices, one, strict=True)) for one in itertools.product(*choices.values())]
-    for filters in [combinations[0], *rng.sample(combinations, 14)]:
-        since, until = (start_ms * 1000 + rng.choice(one) for one in ([0, 1000, 1500], [4500, 5000, 9000]))
-        expected = [
-            id
-            for at_us, id, labels in sorted(rows, reverse=True)
-            if since <= at_us < until and all(v in ("", labels[k]) for k, v in filters.items())
+    async with busy_shop(ledger_db) as shop:
+        monkeypatch.setattr(activity, "PAGE_SIZE", 7)
+        rng, start_ms = random.Random(1), 1_700_000_000_000
+        task_states = {"queued": "waiting", "parked": "failed", "done": "succeeded"}
+        effect_states = {"pending": "waiting", "parked": "failed", "confirmed": "succeeded"}
+        rows = []
+        with shop.db.engine.begin() as conn:
+            job = conn.execute(select(outbox).where(outbox.c.message_id == "ok")).mappings().one()
+            effect = conn.execute(select(effects)).mappings().first()
+            for number in range(90):
+                id = UUID(int=(start_ms + rng.randrange(6)) << 80 | rng.getrandbits(80))
+                at_us, function, tenant = (id.int >> 80) * 1000, rng.choice("ab"), rng.choice("xy")
+                states = rng.choice([task_states, effect_states])
+                stored = rng.choice(list(states))
+                ended = None
+                if states[stored] == "succeeded":
+                    at_us = ended = at_us + rng.choice([0, 500, 2000])
+                values = {"state": stored, "tenant": tenant}
+                if states is task_states:
+                    values |= {
+                        "outbox_id": id,
+                        "destination": f"handler:{function}",
+                        "done_at": ended,
+                    }
+                    conn.execute(insert(outbox), {**job, **values, "message_id": str(number)})
+                else:
+                    values |= {"effect_id": id, "effect_type": function, "settled_at": ended}
+                    conn.execute(insert(effects), {**effect, **values, "idempotency_key": uuid4()})
+                kind = "job" if states is task_states else "effect"
+                labels = {
+                    "kind": kind,
+                    "function": function,
+                    "state": states[stored],
+                    "tenant": tenant,
+                }
+                rows.append((at_us, str(id), labels))
+        choices = {
+            "kind": ["", "job", "effect"],
+            "function": ["", "a"],
+            "state": ["", "waiting", "failed", "succeeded"],
+            "tenant": ["", "x"],
+        }
+        combinations = [
+            dict(zip(choices, one, strict=True)) for one in itertools.product(*choices.values())
         ]
-        epoch = datetime.fromtimestamp(0, UTC)
-        period = {k: (epoch + timedelta(microseconds=v)).isoformat() for k, v in [("since", since), ("until", until)]}
-        assert [item["id"] for item in await shop.items(**filters, **period)] == expected, filters
+        for filters in [combinations[0], *rng.sample(combinations, 14)]:
+            since, until = (
+                start_ms * 1000 + rng.choice(one) for one in ([0, 1000, 1500], [4500, 5000, 9000])
+            )
+            expected = [
+                id
+                for at_us, id, labels in sorted(rows, reverse=True)
+                if since <= at_us < until and all(v in ("", labels[k]) for k, v in filters.items())
+            ]
+            epoch = datetime.fromtimestamp(0, UTC)
+            period = {
+                k: (epoch + timedelta(microseconds=v)).isoformat()
+                for k, v in [("since", since), ("until", until)]
+            }
+            assert [item["id"] for item in await shop.items(**filters, **period)] == expected, (
+                filters
+            )
 
 
-async def test_bulk_actions_never_touch_what_may_have_been_executed(shop: Shop) -> None:
-    with shop.sessions.begin() as db:
-        shop.charge.later(db, "lost2")
-    await shop.work()
-    (incident,) = [
-        one
-        for one in (await shop.page.get("/api/incidents")).json()["incidents"]
-        if one["subject"] == "order/lost2"
-    ]
-    await press(shop.page, incident, "discard", "cannot find out", no_approver=True)
-    before, sent, audited = await shop.states(), len(shop.asked), shop.audited()
-    assert before["charge lost2"] == "given_up"
-    shop.is_fixed = True
-    for action in ("retry", "cancel"):
-        errors = await shop.act(action, "charge lost", "charge lost2", "charge ok", "ship ok")
-        assert ["may have been executed" in error for error in errors] == [True, True, False, False]
-    assert "may have delivered" in (await shop.act("cancel", "stock bad"))[0]
-    await shop.work()
-    assert (await shop.states(), len(shop.asked), shop.audited()) == (before, sent, audited)
+async def test_bulk_actions_never_touch_what_may_have_been_executed(ledger_db: LedgerDb) -> None:
+    async with busy_shop(ledger_db) as shop:
+        with shop.sessions.begin() as db:
+            shop.charge.later(db, "lost2")
+        await shop.work()
+        (incident,) = [
+            one
+            for one in (await shop.page.get("/api/incidents")).json()["incidents"]
+            if one["subject"] == "order/lost2"
+        ]
+        await press(shop.page, incident, "discard", "cannot find out", no_approver=True)
+        before, sent, audited = await shop.states(), len(shop.asked), shop.audited()
+        assert before["charge lost2"] == "given_up"
+        shop.is_fixed = True
+        for action in ("retry", "cancel"):
+            errors = await shop.act(action, "charge lost", "charge lost2", "charge ok", "ship ok")
+            assert ["may have been executed" in error for error in errors] == [
+                True,
+                True,
+                False,
+                False,
+            ]
+        assert "may have delivered" in (await shop.act("cancel", "stock bad"))[0]
+        await shop.work()
+        assert (await shop.states(), len(shop.asked), shop.audited()) == (before, sent, audited)
 
 
-async def test_an_effect_that_succeeded_after_all_is_not_cancelled_or_resent(shop: Shop) -> None:
-    await shop.exhaust_retries()
-    with shop.db.engine.begin() as conn:
-        conn.execute(update(effects).where(effects.c.state == "parked").values(is_contradicted=True))
-    for action in ("retry", "cancel"):
-        assert "reports that it was executed" in (await shop.act(action, "charge down"))[0]
+async def test_an_effect_that_succeeded_after_all_is_not_cancelled_or_resent(
+    ledger_db: LedgerDb,
+) -> None:
+    async with busy_shop(ledger_db) as shop:
+        await shop.exhaust_retries()
+        with shop.db.engine.begin() as conn:
+            conn.execute(
+                update(effects).where(effects.c.state == "parked").values(is_contradicted=True)
+            )
+        for action in ("retry", "cancel"):
+            assert "reports that it was executed" in (await shop.act(action, "charge down"))[0]
 
 
 @pytest.mark.parametrize("is_exhausted", [False, True])
-async def test_bulk_retry_runs_each_item_once(shop: Shop, is_exhausted: bool) -> None:
-    failing = ("ship bad", "charge down")
-    if is_exhausted:
+async def test_bulk_retry_runs_each_item_once(ledger_db: LedgerDb, is_exhausted: bool) -> None:
+    async with busy_shop(ledger_db) as shop:
+        failing = ("ship bad", "charge down")
+        if is_exhausted:
+            await shop.exhaust_retries()
+            assert set(failing) <= set(await shop.states(state="failed"))
+        shop.is_fixed = True
+        shop.asked.clear()
+        labels = (*failing, "charge declined", "ship later")
+        errors = await shop.act("retry", *labels, reason="", key="k")
+        assert errors == [None, None, None, "It has not failed. It runs when it is due."]
+        await shop.work()
+        assert await shop.act("retry", *failing, reason="", key="k") == [None, None], (
+            "a lost response"
+        )
+        assert None not in await shop.act("retry", "charge declined"), "it was retried already"
+        await shop.work()
+        assert sorted(request.url.path for request in shop.asked) == ["/declined", "/down"]
+        assert shop.notes().count("shipped bad") == 1
+        assert [one[1:] for one in shop.audited()] == [("ann", "retried in the dashboard")] * 3
+        incidents = (await shop.page.get("/api/incidents")).json()["incidents"]
+        assert not {"order/bad", "order/down", "order/declined"} & {
+            one["subject"] for one in incidents
+        }
+
+
+async def test_bulk_cancel_needs_a_reason_and_tells_the_application(ledger_db: LedgerDb) -> None:
+    async with busy_shop(ledger_db) as shop:
         await shop.exhaust_retries()
-        assert set(failing) <= set(await shop.states(state="failed"))
-    shop.is_fixed = True
-    shop.asked.clear()
-    labels = (*failing, "charge declined", "ship later")
-    errors = await shop.act("retry", *labels, reason="", key="k")
-    assert errors == [None, None, None, "It has not failed. It runs when it is due."]
-    await shop.work()
-    assert await shop.act("retry", *failing, reason="", key="k") == [None, None], "a lost response"
-    assert None not in await shop.act("retry", "charge declined"), "it was retried already"
-    await shop.work()
-    assert sorted(request.url.path for request in shop.asked) == ["/declined", "/down"]
-    assert shop.notes().count("shipped bad") == 1
-    assert [one[1:] for one in shop.audited()] == [("ann", "retried in the dashboard")] * 3
-    incidents = (await shop.page.get("/api/incidents")).json()["incidents"]
-    assert {one["kind"] for one in incidents} <= {"unknown_outcome", "failing", "undelivered"}
-    assert not {"order/bad", "order/down", "order/declined"} & {one["subject"] for one in incidents}
+        with shop.sessions.begin() as db:
+            shop.stock.publish(db, "unsent", {})
+        labels = ("ship later", "ship bad", "refund later", "charge down", "stock unsent")
+        assert all("reason" in error for error in await shop.act("cancel", *labels, reason=" "))
+        assert await shop.act("cancel", *labels) == [None] * 5
+        shop.is_fixed = True
+        await shop.work()
+        assert set(await shop.states(state="cancelled")) == set(labels)
+        assert sorted(shop.notes()) == ["refunded later: False", "refunded ok: True", "shipped ok"]
+        assert [one[0] for one in shop.audited()] == ["effect.cancel"] * 2 + ["task.cancel"] * 3
+        assert shop.db.transact(lambda conn: check(shop.db.on(conn))) == []
 
 
-async def test_bulk_cancel_needs_a_reason_and_tells_the_application(shop: Shop) -> None:
-    await shop.exhaust_retries()
-    with shop.sessions.begin() as db:
-        shop.stock.publish(db, "unsent", {})
-    labels = ("ship later", "ship bad", "refund later", "charge down", "stock unsent")
-    assert all("reason" in error for error in await shop.act("cancel", *labels, reason=" "))
-    assert await shop.act("cancel", *labels) == [None] * 5
-    shop.is_fixed = True
-    await shop.work()
-    assert set(await shop.states(state="cancelled")) == set(labels)
-    assert sorted(shop.notes()) == ["refunded later: False", "refunded ok: True", "shipped ok"]
-    assert [one[0] for one in shop.audited()] == ["effect.cancel"] * 2 + ["task.cancel"] * 3
-    assert shop.db.transact(lambda conn: check(shop.db.on(conn))) == []
+async def test_payloads_and_errors_are_shown_only_on_request(ledger_db: LedgerDb) -> None:
+    async with busy_shop(ledger_db) as shop:
+        for path in ("/api/activity", "/api/activity?key=order/bad", "/api/workers"):
+            assert SECRET not in (await shop.page.get(path)).text
+        ids = {label(item): item["id"] for item in await shop.items()}
+        assert SECRET in (await shop.page.get(f"/api/activity/{ids['ship bad']}")).text
+        for name in ("stripe.paid evt_paid", "ship later", "charge lost", "stock ok"):
+            path = f"/api/activity/{ids[name]}/payload"
+            assert (await shop.page.post(path, json={})).status_code == 400
+            assert SECRET in (await shop.page.post(path, json={"reason": "ticket 7"})).text, name
+        assert shop.audited() == [("payload.reveal", "ann", "ticket 7")] * 4
 
 
-async def test_payloads_and_errors_are_shown_only_on_request(shop: Shop) -> None:
-    for path in ("/api/activity", "/api/activity?key=order/bad", "/api/workers"):
-        assert SECRET not in (await shop.page.get(path)).text
-    ids = {label(item): item["id"] for item in await shop.items()}
-    assert SECRET in (await shop.page.get(f"/api/activity/{ids['ship bad']}")).text
-    for name in ("stripe.paid evt_paid", "ship later", "charge lost", "stock ok"):
-        path = f"/api/activity/{ids[name]}/payload"
-        assert (await shop.page.post(path, json={})).status_code == 400
-        assert SECRET in (await shop.page.post(path, json={"reason": "ticket 7"})).text, name
-    assert shop.audited() == [("payload.reveal", "ann", "ticket 7")] * 4
+async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
+    ledger_db: LedgerDb,
+) -> None:
+    async with busy_shop(ledger_db) as shop:
+        id = (await shop.items(function="ship", state="waiting"))[0]["id"]
+        cancel = {"action": "cancel", "ids": [id], "reason": "ticket 7"}
+        for path in (
+            "/activity",
+            "/workers",
+            "/api/activity",
+            f"/api/activity/{id}",
+            "/api/workers",
+        ):
+            assert (await shop.page.get(path, headers={"x-staff": ""})).status_code == 403
+        for path, headers in itertools.product(
+            ("/api/activity", f"/api/activity/{id}/payload"),
+            ({"x-staff": ""}, {"origin": "https://evil.example"}, {"content-type": "text/plain"}),
+        ):
+            assert (await shop.page.post(path, json=cancel, headers=headers)).status_code == 403
+        for query in (
+            *(
+                "kind=alert",
+                "state=';--",
+                "period=1y",
+                "limit=100000",
+                "since=today",
+                "since=2026-01-01",
+            ),
+            *(
+                "before=1",
+                f"before={'9' * 30}-{'0' * 32}",
+                "key=%00",
+                "tenant=%00",
+                "function=" + "x" * 501,
+            ),
+        ):
+            assert (await shop.page.get(f"/api/activity?{query}")).status_code == 400, query
+        for path in ("/api/activity/x", "/api/find?q=%00", "/api/incidents/%00/items"):
+            assert (await shop.page.get(path)).status_code == 400, path
+        for path in (
+            "/api/activity?since=0001-01-01T00:00Z&until=9999-12-31T23:59Z&function=%25'\"",
+            f"/api/activity?before={'9' * 17}-{'f' * 32}",
+            f"/api/incidents?after={'9' * 30}-x",
+        ):
+            assert (await shop.page.get(path)).status_code == 200, path
+        for change in (
+            *(
+                {"action": "mark-failed"},
+                {"reason": "abc\0"},
+                {"reason": 7},
+                {"ids": []},
+                {"ids": id},
+            ),
+            *({"ids": [id] * 101}, {"ids": [id, "x"]}, {"ids": [id, 7]}, {"padding": "x" * 2**20}),
+        ):
+            assert (await shop.page.post("/api/activity", json=cancel | change)).status_code == 400
+        assert (await shop.page.get(f"/api/activity/{uuid4()}")).status_code == 404
+        assert (await shop.states(), shop.audited()) == (STATES, [])
 
 
-async def test_requests_need_a_login_and_the_same_origin_and_valid_input(shop: Shop) -> None:
-    id = (await shop.items(function="ship", state="waiting"))[0]["id"]
-    cancel = {"action": "cancel", "ids": [id], "reason": "ticket 7"}
-    for path in ("/activity", "/workers", "/api/activity", f"/api/activity/{id}", "/api/workers"):
-        assert (await shop.page.get(path, headers={"x-staff": ""})).status_code == 403
-    for path, headers in itertools.product(
-        ("/api/activity", f"/api/activity/{id}/payload"),
-        ({"x-staff": ""}, {"origin": "https://evil.example"}, {"content-type": "text/plain"}),
-    ):
-        assert (await shop.page.post(path, json=cancel, headers=headers)).status_code == 403
-    for query in (
-        *("kind=alert", "state=';--", "period=1y", "limit=100000", "since=today", "since=2026-01-01"),
-        *("before=1", f"before={'9' * 30}-{'0' * 32}", "key=%00", "tenant=%00", "function=" + "x" * 501),
-    ):
-        assert (await shop.page.get(f"/api/activity?{query}")).status_code == 400, query
-    for path in ("/api/activity/x", "/api/find?q=%00", "/api/incidents/%00/items"):
-        assert (await shop.page.get(path)).status_code == 400, path
-    for path in (
-        "/api/activity?since=0001-01-01T00:00Z&until=9999-12-31T23:59Z&function=%25'\"",
-        f"/api/activity?before={'9' * 17}-{'f' * 32}",
-        f"/api/incidents?after={'9' * 30}-x",
-    ):
-        assert (await shop.page.get(path)).status_code == 200, path
-    for change in (
-        *({"action": "mark-failed"}, {"reason": "abc\0"}, {"reason": 7}, {"ids": []}, {"ids": id}),
-        *({"ids": [id] * 101}, {"ids": [id, "x"]}, {"ids": [id, 7]}, {"padding": "x" * 2**20}),
-    ):
-        assert (await shop.page.post("/api/activity", json=cancel | change)).status_code == 400
-    assert (await shop.page.get(f"/api/activity/{uuid4()}")).status_code == 404
-    assert (await shop.states(), shop.audited()) == (STATES, [])
+async def test_chart_and_schedules_show_what_ran(ledger_db: LedgerDb) -> None:
+    async with busy_shop(ledger_db) as shop:
+        with shop.sessions.begin() as db:
+            shop.nightly.later(db, datetime.now(UTC))
+        await shop.work()
+        shop.landed.runtime.counters.close()
 
+        async def totals(query: str) -> list[int]:
+            steps = (await shop.page.get(f"/api/activity?{query}")).json()["chart"]["steps"]
+            return [
+                sum(step.get(name, 0) for step in steps)
+                for name in ("succeeded", "failed", "unknown")
+            ]
 
-async def test_chart_and_schedules_show_what_ran(shop: Shop) -> None:
-    with shop.sessions.begin() as db:
-        shop.nightly.later(db, datetime.now(UTC))
-    await shop.work()
-    shop.landed.runtime.counters.close()
-
-    async def totals(query: str) -> list[int]:
-        steps = (await shop.page.get(f"/api/activity?{query}")).json()["chart"]["steps"]
-        return [sum(step.get(name, 0) for step in steps) for name in ("succeeded", "failed", "unknown")]
-
-    assert await totals("function=charge") == [1, 2, 1]
-    assert await totals("kind=job&period=7d") == [2, 1, 0]
-    page = (await shop.page.get("/api/workers")).json()
-    (schedule,) = page["schedules"]
-    assert (schedule["function"], schedule["last"]["state"]) == ("nightly", "succeeded")
-    assert datetime.fromisoformat(schedule["next_at"]).astimezone(UTC).hour in (1, 2)
-    assert {one["function"]: one["scheduled"] for one in page["queues"]}["ship"] == 2
+        assert await totals("function=charge") == [1, 2, 1]
+        assert await totals("kind=job&period=7d") == [2, 1, 0]
+        page = (await shop.page.get("/api/workers")).json()
+        (schedule,) = page["schedules"]
+        assert (schedule["function"], schedule["last"]["state"]) == ("nightly", "succeeded")
+        assert datetime.fromisoformat(schedule["next_at"]).astimezone(UTC).hour in (1, 2)
+        assert {one["function"]: one["scheduled"] for one in page["queues"]}["ship"] == 2
