@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -21,6 +20,7 @@ from landed.outbox import Delivered
 from landed.providers import Stripe
 from tests.support import serving
 
+SECRET = "whsec_of_the_tests_0123456789"
 HOUR = timedelta(hours=1)
 
 
@@ -30,7 +30,7 @@ class Bookshop:
     def __init__(self, folder: Path) -> None:
         self.sessions = sessionmaker(create_engine(f"sqlite:///{folder}/bookshop.sqlite"))
         self.landed = landed = Landed("bookshop", self.sessions)
-        self.stripe = landed.webhooks(Stripe("whsec_of_the_tests_0123456789"))
+        self.stripe = landed.webhooks(Stripe(SECRET, subject="order/{client_reference_id}"))
         self.stock = landed.outbox("stock", SimpleNamespace(send=lambda _: Delivered()))
         self.url = ""
         self.broken: set[str] = set()
@@ -97,11 +97,11 @@ class Bookshop:
 
     def run_schedule(self) -> None:
         with self.sessions.begin() as db:
-            self.expire_carts.later(db, datetime.now(UTC).replace(second=0, microsecond=0))
+            self.expire_carts.later(db, datetime(2026, 1, 1, tzinfo=UTC))
 
     def add_attempts(self, minutes_ago: int, outcome: str, count: int) -> None:
         """Add history to the chart."""
-        at_ms = int(time.time() - 60 * minutes_ago) * 1000
+        at_ms = int(self.landed.runtime.clock.wall_ms()) - 60_000 * minutes_ago
         for _ in range(count):
             counters = self.landed.runtime.counters
             counters.add_attempt("effect", "capture", outcome, seconds=0.2, at_ms=at_ms)

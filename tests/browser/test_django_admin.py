@@ -61,3 +61,9 @@ def test_staff_resolve_an_incident_in_the_admin(admin_url: str, visit: Visit) ->
     expect(incident).to_contain_text("“checked the mail server”")
     page.reload()
     expect(page.frame_locator("iframe").locator("#ended")).to_contain_text("ann")
+    frame = page.frame_locator("iframe")
+    frame.get_by_role("link", name="Activity").click()
+    frame.get_by_role("link", name="order/7").click()
+    frame.get_by_label("Reason for viewing").fill("ticket 7")
+    frame.get_by_role("button", name="Show payload").click()  # a POST, with Django's CSRF token
+    expect(frame.locator(".payload").first).to_contain_text("7")

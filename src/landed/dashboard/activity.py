@@ -13,6 +13,7 @@ from sqlalchemy import Connection
 
 from landed._internal.errors import StorageError
 from landed._internal.task_errors import ActionRejectedError
+from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection, transact
 from landed.db.types import is_storable
 from landed.ops import audit, stats, task_actions
@@ -152,9 +153,10 @@ def activity_page(db: AppConnection, query: Mapping[str, str]) -> Json:
 
 
 def _format_item(item: Item) -> Json:
-    names = ("kind", "state", "function", "subject", "detail", "tenant", "attempts", "actions")
+    names = ("kind", "state", "function", "detail", "tenant", "attempts", "actions")
     return {
         "id": str(item.position.id),
+        "subject": format_subject(item.subject, item.tenant),
         "at": moment(item.position.at_us),
         "due_at": moment(item.due_us),
         "is_contradicted": item.is_contradicted,
@@ -232,7 +234,7 @@ def workers_page(db: AppConnection, registry: Registry) -> Json:
                 "scheduled": one.scheduled,
                 "oldest_due_s": one.oldest_due_s,
             }
-            for one in stats.queues(db)
+            for one in sorted(stats.queues(db), key=lambda one: (-one.due, one.task_name))
             if one.due or one.scheduled
         ],
         "count_max": stats.DEPTH_MAX,

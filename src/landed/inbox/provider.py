@@ -388,11 +388,14 @@ def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
     return ProviderEvent(digest(data), "", source="unparseable", data=data, error=why[:500])
 
 
+_RESERVED_NAMES = ("activity", "dev", "healthz", "metrics", "readyz", "workers")
+
+
 def _checked_name(name: str) -> str:
-    if not _NAME.fullmatch(name) or name in ("dev", "metrics", "healthz", "readyz"):
+    if not _NAME.fullmatch(name) or name in _RESERVED_NAMES:
         raise ConfigurationError(
             f"{name!r} cannot be the name of a source, because the name is part of a URL. Use up to 64 letters, "
-            'digits, "-" or "_", other than "dev", "metrics", "healthz" and "readyz".'
+            f'digits, "-" or "_", other than {", ".join(_RESERVED_NAMES)}.'
         )
     return name
 

@@ -33,6 +33,7 @@ from sqlalchemy import (
 )
 from sqlalchemy.dialects.postgresql import array
 
+from landed._internal.tenants import format_subject, scoped
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.tables import UNHANDLED_RECEIPTS, effects, incidents, outbox, queue, receipts
 from landed.effects.models import EffectReason
@@ -224,7 +225,7 @@ class Activity:
             loaded = _newest_first(self.load([one.id for one in positions[:PAGE_SIZE]]))
             items = [item for item in loaded if filter.has(item)]
         else:
-            matches = _newest_first(self.with_handlers(self._named(filter.key)))
+            matches = _newest_first(self.with_handlers(self._named(filter.key, filter.tenant)))
             items = [item for item in matches if filter.has(item)]
             positions = [item.position for item in items]
         return items[:PAGE_SIZE], positions[PAGE_SIZE - 1] if len(positions) > PAGE_SIZE else None
@@ -389,13 +390,16 @@ class Activity:
                 query = query.order_by(disposition.desc(), id.desc()).limit(PAGE_SIZE + 1)
                 yield from map(_created, self._conn.scalars(query))
 
-    def _named(self, key: str) -> list[UUID]:
+    def _named(self, key: str, tenant: str | None) -> list[UUID]:
         """Return the ids of the events, jobs, effects and publications with this key or id."""
         names = [one.stored_name for one in self.functions if one.source is _TASKS]
         query = select(outbox.c.outbox_id).where(
-            outbox.c.destination.in_(names), outbox.c.message_id == key
+            outbox.c.destination.in_(names), outbox.c.message_id.in_([key, scoped(key, tenant)])
         )
-        return [*subjects_named(self._conn, key, limit=_MATCHES_MAX), *self._conn.scalars(query)]
+        found = list(self._conn.scalars(query))
+        for name in {key, format_subject(key, tenant)}:
+            found += subjects_named(self._conn, name, limit=_MATCHES_MAX)
+        return found
 
     # --- Loading items
 

@@ -111,7 +111,7 @@ class Shop(Program):
 
     async def exhaust_retries(self) -> None:
         with self.db.engine.begin() as conn:
-            soon = queue.c.ready_at < (datetime.now(UTC) + 12 * HOUR).timestamp() * 1e6
+            soon = queue.c.ready_at < self.db.on(conn).now_us() + 12 * 3_600_000_000
             conn.execute(update(queue).where(soon).values(ready_at=1))
         await self.work()
 
@@ -421,7 +421,7 @@ async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
 async def test_chart_and_schedules_show_what_ran(ledger_db: LedgerDb) -> None:
     async with busy_shop(ledger_db) as shop:
         with shop.sessions.begin() as db:
-            shop.nightly.later(db, datetime.now(UTC))
+            shop.nightly.later(db, datetime(2026, 1, 1, tzinfo=UTC))
         await shop.work()
         shop.landed.runtime.counters.close()
 

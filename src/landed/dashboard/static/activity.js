@@ -113,7 +113,7 @@ function row(item) {
     h("td", { class: "number at" }, when(item.at)));
 }
 
-const describe = (item) => [KINDS[item.kind], item.detail, item.tenant === null ? "" : `tenant ${item.tenant}`].filter(Boolean).join(" · ");
+const describe = (item) => [KINDS[item.kind], item.detail].filter(Boolean).join(" · ");
 
 // --- Selecting, retrying and cancelling
 
