@@ -90,7 +90,7 @@ class _Source(NamedTuple):
 _TASKS: Final = _Source(
     outbox,
     *outbox.c["outbox_id", "destination", "done_at"],
-    unfinished={"queued": "waiting", "parked": "failed", "cancelled": "cancelled"},
+    unfinished={"queued": "waiting", "parked": "failed"},
     finished={"done": "succeeded", "cancelled": "cancelled"},
 )
 _EFFECTS: Final = _Source(

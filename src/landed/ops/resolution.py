@@ -331,7 +331,7 @@ class _Resolver:
     def _handlings(self, ids: Sequence[UUID], do: str) -> None:
         if do == "discard":
             why = f"Discarded by {self._action.actor}: {self._action.reason}"
-            tasks.cancel(self._db.conn, ids, why=why)
+            tasks.cancel(self._db, ids, why=why)
             self._close(ids)
         else:
             tasks.retry(self._db, ids)

@@ -30,7 +30,7 @@ from sqlalchemy import (
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json
 from landed.db import markers
-from landed.db.connection import AppConnection, is_among, is_postgres, uuid_text
+from landed.db.connection import AppConnection, is_postgres, uuid_text
 from landed.db.tables import (
     FINISHED_TASKS,
     alerts,
@@ -250,15 +250,8 @@ def _any(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
 
 
 def _start_aging(batch: _Batch) -> int:
-    """Record the end of finished events and cancelled tasks, which starts their retention period."""
-    db, id = batch.db, outbox.c.outbox_id
-    cancelled = select(id).where(text(FINISHED_TASKS), outbox.c.done_at.is_(None)).limit(BATCH)
-    dated = db.conn.execute(
-        update(outbox)
-        .where(is_among(db.conn, id, cancelled.with_for_update(skip_locked=True)))
-        .values(done_at=db.now)
-    )
-    batch.is_full = BATCH in (dated.rowcount, erasure.settle_receipts(db, limit=BATCH))
+    """Record the end of finished events, which starts their retention period."""
+    batch.is_full = erasure.settle_receipts(batch.db, limit=BATCH) == BATCH
     return 0
 
 

@@ -107,7 +107,7 @@ def _change_task(db: AppConnection, verb: Verb, item: Item, action: Action) -> N
             tasks.retry(db, ids)
             incidents.mark_retrying(db.conn, ids, action.action_id)
         else:
-            tasks.cancel(db.conn, ids, why=f"Cancelled by {action.actor}: {action.reason}")
+            tasks.cancel(db, ids, why=f"Cancelled by {action.actor}: {action.reason}")
             incidents.close_subjects(db, ids, by=action.actor, note=action.reason)
         return {"state": item.state}, {"state": "queued" if verb == "retry" else "cancelled"}
 
@@ -122,7 +122,9 @@ def _change_effect(
         raise ActionRejectedError(_MAY_HAVE_RUN)
     target = effect_target(db.conn, registry, effect)
     if verb == "cancel":
-        effect_actions.cancel(db, action, target)
+        result = effect_actions.cancel(db, action, target)
+        if result.after["state"] != EffectState.CANCELLED.value:  # the error rolls the request back
+            raise ActionRejectedError(f"The database was restored from a backup. {_MAY_HAVE_RUN}")
     elif effect.held_by is not None:
         raise ActionRejectedError(f"{effect.held_by} put it on hold. Resume it in its incident.")
     elif effect.state is EffectState.REJECTED:

@@ -438,7 +438,9 @@ def _handling(row: RowMapping) -> list[TimelineEntry]:
         case "done":
             return [TimelineEntry(row["done_at"], f"{function} handled it", "", GOOD)]
         case "cancelled":
-            return [TimelineEntry(None, f"{function} was discarded", row["last_error"] or "")]
+            return [
+                TimelineEntry(row["done_at"], f"{function} was cancelled", row["last_error"] or "")
+            ]
         case _ if row["last_error"]:
             where = f" ({row['error_location']})" if row["error_location"] else ""
             tries = f", {row['attempts']} attempts so far" if row["attempts"] > 1 else ""

@@ -436,7 +436,7 @@ def _cancel(tx: Tx, job: str, key: str) -> bool:
         return False
     if found.state != "cancelled":
         ids = [found.outbox_id]
-        if not tasks.cancel(tx.conn, ids, why="cancelled by the application"):
+        if not tasks.cancel(tx.db, ids, why="cancelled by the application"):
             return False
         incidents.close_subjects(tx.db, ids)
     return True

@@ -457,7 +457,7 @@ def park(
     if parked.rowcount != 1:
         return False
     if is_skipping:
-        return cancel(db.conn, [outbox_id], why=f"skipped: {error}") == 1
+        return cancel(db, [outbox_id], why=f"skipped: {error}") == 1
     row = rows(db.conn, [outbox_id])[0]
     if group_of(row) is None:
         task_queue.drop(db.conn, kind=OUTBOX, subject_id=outbox_id)
@@ -493,15 +493,15 @@ def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
     return count
 
 
-def cancel(conn: Connection, outbox_ids: Collection[UUID], *, why: str) -> int:
+def cancel(db: AppConnection, outbox_ids: Collection[UUID], *, why: str) -> int:
     """Cancel unfinished tasks, and return how many were cancelled.
 
     Later tasks with the same ordering key no longer wait for them.
     """
     count = 0
     for page in _pages(outbox_ids):
-        count += _CANCEL.execute(conn, ids=page, why=storable(why[:1000])).rowcount
-        task_queue.drop_all(conn, kind=OUTBOX, subject_ids=page)
+        count += _CANCEL.execute(db, ids=page, why=storable(why[:1000])).rowcount
+        task_queue.drop_all(db.conn, kind=OUTBOX, subject_ids=page)
     return count
 
 
@@ -522,7 +522,7 @@ _CANCEL: Final = Prepared(
     lambda parts: (
         update(outbox)
         .where(parts.among(outbox.c.outbox_id, "ids"), _IS_OPEN)
-        .values(state="cancelled", last_error=parts["why"])
+        .values(state="cancelled", done_at=parts.at, last_error=parts["why"])
     ),
     why=PAYLOAD_TEXT,
 )

@@ -297,7 +297,9 @@ def test_a_parked_message_blocks_its_key_until_an_operator_resolves_it(ledger_db
             (review,) = worker_lives.open_reviews(conn)
             assert (review["kind"], review["subject_kind"]) == ("publisher_parked", "outbox")
         parked = next(row for row in made.outbox() if row.type == "r1")
-        made.db.transact(lambda conn: outbox.cancel(conn, [parked.outbox_id], why="told them"))
+        made.db.transact(
+            lambda conn: outbox.cancel(made.db.on(conn), [parked.outbox_id], why="told them")
+        )
         pump(publisher(made, bus))
         assert states(made) == {"r1": "cancelled", "r2": "done", "r3": "done"}
         assert bus.types.count("r1") == 1, "it never goes out under its old number"

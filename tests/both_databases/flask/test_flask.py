@@ -526,6 +526,11 @@ def test_the_dashboard_and_the_commands_show_an_incident(small_shop):
     assert client.get("/landed/").status_code == 403
     assert "<html" in client.get("/landed", headers=staff, follow_redirects=True).text
     (incident,) = client.get("/landed/api/incidents", headers=staff).json["incidents"]
+    assert "<h1>Activity" in client.get("/landed/activity", headers=staff).text
+    (event,) = client.get("/landed/api/activity?state=quarantined", headers=staff).json["items"]
+    retry = {"action": "retry", "ids": [event["id"]]}
+    assert "quarantined" in client.post("/landed/api/activity", json=retry, headers=staff).text
+    assert client.get("/landed/api/activity?state=%00", headers=staff).status_code == 400
     listed = json.loads(small_shop.run("incidents list --json", exit_code=1))["incidents"]
     assert [each["id"] for each in listed] == [incident["id"]]
     assert "incidents" in small_shop.run("--help")

@@ -284,11 +284,20 @@ def test_skip_unblocks_the_group_and_the_skipped_message_is_never_sent(ledger_db
 def test_only_undelivered_messages_can_be_discarded(ledger_db):
     head, second, other = queued(ledger_db)
     ledger_db.transact(lambda conn: outbox.park(ledger_db.on(conn), head, error="500"))
-    assert ledger_db.transact(lambda conn: outbox.cancel(conn, [head], why="by phone")) == 1
+    assert (
+        ledger_db.transact(lambda conn: outbox.cancel(ledger_db.on(conn), [head], why="by phone"))
+        == 1
+    )
     assert claimed(ledger_db) == ["k-2", "z-1"]
-    assert ledger_db.transact(lambda conn: outbox.cancel(conn, [other], why="by phone")) == 1
+    assert (
+        ledger_db.transact(lambda conn: outbox.cancel(ledger_db.on(conn), [other], why="by phone"))
+        == 1
+    )
     ledger_db.transact(lambda conn: outbox.mark_delivered(ledger_db.on(conn), {second: "ack"}))
-    assert ledger_db.transact(lambda conn: outbox.cancel(conn, [second], why="by phone")) == 0
+    assert (
+        ledger_db.transact(lambda conn: outbox.cancel(ledger_db.on(conn), [second], why="by phone"))
+        == 0
+    )
 
 
 def test_parked_task_has_no_queue_row_until_it_is_retried(ledger_db):

@@ -59,6 +59,8 @@ CREATE INDEX landed_receipts_finished ON landed.landed_receipts (settled_at) WHE
 
 CREATE INDEX landed_receipts_subject ON landed.landed_receipts (subject) WHERE subject IS NOT NULL;
 
+CREATE INDEX landed_receipts_tenant_activity ON landed.landed_receipts (tenant, disposition, receipt_id) WHERE tenant IS NOT NULL AND disposition IN ('ignored','quarantined','rejected');
+
 CREATE INDEX landed_receipts_unsettled ON landed.landed_receipts (received_at) WHERE settled_at IS NULL;
 
 CREATE TABLE landed.landed_payloads (
@@ -242,6 +244,8 @@ CREATE INDEX landed_outbox_finished ON landed.landed_outbox (done_at) WHERE stat
 
 CREATE INDEX landed_outbox_open ON landed.landed_outbox (destination, order_key, order_seq) WHERE state IN ('queued','parked');
 
+CREATE INDEX landed_outbox_tenant_activity ON landed.landed_outbox (tenant, destination, state, done_at, outbox_id) WHERE tenant IS NOT NULL;
+
 ALTER TABLE landed.landed_outbox SET (fillfactor = 85);
 
 CREATE TABLE landed.landed_effects (
@@ -316,6 +320,8 @@ CREATE INDEX landed_effects_provider_key ON landed.landed_effects (provider_key)
 CREATE INDEX landed_effects_retry ON landed.landed_effects (created_at) WHERE state = 'retry';
 
 CREATE INDEX landed_effects_sending ON landed.landed_effects (send_deadline) WHERE state = 'sending';
+
+CREATE INDEX landed_effects_tenant_activity ON landed.landed_effects (tenant, effect_type, state, settled_at, effect_id) WHERE tenant IS NOT NULL;
 
 CREATE INDEX landed_effects_unknown ON landed.landed_effects (recipient, key_known_since) WHERE state IN ('unknown','accepted');
 

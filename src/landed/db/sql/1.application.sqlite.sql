@@ -49,6 +49,8 @@ CREATE INDEX main.landed_receipts_finished ON landed_receipts (settled_at) WHERE
 
 CREATE INDEX main.landed_receipts_subject ON landed_receipts (subject) WHERE subject IS NOT NULL;
 
+CREATE INDEX main.landed_receipts_tenant_activity ON landed_receipts (tenant, disposition, receipt_id) WHERE tenant IS NOT NULL AND disposition IN ('ignored','quarantined','rejected');
+
 CREATE INDEX main.landed_receipts_unsettled ON landed_receipts (received_at) WHERE settled_at IS NULL;
 
 CREATE TABLE main.landed_payloads (
@@ -232,6 +234,8 @@ CREATE INDEX main.landed_outbox_finished ON landed_outbox (done_at) WHERE state 
 
 CREATE INDEX main.landed_outbox_open ON landed_outbox (destination, order_key, order_seq) WHERE state IN ('queued','parked');
 
+CREATE INDEX main.landed_outbox_tenant_activity ON landed_outbox (tenant, destination, state, done_at, outbox_id) WHERE tenant IS NOT NULL;
+
 CREATE TABLE main.landed_effects (
     effect_id CHAR(32) NOT NULL,
     recipient TEXT NOT NULL,
@@ -304,6 +308,8 @@ CREATE INDEX main.landed_effects_provider_key ON landed_effects (provider_key) W
 CREATE INDEX main.landed_effects_retry ON landed_effects (created_at) WHERE state = 'retry';
 
 CREATE INDEX main.landed_effects_sending ON landed_effects (send_deadline) WHERE state = 'sending';
+
+CREATE INDEX main.landed_effects_tenant_activity ON landed_effects (tenant, effect_type, state, settled_at, effect_id) WHERE tenant IS NOT NULL;
 
 CREATE INDEX main.landed_effects_unknown ON landed_effects (recipient, key_known_since) WHERE state IN ('unknown','accepted');
 
