@@ -69,7 +69,7 @@ def as_login_role(conn: Connection, role: str | None) -> Iterator[None]:
 # PostgreSQL does not list them in pg_settings, so their names are taken from the statements.
 
 _NAME: Final = r"[a-z_]\w*(?:\.[a-z_]\w*)+"
-_SET: Final = re.compile(rf'(?:^|;)\s*set\s+(?:session\s+|(local)\s+)?"?({_NAME})', re.MULTILINE)
+_SET: Final = re.compile(rf'\bset\s+(?:session\s+|(local)\s+)?"?({_NAME})')
 _SET_CONFIG: Final = re.compile(
     r"set_config\s*\(\s*(?:'([\w.]+)')?(?:(?:[^()]|\([^()]*\))*?,\s*(true)\s*\))?"
 )

@@ -422,7 +422,6 @@ class Exchange:
         avoid a second connection. Otherwise open a new one.
         """
         once = self._route.once
-        once.reject_own_session()
         own = once.store.open_session(once.opens_session)
         is_async = isinstance(own, AsyncSession)
         for session in self.begun:

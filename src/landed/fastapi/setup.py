@@ -128,6 +128,8 @@ def check_app(app: object) -> None:
         check_response_class(function, response_class_of_route(route))
         if not is_installed:
             raise missing_install(function)
+        if idempotent.once.opens_session:
+            idempotent.once.reject_own_session()
         if _adds_caller(route.dependant, idempotent):
             _LOGGER.warning(
                 "@landed.once may add authentication to %s, because the route does not use %s itself. If the "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from collections import Counter
 from collections.abc import AsyncIterator, Iterator
 from contextvars import ContextVar
 from datetime import UTC, date, datetime, timedelta
@@ -13,16 +14,21 @@ from uuid import UUID, uuid4
 import flask
 import httpx
 import pytest
+from fastapi import FastAPI
 from flask_sqlalchemy import SQLAlchemy
-from sqlalchemy import create_engine, text
+from sqlalchemy import create_engine, func, select, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ConfigurationError, Contract, Fence, Landed, TenantError, Tenants
 from landed.cli.app import run
+from landed.db import tables
 from landed.effects.contracts import EvidenceEvent
+from landed.inbox import Batch, Message
+from landed.ops import gaps
 from landed.ops.audit import Action
 from landed.ops.dry_run import preview_event, replay_event
 from landed.ops.replay import RunContext
+from landed.outbox import Delivered
 from landed.providers import Stripe
 from landed.testing import harness, settle
 from tests.both_databases.tenants.shop import (
@@ -170,6 +176,86 @@ def test_a_configuration_that_cannot_work_is_rejected(app):
         app.source("account")
     with pytest.raises(ConfigurationError, match="tenant= needs"):
         Landed("tests", app.sessions).webhooks(Stripe(SECRET), tenant="{account}")
+
+
+@on_sqlite
+async def test_a_route_whose_session_would_lack_the_tenant_fails_at_startup(app):
+    api = FastAPI()
+    app.landed.install(api)
+
+    @api.post("/orders")
+    @app.landed.once(caller="anonymous")
+    def place(db: Session) -> None: ...
+
+    with pytest.raises(ConfigurationError, match="without selecting the tenant"):
+        await app.landed.lifespan(api).__aenter__()
+
+
+async def test_keys_stay_separate_after_retention_has_deleted_the_work(app):
+    ship, charge = app.job(), app.effect()
+    app.source("{tenant}")
+    with app.engine.connect() as conn, conn.begin():
+        async with harness(app.landed, conn) as test:
+            for tenants in (PAIR[:1], PAIR):
+                for tenant in tenants:
+                    await test.receive(app.stripe, "paid", {"tenant": tenant}, id="evt_1")
+                    with app.landed.for_tenant(tenant):
+                        assert (await charge.now(7)).succeeded
+                        with app.sessions.begin() as db:
+                            ship.later(db, 7)
+                await test.settle()
+                await test.settle(after=timedelta(days=60))
+                for table in (tables.receipts, tables.outbox, tables.effects):
+                    assert conn.scalar(select(func.count()).select_from(table)) == 0
+            assert [json.loads(one.content)["tenant"] for one in test.requests] == list(PAIR)
+    assert Counter(app.ran) == {(tenant, key): 1 for tenant in PAIR for key in (7, "evt_1")}
+
+
+@on_sqlite
+async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
+    messages, is_handled = asyncio.Queue[Message](), asyncio.Event()
+
+    class Broker:
+        async def send(self, message: Any) -> Delivered:
+            messages.put_nowait(Message(message.cloudevent()))
+            return Delivered()
+
+        async def read(self, _group: str) -> AsyncIterator[Batch]:
+            while True:
+                yield Batch([await messages.get()])
+
+    topic, loop = app.landed.outbox("out", Broker()), asyncio.get_running_loop()
+    inbox = app.landed.inbox("orders", Broker(), tenant=lambda event: event.headers["ce-tenant"])
+
+    @inbox.on("placed")
+    def placed(event: Any, db: Session) -> None:
+        app.ran.append((app.tenant.get(), event.data))
+        if len(app.ran) == len(PAIR):
+            loop.call_soon_threadsafe(is_handled.set)
+
+    async with app.landed.lifespan():
+        for tenant in PAIR:
+            with app.sessions.begin() as db, app.landed.for_tenant(tenant):
+                topic.publish(db, "placed", {"by": tenant}, key=7)
+        await asyncio.wait_for(is_handled.wait(), 60)
+    assert sorted(app.ran) == [(tenant, {"by": tenant}) for tenant in PAIR]
+
+
+@on_sqlite
+def test_a_manifest_finds_the_events_of_tenants(app, ledger_db):
+    app.source("{tenant}")
+    app.deliver({"tenant": "acme"})
+    with ledger_db.engine.begin() as conn:
+        source = conn.scalar(select(tables.receipts.c.source))
+        manifest = [(source, "evt_1"), (source, "evt_2")]
+        gap = gaps.measure(
+            ledger_db.on(conn),
+            namespace="stripe",
+            manifest=manifest,
+            phase="before",
+            window_us=(0, 2**62),
+        )
+    assert (gap.missing, gap.unexpected) == (((source, "evt_2"),), 0)
 
 
 @on_sqlite
@@ -395,10 +481,10 @@ async def test_the_guides_schedule_source_and_credentials(empty_postgres, monkey
 
 async def test_flask_carries_the_tenant_in_g(empty_postgres):
     create_tables(empty_postgres)
-    app, db, select = flask.Flask(__name__), SQLAlchemy(), selector("rls")
+    app, db, select_tenant = flask.Flask(__name__), SQLAlchemy(), selector("rls")
     app.config["SQLALCHEMY_DATABASE_URI"] = empty_postgres
     db.init_app(app)
-    page = Page(GUIDE, db=db, Landed=Landed, Tenants=Tenants, select_tenant=select)
+    page = Page(GUIDE, db=db, Landed=Landed, Tenants=Tenants, select_tenant=select_tenant)
     page.run_sync("from flask import g")
     landed, called = page["landed"], []
 
@@ -421,7 +507,7 @@ async def test_flask_carries_the_tenant_in_g(empty_postgres):
     @app.before_request
     def enter_tenant() -> None:
         flask.g.tenant = flask.request.headers["tenant"]
-        select(db.session, flask.g.tenant)
+        select_tenant(db.session, flask.g.tenant)
 
     @app.post("/orders")
     @landed.once
