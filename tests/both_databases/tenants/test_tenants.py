@@ -41,6 +41,7 @@ from tests.both_databases.tenants.shop import (
     selector,
     stored_notes,
 )
+from tests.both_databases.webhooks.test_retention import expire
 from tests.support.pages import Page
 
 SECRET = "whsec_" + "a" * 32
@@ -191,26 +192,24 @@ async def test_a_route_whose_session_would_lack_the_tenant_fails_at_startup(app)
         await app.landed.lifespan(api).__aenter__()
 
 
-async def test_keys_stay_separate_after_retention_has_deleted_the_work(app):
+@pytest.mark.slow
+async def test_keys_stay_separate_after_retention_has_deleted_the_work(app, ledger_db):
     ship, charge = app.job(), app.effect()
     app.source("{tenant}")
-    with app.engine.connect() as conn, conn.begin():
-        async with harness(app.landed, conn) as test:
-            for tenants in (PAIR[:1], PAIR):
-                for tenant in tenants:
-                    await test.receive(app.stripe, "paid", {"tenant": tenant}, id="evt_1")
-                    with app.landed.for_tenant(tenant):
-                        assert (await charge.now(7)).succeeded
-                        with app.sessions.begin() as db:
-                            ship.later(db, 7)
-                await test.settle()
-                await test.settle(after=timedelta(days=60))
-                for table in (tables.receipts, tables.outbox, tables.effects):
-                    assert conn.scalar(select(func.count()).select_from(table)) == 0
-            assert [json.loads(one.content)["tenant"] for one in test.requests] == list(PAIR)
+    for tenants in (PAIR[:1], PAIR):
+        for tenant in tenants:
+            app.deliver({"tenant": tenant})
+        await app.enqueue(ship, *tenants)
+        await app.enqueue(charge, *tenants)
+        expire(ledger_db, days=60)
+        with app.engine.connect() as conn:
+            for table in (tables.receipts, tables.outbox, tables.effects):
+                assert conn.scalar(select(func.count()).select_from(table)) == 0
+    assert [json.loads(one.content)["tenant"] for one in app.requests] == list(PAIR)
     assert Counter(app.ran) == {(tenant, key): 1 for tenant in PAIR for key in (7, "evt_1")}
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
     messages, is_handled = asyncio.Queue[Message](), asyncio.Event()
@@ -281,6 +280,7 @@ async def test_an_event_with_a_hostile_tenant_is_quarantined(app, cli):
     assert (app.ran, incident["count"]) == ([], len(hostile) + 1)
 
 
+@pytest.mark.slow
 async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
     fields = ["misspelled"]
     app.source(lambda event: event.object[fields[0]])
@@ -373,6 +373,7 @@ async def test_one_incident_is_not_resolved_for_two_tenants_by_their_common_key(
     assert "several tenants" in await cli("incidents", "resolve", "evt_1", "retry")
 
 
+@pytest.mark.slow
 async def test_another_tenants_event_does_not_confirm_an_unknown_effect(app):
     api = Api(
         "stripe",
@@ -422,7 +423,9 @@ async def test_the_harness_separates_tenants_in_its_one_transaction(empty_postgr
             await shop.run("acme", lambda db: shop.ship.later(db, 2))
             await app.settle()
             assert app.sent(shop.charge, tenant="acme") == [{"order": 1}, {"order": 2}]
-            assert len(shop.bank.charges) == 4
+            with shop.landed.for_tenant("7"):
+                assert (await shop.charge.now(2)).value == {"by": "7"}
+            assert len(shop.bank.charges) == 5
         conn.rollback()
     await shop.close()
 
@@ -479,6 +482,7 @@ async def test_the_guides_schedule_source_and_credentials(empty_postgres, monkey
     }
 
 
+@pytest.mark.slow
 async def test_flask_carries_the_tenant_in_g(empty_postgres):
     create_tables(empty_postgres)
     app, db, select_tenant = flask.Flask(__name__), SQLAlchemy(), selector("rls")
