@@ -199,7 +199,7 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
 def alert_rules() -> None:
     """Print the Prometheus alert rules for Landed's metrics.
 
-    Example: landed alert-rules > landed.rules.yml
+    Example: landed alert-rules
     """
     typer.echo((Path(__file__).parents[1] / "ops/alert_rules.yml").read_text("utf-8"), nl=False)
 

@@ -32,6 +32,14 @@ groups:
           summary: "No worker of {{ $labels.application }} is running."
           description: "Handlers, jobs and effects wait until you start `landed worker`."
 
+      - alert: LandedDatabaseRestored
+        expr: max by (application) (landed_effects_paused) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.application }} sends no effects, because its database was restored."
+          description: "Run `landed restore`, or `landed restore --nothing-lost` after an upgrade or a move."
+
       - alert: LandedQueueStalled
         expr: max by (application, queue, function) (landed_queue_oldest_due_seconds) > 300
         for: 5m

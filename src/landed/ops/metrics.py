@@ -24,8 +24,8 @@ from landed.effects.registry import effects_of
 from landed.ops import stats
 from landed.ops.health import SharedRead
 from landed.ops.incidents import derived_incidents
-from landed.worker import brokers, counters, tasks
-from landed.worker.incidents import IS_OPEN
+from landed.worker import brokers, counters, restores, tasks
+from landed.worker.incidents import IS_OPEN, is_open
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
@@ -115,6 +115,10 @@ INCIDENTS: Final = _gauge(
     "landed_open_incidents",
     "Open incidents, as listed in the dashboard. Counting stops at about 10,000.",
 )
+RESTORED: Final = _gauge(
+    "landed_effects_paused",
+    "1 if effects are paused because the database was restored from a backup.",
+)
 ALERT_AGE: Final = _gauge(
     "landed_undelivered_alert_oldest_seconds",
     "The age of the oldest alert that an on_incident function has not accepted yet, or 0.",
@@ -144,6 +148,7 @@ class _Snapshot(NamedTuple):
     unknown: dict[str, tuple[int, float]]
     """The count and the oldest age in seconds, by API."""
     incidents: int
+    is_restored: bool
     alert_age_s: float
     brokers: list[brokers.Health]
 
@@ -155,6 +160,7 @@ def _read(db: AppConnection) -> _Snapshot:
         stats.totals(db),
         _read_unknown(db),
         _count_incidents(db),
+        is_open(db.conn, kind=restores.DATABASE_RESTORED, subject_id=restores.SUBJECT),
         completion.alert_age_us(db) / _US,
         brokers.read_health(db),
     )
@@ -211,6 +217,7 @@ def _declared(registry: Registry) -> Iterator[tuple[str, str, str]]:
 def _gauges(snapshot: _Snapshot, registry: Registry) -> Iterator[_Sample]:
     yield _Sample(WORKERS, (), snapshot.workers)
     yield _Sample(INCIDENTS, (), snapshot.incidents)
+    yield _Sample(RESTORED, (), snapshot.is_restored)
     yield _Sample(ALERT_AGE, (), snapshot.alert_age_s)
     queues = {(queue, name): (0, 0, 0.0) for _, name, queue in _declared(registry)}
     for one in snapshot.queues:

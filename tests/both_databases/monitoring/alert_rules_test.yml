@@ -13,6 +13,7 @@ tests:
       - {series: 'landed_attempts_total{application="shop",instance="a",kind="job",function="idle",outcome="failed"}', values: 7x60}
       - {series: 'landed_unknown_effect_oldest_seconds{application="shop",instance="a",api="bank"}', values: 600x60}
       - {series: 'landed_open_incidents{application="shop",instance="a"}', values: 0x60}
+      - {series: 'landed_effects_paused{application="shop",instance="a"}', values: 0x60}
       - {series: 'landed_undelivered_alert_oldest_seconds{application="shop",instance="a"}', values: 30x60}
       - {series: 'landed_rejected_deliveries_total{application="shop",instance="a",source="stripe",reason="too_large"}', values: 0x5 1x54}
       - {series: 'landed_rejected_deliveries_total{application="shop",instance="a",source="unknown source",reason="no_endpoint"}', values: 0+9x60}
@@ -27,6 +28,8 @@ tests:
     input_series:
       - {series: 'landed_database_up{application="shop",instance="a"}', values: 1x60}
       - {series: 'landed_database_up{application="shop",instance="c"}', values: 0x60}
+      - {series: 'landed_effects_paused{application="shop",instance="a"}', values: 1x60}
+      - {series: 'landed_effects_paused{application="shop",instance="b"}', values: 1x60}
       - {series: 'landed_workers{application="shop",instance="a"}', values: 0x60}
       - {series: 'landed_workers{application="shop",instance="b"}', values: 0x60}
       - {series: 'landed_queue_oldest_due_seconds{application="shop",instance="a",queue="handle",function="pack"}', values: 0+60x60}
@@ -53,6 +56,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="LandedDatabaseDown"}', value: 1}
           - {labels: '{alertname="LandedNoWorker"}', value: 1}
+          - {labels: '{alertname="LandedDatabaseRestored"}', value: 1}
           - {labels: '{alertname="LandedQueueStalled"}', value: 1}
           - {labels: '{alertname="LandedAttemptsFailing"}', value: 1}
           - {labels: '{alertname="LandedUnknownOutcome"}', value: 1}

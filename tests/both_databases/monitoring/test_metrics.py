@@ -149,6 +149,7 @@ async def test_every_metric_has_the_value_that_the_work_implies(ledger_db):
     assert {name: nonzero(samples) for name, samples in scraped.items()} == {
         "landed_database_up": {"": 1},
         "landed_workers": {},
+        "landed_effects_paused": {},
         "landed_queue_depth": {"handle pack": 3, "alert alerts": 3, "reconcile:bank charge": 1},
         "landed_queue_scheduled": {"handle pack": 1},
         "landed_queue_oldest_due_seconds": {
@@ -166,6 +167,29 @@ async def test_every_metric_has_the_value_that_the_work_implies(ledger_db):
         "landed_broker_down": {"inbox:down": 1},
         "landed_inbox_lag": {"inbox:up": 12},
     }
+
+
+@on_sqlite
+async def test_an_attempt_that_misses_its_deadline_is_counted_once_as_unknown(ledger_db):
+    shop = Shop(sessions_for(ledger_db.url))
+
+    async def respond_late(_request: httpx.Request) -> httpx.Response:
+        ledger_db.transact(
+            lambda conn: conn.execute(update(tables.effects).values(send_deadline=1))
+        )
+        assert await shop.landed.worker(queues=["rescue"]).run_until_idle() == 1
+        return httpx.Response(200)
+
+    shop.charge.api.transport = httpx.MockTransport(respond_late)
+    async with serving(shop.landed) as client:
+        await shop.landed.start()
+        with shop.sessions.begin() as db:
+            shop.charge.later(db, 1)
+        await shop.landed.worker(queues=["effect"]).run_until_idle()
+        await shop.landed.close()
+        scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
+    assert nonzero(scraped["landed_attempts_total"]) == {"effect charge unknown": 1}
+    assert nonzero(scraped["landed_attempt_duration_seconds_count"]) == {}
 
 
 def test_the_documents_and_the_rules_name_only_metrics_that_are_served():

@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 
 import httpx
 import pytest
+from prometheus_client import CollectorRegistry
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
@@ -104,12 +105,17 @@ async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
         await shop.deliver("b", now())
         await shop.work()
         assert (provider.executed, shop.incidents()) == ({}, {"database_restored": 1})
+        registry = CollectorRegistry()
+        registry.register(shop.landed.metrics_collector())
+        paused = "landed_effects_paused", {"application": shop.landed.name}
+        assert registry.get_sample_value(*paused) == 1
         assert "`landed restore --nothing-lost`" in caplog.text
         assert run(["incidents", "list", "--database", database.url]) in (0, 1)
         assert "restored from a backup" in capsys.readouterr().out
         assert command(database.url, "--nothing-lost", "--yes")["was_paused"]
         await shop.work()
         assert (provider.executed.total(), shop.incidents()) == (10, {})
+        assert registry.get_sample_value(*paused) == 0
 
 
 async def test_a_running_worker_sends_nothing_even_before_it_notices(database, provider):
