@@ -162,20 +162,19 @@ def run_tests(name: str, arguments: list[str]) -> bool:
     ]
     command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
     # Concurrent runs of pytest would delete each other's temporary directories.
-    scratch = tempfile.TemporaryDirectory(dir="/dev/shm" if Path("/dev/shm").is_dir() else None)
-    environ["PYTEST_DEBUG_TEMPROOT"] = scratch.name
+    memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
     has_paths = any((ROOT / text.partition("::")[0]).exists() for text in arguments)
-    ran = subprocess.run(
-        [*command, *arguments, *(() if has_paths else TESTS)],
-        cwd=ROOT,
-        env=environ,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
-    )
-    scratch.cleanup()
-    print(f"\n--- {name}\n{ran.stdout}", end="", flush=True)
+    report = HOME / name / "pytest.log"
+    with tempfile.TemporaryDirectory(dir=memory) as scratch, report.open("w") as output:
+        ran = subprocess.run(
+            [*command, *arguments, *(() if has_paths else TESTS)],
+            cwd=ROOT,
+            env={**environ, "PYTEST_DEBUG_TEMPROOT": scratch},
+            stdout=output,
+            stderr=subprocess.STDOUT,
+            check=False,
+        )
+    print(f"\n--- {name}\n{report.read_text()}", end="", flush=True)
     return ran.returncode == 0
 
 
@@ -189,7 +188,7 @@ def main() -> None:
     started = time.monotonic()
     for name in names:
         create_environment(name)
-    print(f"Running the tests in {', '.join(names)}. This takes several minutes.", flush=True)
+    print(f"Testing, which takes several minutes. Progress: tail {HOME}/*/pytest.log", flush=True)
     with ThreadPoolExecutor(len(names)) as pool:
         runs = {pool.submit(run_tests, name, arguments): name for name in names}
         failed = sorted(runs[run] for run in as_completed(runs) if not run.result())
