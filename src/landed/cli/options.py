@@ -178,7 +178,7 @@ def load_app(target: str) -> Landed:
     from landed.app import Landed
 
     module, found = import_target(target)
-    module_name = module.__name__
+    module_name = target.partition(":")[0]
     if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(found).__mro__):
         beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
         if len(beside) != 1:

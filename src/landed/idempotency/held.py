@@ -23,7 +23,6 @@ from sqlalchemy import (
     inspect,
     text,
 )
-from sqlalchemy.event.registry import _EventKey
 from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction
 from sqlalchemy.orm.attributes import set_committed_value
@@ -417,8 +416,7 @@ class HeldTransaction:
         }
         vars(conn).update(self._methods)
         for name, listener in self._events.items():
-            # In SQLAlchemy 2.0.30, event.listen() rejects connections of engine.execution_options().
-            _EventKey(conn, name, listener, conn).listen()
+            event.listen(conn, name, listener)
         self._get_bind = vars(session).get("get_bind")
         pin_connection(session, conn, bind)
         session.info[_HELD] = True
@@ -429,7 +427,7 @@ class HeldTransaction:
         for name in self._methods:
             del vars(conn)[name]
         for name, listener in self._events.items():
-            _EventKey(conn, name, listener, conn).remove()
+            event.remove(conn, name, listener)
         # Without these reference cycles, a call's objects are freed without the garbage collector.
         del self._methods, self._events, self._on_restart
         self._listeners.uninstall()

@@ -154,7 +154,7 @@ class StatementPipeline:
 
     def _send(self, call: BoundStatement) -> int:
         """Queue a statement and return the number of results that it will produce."""
-        statement, values = call
+        statement, values = call[0], list(call[1])  # early psycopg 3.2 rejects a tuple
         name, sql = statement.name, statement.sql
         formats = [Format.BINARY] * len(values)
         if not self._prepares:
