@@ -6,6 +6,7 @@ abandoned after its deadline. One transaction can start or end several attempts.
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple, TypeVar
@@ -78,6 +79,8 @@ from landed.effects.transitions import (
     trigger_of,
     weakest,
 )
+
+_LOG: Final = logging.getLogger("landed")
 
 # --- Stored form of an outcome
 
@@ -397,9 +400,13 @@ def end_late(
     )
     for _ in range(_READS_MAX):
         effect = view(db.conn, effect_id)
-        assert effect is not None, (
-            "an effect outlives its attempts and lookups by the retention period"
-        )
+        if effect is None:
+            _LOG.error(
+                "An attempt of effect %s ended (%s), but a restore or failover has lost the effect.",
+                effect_id,
+                outcome_of(outcome),
+            )
+            return EffectState.UNKNOWN
         state = _apply(db, effect, contract, outcome, attempt_no, delays)
         if state is not None:
             return state

@@ -150,7 +150,8 @@ class Inbox(Source):
     def _to_receipts(
         self, registry: Registry, config: SourceConfig, message: Message
     ) -> list[NewReceipt]:
-        verified = Verified(namespace=self.name, key_id="", method="broker")
+        sent_us = message.sent_us if 0 < (message.sent_us or 0) < 2**63 else None
+        verified = Verified(namespace=self.name, key_id="", method="broker", signed_us=sent_us)
         receipts = []
         for event in self._parse(message):
             if event.identity_rule is IdentityRule.CLOUDEVENTS:

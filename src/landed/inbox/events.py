@@ -74,7 +74,7 @@ class Verified:
     method: str
     """The signature scheme, such as ``standard-webhooks`` or ``hmac``."""
     signed_us: int | None = None
-    """The signed timestamp of this delivery attempt, in microseconds since 1970."""
+    """The signed timestamp of this delivery attempt, or a broker's timestamp, in microseconds since 1970."""
     result: str = "verified"
     """``verified``, or ``verified-stale-approved`` if an approved replay accepted an old timestamp.
     """

@@ -50,6 +50,8 @@ class Message:
         key: The broker's ordering key.
         position: Where the broker stores the message, such as ``orders/3@1042``. It must be the same in a
             redelivery. Handlers receive it as ``event.transport_ref``.
+        sent_us: When the message was published, in microseconds since the Unix epoch. After a database
+            restore, it shows whether the message may have been handled before.
     """
 
     body: bytes
@@ -58,6 +60,7 @@ class Message:
     type: str | None = None
     key: str | None = None
     position: str | None = None
+    sent_us: int | None = None
 
 
 class Batch(NamedTuple):

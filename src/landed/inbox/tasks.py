@@ -36,6 +36,7 @@ class StoredEvent(Struct, frozen=True):
     subject: str | None
     received_at: int
     occurred_at: int | None
+    signed_at: int | None
     origin: str
     transport_ref: str | None
     tenant: str | None
@@ -129,11 +130,11 @@ def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
         ) from None
 
 
-def _since_us(event: ReceivedEvent[Any]) -> int:
+def _since_us(row: StoredEvent) -> int:
     """Return the earliest time at which a delivery of this event could have been handled."""
-    if event.occurred_us is not None:
-        return min(event.occurred_us, event.received_us)
-    return event.received_us if event.origin == LIVE else 0
+    if row.occurred_at is None and row.origin != LIVE:
+        return 0
+    return min(at for at in (row.occurred_at, row.signed_at, row.received_at) if at is not None)
 
 
 def load_events(
@@ -159,7 +160,7 @@ def load_events(
                 handler=name,
                 origin=row.origin,
                 tenant=event.tenant,
-                since_us=_since_us(event),
+                since_us=_since_us(events[row.cause_id]),
             ),
             subject=f"{event.id or event.receipt_id}"
             + (f" ({event.subject})" if event.subject else ""),

@@ -194,4 +194,5 @@ def _to_message(record: ConsumerRecord) -> Message:
         type=TOMBSTONE if record.value is None else None,
         key=None if record.key is None else to_text(record.key),
         position=f"{record.topic}/{record.partition}@{record.offset}",
+        sent_us=record.timestamp and record.timestamp * 1000,
     )

@@ -7,6 +7,7 @@ import base64
 import re
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import suppress
+from datetime import datetime
 from typing import Any, Final
 from urllib.parse import unquote
 
@@ -91,7 +92,12 @@ class NatsReader:
                     delivered += len(newer)
                     messages = [
                         _to_message(
-                            one.data, one.headers, one.subject, stream, one.metadata.sequence.stream
+                            one.data,
+                            one.headers,
+                            one.subject,
+                            stream,
+                            one.metadata.sequence.stream,
+                            one.metadata.timestamp,
                         )
                         for one in found
                     ]
@@ -162,7 +168,16 @@ class NatsReader:
                 after = raw.seq or last
                 if after <= last:
                     headers = _parse_headers(base64.b64decode(raw.hdrs or b""))
-                    messages.append(_to_message(raw.data, headers, raw.subject, stream, after))
+                    messages.append(
+                        _to_message(
+                            raw.data,
+                            headers,
+                            raw.subject,
+                            stream,
+                            after,
+                            getattr(raw, "time", None),
+                        )
+                    )
                 if len(messages) == BATCH_SIZE:
                     yield Batch(messages, state.num_pending)
                     messages = []
@@ -278,9 +293,17 @@ def _parse_headers(block: bytes) -> dict[str, str]:
 
 
 def _to_message(
-    body: bytes | None, given: Mapping[str, str] | None, subject: str | None, stream: str, seq: int
+    body: bytes | None,
+    given: Mapping[str, str] | None,
+    subject: str | None,
+    stream: str,
+    seq: int,
+    stored_at: datetime | None,
 ) -> Message:
     headers = {name.lower(): value for name, value in (given or {}).items()}
     headers |= {name: unquote(value) for name, value in headers.items() if name.startswith("ce-")}
     id = headers.get("nats-msg-id")
-    return Message(body or b"", headers, id=id, type=subject, position=f"{stream}@{seq}")
+    sent_us = None if stored_at is None else int(stored_at.timestamp() * 1_000_000)
+    return Message(
+        body or b"", headers, id=id, type=subject, position=f"{stream}@{seq}", sent_us=sent_us
+    )

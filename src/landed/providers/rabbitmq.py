@@ -200,4 +200,5 @@ def _to_message(delivered: DeliveredMessage) -> Message:
         {name.lower(): to_text(value) for name, value in given.items() if value is not None},
         id=properties.message_id,
         type=properties.message_type or delivered.routing_key,
+        sent_us=int(properties.timestamp.timestamp() * 1_000_000) if properties.timestamp else None,
     )

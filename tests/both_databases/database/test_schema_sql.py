@@ -361,6 +361,9 @@ def load_frozen(databases, version, *kinds):
     files += [ROWS / f"{version}.{databases.dialect}{kind}.sql" for kind in ("", *kinds)]
     databases.execute(url, "BEGIN;" + "".join(path.read_text() for path in files) + "COMMIT;")
     assert run(["migrate", "--database", url]) == 0
+    databases.execute(
+        url, f"DELETE FROM {'landed.' * bool(databases.cluster)}landed_lineage"
+    )  # a copy
     return url
 
 

@@ -37,6 +37,14 @@ def now():
     return SystemClock().wall_ms() / 1000
 
 
+class PastClock(SystemClock):
+    def __init__(self, hours):
+        self.hours = hours
+
+    def wall_ms(self):
+        return super().wall_ms() - self.hours * 3_600_000
+
+
 class Provider:
     """The oracle. It is never restored, and it counts what it executes for each real sale."""
 
@@ -63,15 +71,17 @@ class Provider:
 class Shop:
     """A process of the application. Order ids are reused after a restore, and sale names never are."""
 
-    def __init__(self, url, provider, *, driver=None, ttl=timedelta(days=1)):
+    def __init__(self, url, provider, *, driver=None, hours_ago=0, **connect_args):
         self.url, self.provider, self.is_async = url, provider, driver is not None
-        self.engine = create_engine(url)
+        self.engine = create_engine(url, connect_args=connect_args)
         if self.is_async:
             self.sessions = async_sessionmaker(create_async_engine(async_url(url, driver)))
         else:
-            self.sessions = sessionmaker(create_engine(url))
+            self.sessions = sessionmaker(create_engine(url, connect_args=connect_args))
         landed = self.landed = Landed("shop", self.sessions)
-        bank, post = provider.api("bank", idempotency_ttl=ttl), provider.api("post")
+        if hours_ago:
+            landed.runtime.clock = PastClock(hours_ago)
+        bank, post = provider.api("bank", idempotency_ttl=timedelta(days=1)), provider.api("post")
 
         def effect(api, name, **options):
             async def send(api, key: str, sale: str):

@@ -12,14 +12,16 @@ from prometheus_client import CollectorRegistry
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
-from landed import Api, Contract, Fence, NotFound
+from landed import Api, Contract, Fence, NotFound, ReceivedEvent
 from landed._internal.task_errors import EffectInProgressError
 from landed.cli.app import run
 from landed.db import tables
+from landed.inbox import Batch, Message
 from landed.ops import restores
 from landed.testing import invariants
 from tests.both_databases.restore.shop import Shop, command, now
 from tests.support.pages import Page
+from tests.support.pooler import pooled
 
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 ON_POSTGRES = pytest.mark.parametrize("database", ["postgres"], indirect=True)
@@ -58,6 +60,8 @@ async def test_the_command_previews_marks_and_audits_and_can_be_repeated(
         assert (await shop.mail.get("1")).state == "unknown"
         assert (await shop.mail.get("x")).state == "pending"
         assert shop.incidents() == {"unknown_outcome": 3}  # mail, notify, and the done's effect
+        assert run(["incidents", "list", "--database", database.url]) in (0, 1)
+        assert "may repeat an effect that a restore has lost" in capsys.readouterr().out
         assert shop.rows(select(tables.audit_log.c.action)) == [("database.restore",)] * 2
         invariants(shop.landed)
 
@@ -76,21 +80,67 @@ async def test_each_restore_of_a_backup_gives_a_reused_id_another_key(database, 
 
 @ON_SQLITE
 async def test_the_key_lifetime_counts_from_the_earliest_possible_send(database, provider):
-    await lose(database, provider)
+    await lose(database, provider, hours_ago=25)
     provider.responses.clear()  # the provider has forgotten its keys
+    assert command(database.url, "--yes")["unknown"]["retry"] == 0
     async with Shop(database.url, provider) as shop:
-        pass
-    later = Shop(database.url, provider)
-    wall_ms = later.landed.runtime.clock.wall_ms
-    later.landed.runtime.clock = type("Clock", (), {})()
-    later.landed.runtime.clock.wall_ms = lambda: wall_ms() + 25 * 3_600_000
-    later.landed.runtime.clock.monotonic_ms = shop.landed.runtime.clock.monotonic_ms
-    command(database.url, "--yes")
-    async with later:
-        await later.work()
-        assert (await later.charge.get("1")).state == "unknown"
-        assert later.incidents()["key_expired"] == 2
-    assert not provider.twice()
+        await shop.work()
+        assert (provider.twice(), shop.incidents()["key_expired"]) == ([], 2)
+
+
+@ON_SQLITE
+async def test_a_broker_message_from_before_the_restore_is_suspect(database, provider):
+    class Topic:
+        async def read(self, _group):
+            yield Batch(messages, 0)
+            yield Batch([], 0)
+            await asyncio.Event().wait()
+
+    def publish(sale):
+        messages.append(Message(b"{}", id=sale, type="sold", sent_us=int(now() * 1_000_000)))
+
+    shop, messages = Shop(database.url, provider), []
+
+    @shop.landed.inbox("sales", Topic()).on("sold")
+    def sold(event: ReceivedEvent, db: Session):
+        shop.mail.later(db, f"mail {event.id}", event.id)
+
+    async with shop:
+        backup = database.back_up()
+        publish("old")
+        await shop.work()
+        database.restore(backup)
+        command(database.url, "--yes")
+        publish("new")
+        await shop.work()
+        assert provider.executed == {("mail", "old"): 1, ("mail", "new"): 1}
+        assert shop.incidents() == {"unknown_outcome": 1}
+
+
+@ON_SQLITE
+async def test_a_response_for_a_lost_effect_is_logged(database, provider, caplog):
+    shop = Shop(database.url, provider)
+
+    @shop.landed.effect
+    def pay(api, order: int):
+        database.restore(backup)
+
+    async with shop:
+        backup = database.back_up()
+        await shop.transact(lambda db: pay.later(db, 1))
+        await shop.work("effect")
+    assert "ended (success), but a restore or failover has lost the effect" in caplog.text
+
+
+@ON_POSTGRES
+async def test_a_restore_is_detected_through_a_transaction_pooler(database, provider):
+    await lose(database, provider)
+    with pooled(database.url) as pooler:
+        async with Shop(pooler.url, provider, prepare_threshold=None) as shop:
+            assert shop.incidents() == {"database_restored": 1}
+            command(database.url, "--yes")
+            await shop.work()
+            assert ((await shop.charge.get("1")).succeeded, provider.twice()) == (True, [])
 
 
 async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
