@@ -104,6 +104,7 @@ $(VENV)/.docs: $(VENV)/.ready
 docs: $(VENV)/.docs ## Build the documentation in build/docs; any warning or broken link is an error
 	rm -rf build/docs
 	$(BIN)/python -m sphinx -q -W --keep-going -E -d build/doctrees docs build/docs
+	$(BIN)/python -m pytest -q tests/site
 	@echo "Open file://$(abspath build/docs/index.html)"
 
 $(VENV)/.measures: $(VENV)/.ready

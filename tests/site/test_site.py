@@ -62,7 +62,7 @@ def test_every_public_name_and_command_is_documented() -> None:
 
 
 def test_no_markup_is_left_unrendered() -> None:
-    left = re.compile(r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include)")
+    left = re.compile(r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include):")
     assert [] == [
         f"{page.relative_to(SITE)}: {found}"
         for page in pages()

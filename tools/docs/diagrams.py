@@ -196,7 +196,7 @@ def effect_transitions_table() -> str:
         for edge in parallel:
             condition = edge.condition and CONDITIONS[edge.condition][edge.is_fallback]
             causes.append(TRIGGERS[edge.trigger][1] + (f", and {condition}" if condition else ""))
-        rows.append(f"| `{source}` | `{target}` | {'<br>'.join(causes)} |")
+        rows.append(f"| `{source}` | `{target}` | {'.<br>'.join(causes)}. |")
     return "\n".join(rows)
 
 

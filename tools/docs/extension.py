@@ -59,10 +59,12 @@ def adapt_docstring(_app: Sphinx, _what: str, _name: str, value: Any, *rest: Any
 
 
 def unlink_builtins(_app: Sphinx, doctree: nodes.document) -> None:
-    """Keep ``type`` and ``object`` in a signature from linking to attributes with these names."""
+    """Keep names such as ``type`` and ``Sequence`` from linking to Landed's names that equal them."""
     for node in list(doctree.findall(addnodes.pending_xref)):
-        if node.get("refdomain") == "py" and hasattr(builtins, node["reftarget"]):
-            node.replace_self(nodes.inline("", node["reftarget"]))
+        name, module = node["reftarget"], node.get("py:module")
+        is_standard = hasattr(builtins, name) or name in typing.__all__
+        if module and is_standard and name not in reference.exports(module):
+            node.replace_self(nodes.inline("", name))
 
 
 def resolve_name(

@@ -35,7 +35,7 @@ def included_pages() -> dict[Path, Path]:
     return {
         (page.parent / found[1]).resolve(): page
         for page in DOCS.rglob("*.md")
-        if (found := INCLUDE.search(page.read_text()))
+        if (found := INCLUDE.search(page.read_text("utf-8")))
     }
 
 
@@ -43,7 +43,7 @@ def rewrite_links(app: Sphinx, docname: str, source: list[str]) -> None:
     page = Path(app.env.doc2path(docname))
     if found := INCLUDE.search(source[0]):
         page = (page.parent / found[1]).resolve()
-        source[0] = page.read_text()
+        source[0] = page.read_text("utf-8")
 
     def rewrite(link: re.Match[str]) -> str:
         if link[1] is None:
@@ -73,8 +73,10 @@ def page_name(path: Path) -> str:
 def resolve_links(app: Sphinx, doctree: nodes.document, docname: str) -> None:
     for link in doctree.findall(nodes.reference):
         if link.get("refuri", "").startswith("repo:"):
-            name = page_name(ROOT / link["refuri"].removeprefix("repo:"))
-            link["refuri"] = app.builder.get_relative_uri(docname, name)
+            path = ROOT / link["refuri"].removeprefix("repo:")
+            link["refuri"] = app.builder.get_relative_uri(docname, page_name(path))
+            if path.is_file() and f"def {link.astext()}(" in path.read_text("utf-8"):
+                link["refuri"] += f"#{link.astext()}"
 
 
 def collect_source_pages(app: Sphinx) -> Iterator[tuple[str, dict[str, str], str]]:
@@ -93,7 +95,10 @@ def collect_source_pages(app: Sphinx) -> Iterator[tuple[str, dict[str, str], str
             body = f"<ul>{items}</ul>"
         else:
             lexer = LEXERS.get(path.suffix, "text")
-            body = app.builder.highlighter.highlight_block(path.read_text(), lexer, force=True)
+            body = app.builder.highlighter.highlight_block(
+                path.read_text("utf-8"), lexer, force=True
+            )
+            body = re.sub(r'<span class="nf">(\w+)', r'<span class="nf" id="\1">\1', body)
         title = html.escape(str(path.relative_to(ROOT)))
         yield name, {"title": title, "body": f'<h1 class="path">{title}</h1>{body}'}, "page.html"
 

@@ -47,6 +47,11 @@ def prose(text: str) -> str:
     return "".join(parts)
 
 
+def list_names(title: str, names: Iterable[str]) -> str:
+    listed = ", ".join(f"`{name}`" for name in names)
+    return listed and f"<br>{title}: {listed}"
+
+
 def summary(value: object) -> str:
     return prose((inspect.getdoc(value) or "").partition("\n\n")[0])
 
@@ -254,10 +259,9 @@ def incidents() -> str:
         description = prose(text.description).removeprefix("{detail}").lstrip(". ")
         rows.append((
             f"`{kind}`",
-            f"… {prose(text.summary)}.<br>{description}".format_map(words),
-            "<br>".join(f"`{action}`" for action in actions),
+            f"… {prose(text.summary)}. {description}".format_map(words) + list_names("Resolutions", actions),
         ))  # fmt: skip
-    return table(("Kind", "Message", "Resolutions"), rows)
+    return table(("Kind", "Message"), rows)
 
 
 def quarantine_reasons() -> str:
@@ -274,8 +278,7 @@ def log_codes() -> str:
     for row in codes.TABLE.values():
         operation = Operation.READ if row.cls is codes.CodeClass.READ_SIDE else Operation.WRITE
         error = type(codes.error_of(operation, Failure(row.code))).__name__
-        fields = ", ".join(f"`{field}`" for field in row.fields)
-        meaning = f"`{row.symbol}`<br>{prose(row.meaning)}" + (fields and f"<br>Fields: {fields}")
+        meaning = f"`{row.symbol}`<br>{prose(row.meaning)}" + list_names("Fields", row.fields)
         rows.append(
             (f"{row.code}{'' if row.code in sent else '†'}", label(row.cls), meaning, f"`{error}`")
         )
@@ -285,9 +288,9 @@ def log_codes() -> str:
 
 def metrics(module: str) -> str:
     return table(
-        ("Metric and labels", "Type", "Description"),
+        ("Metric", "Description"),
         (
-            (f"`{one.name}`<br>{', '.join(one.labels)}", one.type, prose(one.help))
+            (f"`{one.name}`<br>{one.type}", prose(one.help) + list_names("Labels", one.labels))
             for one in import_module(module).CATALOG
         ),
     )
