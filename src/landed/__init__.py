@@ -2,7 +2,7 @@
 
 Start with :class:`Landed`. ``@landed.once`` makes a route idempotent, ``landed.webhooks`` receives
 webhooks, ``@landed.job`` runs background work, and ``@landed.effect`` calls an external API.
-The tutorial in docs/tutorial.md shows them together.
+See docs/tutorial.md for an example that uses them together.
 
 ``connect`` opens an event log directly. Its types are in ``landed.log``.
 """

@@ -55,6 +55,8 @@ def test_every_public_name_and_command_is_documented() -> None:
     names = [
         line.partition("(")[0] for line in snapshot("Python names") if " = landed." not in line
     ]
+    # The snapshot repeats a dataclass's inherited fields, which are documented with its base class.
+    documented |= {name.replace(".ReceivedEvent.", ".AggregateEvent.") for name in documented}
     assert [] == [name for name in names if name.split()[0] not in documented]
     commands = [re.match(r"landed(?: [a-z][a-z-]*)*", line)[0] for line in snapshot("Commands")[1:]]
     cli = anchors(SITE / "reference/cli.html")

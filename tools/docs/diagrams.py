@@ -96,6 +96,7 @@ TRIGGERS = {  # the label in the diagram, and the description in the table
     Trigger.DECIDED_SUCCEEDED: ("", "An operator marks it as succeeded"),
     Trigger.DECIDED_ABSENT: ("marked as failed", "An operator marks it as failed"),
     Trigger.GIVEN_UP: ("", "An operator discards it, although it may have been executed"),
+    Trigger.RESTORED: ("", "The database was restored from a backup"),
     Trigger.EXPIRED: ("", "Its deadline passes"),
     Trigger.SUPERSEDED: ("", "A newer version replaces it"),
 }
@@ -179,12 +180,19 @@ def draw_effect_states() -> str:
             parts.append(draw_arrow(f"M{x - 56} 458V{y - 27}"))
             parts.append(draw_text(x - 46, 484, "from", *lines, anchor="start"))
     for (source, target), parallel in merged.items():
-        if target not in TERMINAL:
+        if target not in TERMINAL and any(
+            edge.trigger is not Trigger.RESTORED for edge in parallel
+        ):
             path, x, y, anchor = ARROWS[source, target]
             labels = [TRIGGERS[edge.trigger][0] for edge in parallel if not edge.is_fallback]
             if any(edge.condition == "may_resend" for edge in parallel):
                 labels = ["same key,", "if safe"]
             parts += [draw_arrow(path), draw_text(x, y, *filter(None, labels), anchor=anchor)]
+    restored = [edge for edge in edges() if edge.trigger is Trigger.RESTORED]
+    (target,) = {edge.target for edge in restored}
+    *others, last = (edge.source for edge in restored)
+    note = f"After a database restore, {', '.join(others)} and {last} become {target}."
+    parts.append(draw_text(736, 34, note, anchor="end"))
     parts.append(draw_text(380, 644, "The four final states never change."))
     return draw_svg("The states of an effect", 660, parts)
 
