@@ -6,6 +6,7 @@ import builtins
 import enum
 import inspect
 import re
+import sys
 import typing
 from typing import Any
 
@@ -63,7 +64,8 @@ def unlink_builtins(_app: Sphinx, doctree: nodes.document) -> None:
     for node in list(doctree.findall(addnodes.pending_xref)):
         name, module = node["reftarget"], node.get("py:module")
         is_standard = hasattr(builtins, name) or name in typing.__all__
-        if module and is_standard and name not in reference.exports(module):
+        is_own = reference.is_defined_here(getattr(sys.modules.get(module), name, None))
+        if node.get("refdomain") == "py" and is_standard and not is_own:
             node.replace_self(nodes.inline("", name))
 
 
