@@ -19,6 +19,8 @@ import psutil
 from benchmarks.bulk import TEMPLATE_KEYS, copy_task
 from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Request, Server, wait_until
 from benchmarks.report import Row, Sample
+from benchmarks.storage import KINDS
+from benchmarks.storage import measure as measure_storage
 
 from landed.providers import Stripe
 from tests.support.broker_peers import cloudevent, peer_of
@@ -440,3 +442,29 @@ def log(bench: Bench) -> Iterator[Row]:
         measure = partial(append, writers=writers, count=bench.size(count, count // 4))
         samples = bench.interleave(apps, measure)
         yield Row(f"Event log appends, {title}", "per s", samples, "hand-written")
+
+
+# --- Storage --------------------------------------------------------------------------------------
+
+
+@scenario
+def storage(bench: Bench) -> Iterator[Row]:
+    """Bytes per task while it is retained, and the growth per task under steady load."""
+    for database in ("PostgreSQL", "SQLite"):
+        for kind in KINDS:
+            bench.progress(f"{kind}s on {database}")
+            url = f"sqlite:///{bench.folder}/storage-{kind}.db"
+            if database == "PostgreSQL":
+                name = bench.cluster.create()
+                bench.cleanup.callback(bench.cluster.drop, name)
+                url = bench.cluster.url(name).replace("postgresql:", "postgresql+psycopg:")
+            size = {"count": bench.size(300, 100), "periods": bench.size(5, 2)}
+            found = asyncio.run(measure_storage(url, kind, **size))
+            samples = {"Landed": [Sample(found.growth)], "retained": [Sample(found.retained)]}
+            yield Row(f"Growth per {kind}, {database}", "bytes", samples, "retained", limit=200)
+            if kind in ("event", "effect"):
+                rates = {"Landed": found.deleted_per_s, "executing": found.executed_per_s}
+                samples = {side: [Sample(rate)] for side, rate in rates.items()}
+                yield Row(
+                    f"Deleting {kind}s, {database}", "per s", samples, "executing", at_least=3
+                )
