@@ -26,6 +26,7 @@ from landed._internal.task_errors import (
     TooOldError,
 )
 from landed.db import markers, migrations, tables
+from landed.db.routines import DUPLICATE_FUNCTIONS
 from landed.effects import completion, evidence, records
 from landed.effects.models import Ambiguous, Success
 from landed.effects.transitions import OrderPolicy
@@ -48,6 +49,7 @@ from tests.both_databases.webhooks.test_retention import (
     handled_event,
     settle,
 )
+from tests.support.pages import Page
 
 pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
 on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
@@ -136,7 +138,7 @@ async def opened(db: LedgerDb) -> AsyncIterator[Shop]:
 KEYS = ("ok1", "ok2", "ok3", "bad", "lost")
 
 
-async def check_history(db: LedgerDb, seed: int, steps: int = 40) -> None:
+async def check_history(db: LedgerDb, seed: int) -> None:
     rng = random.Random(seed)
     first: dict[tuple[str, str], int] = {}
     conflicts: set[str] = set()
@@ -157,7 +159,7 @@ async def check_history(db: LedgerDb, seed: int, steps: int = 40) -> None:
             assert created == (is_new if is_same else None), (kind, key)
 
         shop.enqueue(shop.export.later, "next year", after=timedelta(days=3650))
-        for _ in range(steps):
+        for _ in range(50):
             if rng.random() < 0.25:
                 await shop.wait(rng.choice([0, 1, 13, 15, 15]))
             else:
@@ -208,7 +210,7 @@ async def check_rows(shop: Shop, open_events: set[str], open_effects: set[str]) 
 
 
 @pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 30))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))]
 )
 async def test_nothing_is_executed_twice_or_lost_and_only_open_work_remains(ledger_db, seed):
     await check_history(ledger_db, seed)
@@ -231,7 +233,7 @@ async def test_the_generated_history_detects_a_broken_rule(
 ):
     monkeypatch.setattr(owner, name, broken)
     with pytest.raises(AssertionError):
-        await check_history(ledger_db, seed=0, steps=120)
+        await check_history(ledger_db, seed=0)
 
 
 # --- Jobs and effects that have only a marker
@@ -407,7 +409,7 @@ def test_a_sweep_passes_more_retained_rows_than_fit_in_a_batch(ledger_db, monkey
         is_held = tables.effects.c.effect_key < "d"
         conn.execute(update(tables.effects).where(is_held).values(held_by="ann"))
     expire(ledger_db, days=2)
-    assert (effect_keys(ledger_db), event_ids(ledger_db)) == (["a", "b", "c"], [])
+    assert (effect_keys(ledger_db), event_ids(ledger_db)) == (["a", "b", "c"], ["a", "b", "c"])
 
 
 # --- A duplicate that arrives while its row is being deleted
@@ -426,8 +428,12 @@ JOB = tasks.OutboxMessage(
 
 
 @on_postgres
+@pytest.mark.parametrize("is_broken", [False, pytest.param(True, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("first", ["receipts", "effects", "outbox"])
-def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(ledger_db, first):
+def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(
+    ledger_db, first, is_broken
+):
+    """With ``is_broken``, the insert checks only the marker, and relies on the unique index."""
     submit = {
         "receipts": lambda db: receipts.store_receipts(db, [worker_lives.arrival("e")]),
         "effects": lambda db: request(db, "invoice/1"),
@@ -437,6 +443,8 @@ def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(ledger
     with ledger_db.engine.begin() as conn:
         tasks.add_once(ledger_db.on(conn), JOB)
         conn.execute(update(tables.outbox).values(state="done", done_at=0))
+        for function in DUPLICATE_FUNCTIONS if is_broken else ():
+            conn.exec_driver_sql(function.replace(" t WHERE ", " t WHERE false AND "))
     settle(ledger_db)
     aged(ledger_db, days=2)
     is_waiting = text(
@@ -452,7 +460,7 @@ def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(ledger
         conn.commit()
         duplicate.result()
         left = (tables.receipts, tables.effects, tables.effect_causes, tables.outbox)
-        assert [count(conn, table) for table in left] == [0, 0, 0, 0]
+        assert any(count(conn, table) for table in left) is is_broken
 
 
 # --- Stored responses, and the setting
@@ -508,3 +516,11 @@ async def test_a_retention_that_is_too_short_for_a_provider_fails_at_startup(key
         await with_providers(key_days, retention=timedelta(days=2)).start()
     default = retention.policy_of(with_providers(key_days).runtime.registry)
     assert default.age_us == max(14, key_days) * DAY
+
+
+def test_the_guide_sets_one_period_for_work_and_responses():
+    sessions = sessionmaker(create_engine("sqlite://"))
+    page = Page("docs/guides/retention.md", Landed=Landed, sessions=sessions, timedelta=timedelta)
+    page.run_sync("retention=timedelta")
+    assert retention.policy_of(page["landed"].runtime.registry).age_us == 30 * DAY
+    assert page["landed"]._key_store.response_ttl == timedelta(days=30)

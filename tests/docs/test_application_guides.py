@@ -246,7 +246,7 @@ async def test_a_lookup(shop):
 
 
 async def test_a_retention_boundary(shop):
-    page = Page("docs/guides/database.md", **shop.names)
+    page = Page("docs/guides/retention.md", **shop.names)
     await page.run("max_event_age=")
     body = b'{"id": "evt_1", "type": "paid", "created": 1000, "data": {"object": {}}}'
     async with shop.database():

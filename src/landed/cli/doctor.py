@@ -223,7 +223,7 @@ def _explain(
     if not found:
         raise ActionRejectedError(
             f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
-            "id, or an id."
+            "id, or an id. Finished work is deleted after the retention period."
         )
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in found})
     document, lines = [], []

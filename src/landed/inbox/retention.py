@@ -221,7 +221,7 @@ def settle_receipts(db: AppConnection, *, limit: int = 500) -> int:
             receipts.c.settled_at.is_(None),
             receipts.c.disposition.in_(["accepted", "released"]),
             ~_has_open_outbox(receipts.c.receipt_id),
-            ~has_open_effect(db.conn),
+            ~has_caused(db.conn, effects.c.state.not_in(_TERMINAL)),
         )
         .order_by(receipts.c.received_at)
         .limit(limit)
@@ -235,15 +235,15 @@ def settle_receipts(db: AppConnection, *, limit: int = 500) -> int:
     return settled.rowcount
 
 
-def has_open_effect(conn: Connection) -> ColumnElement[bool]:
-    """Return an SQL condition on the receipts table: the event caused an unfinished effect."""
-    state = select(effects.c.state).where(effects.c.effect_id == effect_causes.c.effect_id)
+def has_caused(conn: Connection, condition: ColumnElement[bool]) -> ColumnElement[bool]:
+    """Return an SQL condition on the receipts table: the event caused an effect that meets ``condition``."""
+    effect = select(condition).where(effects.c.effect_id == effect_causes.c.effect_id)
     return (
         select(1)
         .where(
             effect_causes.c.cause_kind == "receipt",
             effect_causes.c.cause_id == uuid_text(conn, receipts.c.receipt_id),
-            state.scalar_subquery().not_in(_TERMINAL),
+            effect.scalar_subquery(),
         )
         .offset(literal_column("0"))  # keeps PostgreSQL from scanning the causes for a join
         .exists()

@@ -101,7 +101,7 @@ def find_mentions(conn: Connection, reference: str, tenant: str | None = None) -
         caused = {row.effect_id for row in _rows(conn, effect_causes.c.cause_id, causes)}
         causes = {str(id) for id in caused - mentions.effects}
         mentions.effects |= caused
-    mentions.receipts |= origins
+    mentions.receipts |= _among(conn, receipts.c.receipt_id, origins)  # some may have been deleted
     mentions.needed = set(_needed(conn, mentions))
     return mentions
 

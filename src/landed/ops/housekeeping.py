@@ -5,6 +5,7 @@ It never resolves an unknown outcome and never causes an effect to be sent.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from functools import partial
 from typing import Final
@@ -13,7 +14,7 @@ from uuid import UUID
 from sqlalchemy import ColumnElement, exists
 
 from landed.db import database, migrations
-from landed.db.connection import AppConnection
+from landed.db.connection import AppConnection, is_postgres
 from landed.db.statements import StatementParts
 from landed.db.tables import replays
 from landed.effects import completion
@@ -52,6 +53,7 @@ class Housekeeper(ConditionalLoop):
         self._destinations = [name for handler in handlers for name in handler.destinations]
         self._erased_ms: float | None = None
         self._position = retention.Position()
+        self._shares_one_writer = not is_postgres(worker_context.database.engine.dialect)
         self._gauged_ms: float | None = None
         self._page: UUID | None = None
 
@@ -166,7 +168,11 @@ class Housekeeper(ConditionalLoop):
         worker_context, deleted = self._worker_context, 0
         while not deleted:
             batch = partial(retention.sweep, policy=self._policy, position=self._position)
+            started_ms = self._now_ms()
             deleted, position = await worker_context.transact(batch)
+            if self._shares_one_writer and position and position.stage == self._position.stage:
+                # SQLite's lock is not fair, so consecutive batches would lock out other processes.
+                await asyncio.sleep((self._now_ms() - started_ms) / 1000)
             self._position = position or retention.Position()
             if position is None:
                 self._erased_ms = self._now_ms()

@@ -338,7 +338,10 @@ def _delete_events(batch: _Batch) -> int:
         receipts.c.settled_at <= batch.before_us,
         ~batch.has_recent_incident(id),
         ~_any(outbox.c.cause_id == id),
-        ~erasure.has_open_effect(db.conn),
+        # An effect that still has its payload is unfinished, under review, or not old enough.
+        ~erasure.has_caused(
+            db.conn, (effects.c.erased_level == 0) | effects.c.settled_at.is_(None)
+        ),
         ~_any(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
         *_not_replayed(db),
         *_not_evidence(batch),

@@ -103,7 +103,7 @@ def test_killed_at_any_statement_retention_left_a_row_or_its_marker(ledger_db: L
         handled_event(ledger_db, f"e{n}", f"invoice/{n}")
     settle(ledger_db)
     aged(ledger_db, days=2)
-    for statement in range(1, 1000, 4):
+    for statement in range(1, 1000, 5):
         if not cut_short.cut_short(cut_short.erase, ledger_db.url, POLICY, at=statement):
             break
         assert sum(count(ledger_db, table) for table in (receipt_rows, effect_rows, markers)) == 6

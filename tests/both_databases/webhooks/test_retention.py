@@ -158,7 +158,14 @@ def test_data_that_is_still_needed_is_never_erased(ledger_db):
 
     ledger_db.transact(more)
     expire(ledger_db, days=400)
-    assert event_ids(ledger_db) == ["aside", "doubted", "reviewed", "unhandled"]
+    assert event_ids(ledger_db) == [
+        "aside",
+        "contradicted",
+        "doubted",
+        "held",
+        "reviewed",
+        "unhandled",
+    ]
     assert effect_keys(ledger_db) == ["contradicted", "doubted", "held", "reviewed"]
 
 
