@@ -18,6 +18,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, ReceivedEvent
+from landed._internal.clock import SystemClock
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage, Unavailable, Undeliverable
 from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
 from landed.testing import check_broker, check_broker_outage
@@ -212,6 +213,8 @@ async def test_a_backlog_is_read_in_bounded_batches_and_reported_as_lag(broker, 
     async with aclosing(reader(broker.url(name)).read("g")) as batches:
         while not (batch := await anext(batches)).messages:
             pass
+        if broker.kind != "rabbitmq":  # there the sender sets the timestamp, if it wants to
+            assert abs(batch.messages[0].sent_us / 1000 - SystemClock().wall_ms()) < 600_000
         assert len(batch.messages) <= BATCH_SIZE
         assert 1000 - 2 * BATCH_SIZE <= batch.lag <= 1000
         while (await anext(batches)).lag:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import secrets
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -17,6 +18,7 @@ import msgspec
 from msgspec import Struct
 from sqlalchemy import ColumnElement, Connection, Text, exists, literal_column, or_, select
 from sqlalchemy.exc import DBAPIError
+from sqlalchemy.types import TypeEngine
 
 from landed.db.connection import AppConnection, AppContext, is_postgres
 from landed.db.statements import NUMBER, TEXT
@@ -184,7 +186,11 @@ def read_sidecar(path: str) -> Sighting | None:
 
 # --- The condition for sending
 
-SEEN_TYPES: Final = {"seen_marks": NUMBER, "seen_server": TEXT, "seen_restores": TEXT}
+SEEN_TYPES: Final[Mapping[str, TypeEngine[Any]]] = {
+    "seen_marks": NUMBER,
+    "seen_server": TEXT,
+    "seen_restores": TEXT,
+}
 """The parameters that ``has_changed`` needs."""
 
 
