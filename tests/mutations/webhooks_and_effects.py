@@ -215,8 +215,8 @@ def effect_of_an_event(swap: Swap) -> None:
 def type_not_compared(swap: Swap) -> None:
     identity = keys.idempotency_key
 
-    def untyped(ledger: str, recipient: str, _effect_type: str, effect_key: str) -> UUID:
-        return identity(ledger, recipient, "", effect_key)
+    def untyped(ledger: str, recipient: str, _effect_type: str, *key: Any) -> UUID:
+        return identity(ledger, recipient, "", *key)
 
     for user in (effects, invariants):
         swap(user, "idempotency_key", untyped)

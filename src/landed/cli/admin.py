@@ -240,7 +240,7 @@ retention = typer.Typer()
 
 @command(retention)
 def explain(target: AppArgument) -> CommandResult:
-    """Show how long finished work is retained, and the lower limits of that period.
+    """Show how long finished work is retained.
 
     Example: landed retention explain shop:landed
     """
@@ -264,9 +264,9 @@ def explain(target: AppArgument) -> CommandResult:
 
 @command(retention)
 def usage(db: OpenedDatabase) -> CommandResult:
-    """Show the rows and bytes of each table, including its indexes, and what bounds it.
+    """Show the rows, bytes and policy of each table.
 
-    It counts every row, so it may take a while on a large database.
+    Bytes include indexes. It counts every row, which is slow on a large database.
 
     Example: landed retention usage --app shop:landed
     """

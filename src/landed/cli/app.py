@@ -51,7 +51,7 @@ COMMANDS: Final = {
         "restore": ("restore", "Prepare a database that was restored from a backup."),
         "erase": ("erase", "Erase the stored data about a customer or other subject."),
         "admin": ("admin", "Encrypt, audit, rebuild the queue, remove a handler."),
-        "retention": ("admin", "Show how long finished work is retained, and the space it uses."),
+        "retention": ("admin", "Show the retention period and the size of each table."),
         "doctor": ("doctor", "Check a database and its settings."),
         "alert-rules": ("worker", "Print the Prometheus alert rules."),
         "version": ("app", "Print the version."),

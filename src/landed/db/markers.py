@@ -13,7 +13,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from sqlalchemy import ColumnElement, Connection, exists, func, select, update
+from sqlalchemy import ColumnElement, Connection, exists, func, not_, select, update
 
 from landed._internal.fingerprint import digest_parts
 from landed.db.connection import AppConnection
@@ -53,7 +53,8 @@ def is_new(parts: StatementParts, kind: str, *identity: Any) -> ColumnElement[bo
         identity: The values of the table's unique index.
     """
     if parts.is_postgres:
-        return ~getattr(func.landed, f"landed_has_{kind}")(parts["marker"], *identity, type_=FLAG)
+        function = getattr(func.landed, f"landed_has_{kind}")
+        return not_(function(parts["marker"], *identity, type_=FLAG))
     # SQLite has one writer, so no row can be deleted during the insert.
     return ~has(parts["marker"])
 
