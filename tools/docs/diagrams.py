@@ -190,7 +190,7 @@ def draw_effect_states() -> str:
             parts += [draw_arrow(path), draw_text(x, y, *filter(None, labels), anchor=anchor)]
     restored = [edge for edge in edges() if edge.trigger is Trigger.RESTORED]
     (target,) = {edge.target for edge in restored}
-    *others, last = (edge.source for edge in restored)
+    *others, last = (edge.source for edge in restored if edge.source != target)
     note = f"After a database restore, {', '.join(others)} and {last} become {target}."
     parts.append(draw_text(736, 34, note, anchor="end"))
     parts.append(draw_text(380, 644, "The four final states never change."))
