@@ -469,7 +469,9 @@ def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(
 @pytest.mark.parametrize(("options", "erased"), [({}, 1), ({"response_ttl": timedelta.max}, 0)])
 def test_requests_erase_expired_responses_without_a_worker(ledger_db, monkeypatch, options, erased):
     monkeypatch.setattr("landed.idempotency.key_store.ERASE_EVERY", 3)
-    landed, orders = Landed("tests", ledger_db.engine, **options), []
+    # Above READ COMMITTED, the erasure runs in a savepoint.
+    level = {"isolation_level": "REPEATABLE READ"} if ledger_db.is_postgres and erased else {}
+    landed, orders = Landed("tests", ledger_db.engine.execution_options(**level), **options), []
 
     def order(db: Session, item: str) -> str:
         orders.append(item)
