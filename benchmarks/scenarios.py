@@ -12,16 +12,19 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from functools import partial
+from itertools import product
 from statistics import median
 from uuid import uuid4
 
+import httpx
 import psutil
-from benchmarks.bulk import TEMPLATE_KEYS, copy_task
-from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Request, Server, wait_until
+from benchmarks.bulk import TEMPLATE_KEYS, copy_tasks
+from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Deployment, Request, Server, wait_until
 from benchmarks.report import Row, Sample
 from benchmarks.storage import KINDS
 from benchmarks.storage import measure as measure_storage
 
+from landed.ops.activity import KINDS, STATES
 from landed.providers import Stripe
 from tests.support.broker_peers import cloudevent, peer_of
 from tests.support.brokers import running
@@ -362,11 +365,10 @@ def start_with_jobs(bench: Bench, *, finished: int = 0, delayed: int = 0, waitin
     templates = [(finished_key, finished)]
     if delayed:
         templates.append((enqueue_template(after_s=3 * 86_400), delayed))
-    for key, count in templates:
-        copy_task(db, key, count)
+    copy_tasks(db, dict(templates))
     db.execute("VACUUM ANALYZE")
     if waiting:
-        copy_task(db, enqueue_template(), waiting)
+        copy_tasks(db, {enqueue_template(): waiting})
     db.execute("CHECKPOINT")
     return app
 
@@ -394,6 +396,104 @@ def cost_of_waiting_jobs(app: App, count: int) -> Sample:
             wait_until(lambda: len(deployment.marks("job.end")) >= before + count, "the backlog")
         meter.count = len(deployment.marks("job.end")) - before
     return meter.cpu()
+
+
+# --- The dashboard --------------------------------------------------------------------------------
+
+
+@scenario
+def dashboard(bench: Bench) -> Iterator[Row]:
+    """The slowest request of each dashboard page, and a metrics scrape, beside many finished tasks."""
+    history, small = bench.size(1_000_000, 50_000), "Landed, small tables"
+    sides = {"Landed": start_dashboard(bench, history), small: start_dashboard(bench, 2_000)}
+    pages = {
+        "The slowest activity filter": activity_requests,
+        "The slowest other dashboard page": other_requests,
+        "A metrics scrape": lambda _: ["metrics"],
+    }
+    for title, requests in pages.items():
+        bench.progress(title)
+        paths = {side: requests(http) for side, (_, http) in sides.items()}
+        # Of hundreds of requests, noise decides the slowest. The ten slowest are measured again.
+        times = [response_ms(sides["Landed"][1], path) for path in paths["Landed"]]
+        slowest = sorted(range(len(times)), key=times.__getitem__)[-10:]
+        measures = {
+            side: partial(slowest_response, *sides[side], [paths[side][n] for n in slowest])
+            for side in sides
+        }
+        samples = bench.interleave(measures, lambda measure: measure())
+        yield Row(f"{title} beside {history:,} finished", "ms", samples, small, limit=200)
+
+
+def slowest_response(deployment: Deployment, http: httpx.Client, paths: list[str]) -> Sample:
+    """Return the highest median response time of the paths, and the highest CPU time per request."""
+    times, cpu_times = [], []
+    for path in paths:
+        with deployment.meter(3) as meter:
+            times.append(median(response_ms(http, path) for _ in range(meter.count)))
+        cpu_times.append(meter.cpu().value)
+    return Sample(max(times), max(cpu_times))
+
+
+def start_dashboard(bench: Bench, finished: int) -> tuple[Deployment, httpx.Client]:
+    """Serve a dashboard with this many finished tasks, and 1% as many delayed jobs."""
+    bench.progress(f"inserting {finished:,} tasks")
+    deployment = bench.deploy("Landed")
+    url = f"http://127.0.0.1:{deployment.start_server('dashboard:with_landed').port}"
+    headers = {"authorization": "Bearer benchmark"}
+    http = httpx.Client(base_url=f"{url}/landed/", headers=headers, trust_env=False, timeout=60)
+    bench.cleanup.callback(http.close)
+    keys = iter(TEMPLATE_KEYS)
+
+    def enqueue(function: str, after_s: int = 0) -> int:
+        key = next(keys)
+        http.post(f"{url}/enqueue/{function}/{key}?after_s={after_s}").raise_for_status()
+        return key
+
+    def deliver() -> int:
+        key, stripe = next(keys), Stripe(secret=WEBHOOK_SECRET)
+        signed, body = stripe.sign("checkout.session.completed", {}, f"evt-{key}")
+        http.post("stripe", headers=signed, content=body).raise_for_status()
+        return key
+
+    for rare in ("job_0", "effect_0", "broken"):  # the oldest rows
+        enqueue(rare)
+    percent = finished // 100
+    counts = {enqueue(f"job_{n}"): percent * (42 if n == 1 else 1) for n in range(1, 20)}
+    counts |= {enqueue(f"effect_{n}"): percent * 4 for n in range(1, 6)}
+    counts |= {deliver(): percent * 10, enqueue("stock"): percent * 10}
+    counts[enqueue("job_1", after_s=86_400)] = percent
+    deployment.wait_until_finished()
+    copy_tasks(deployment.db, counts)
+    deployment.db.execute("VACUUM ANALYZE")
+    deployment.db.execute("CHECKPOINT")
+    return deployment, http
+
+
+def activity_requests(http: httpx.Client) -> list[str]:
+    """Return every kind, and common and rare functions, with every state and each other filter."""
+    common = http.get("api/activity?function=job_1&state=succeeded").json()
+    scopes = [f"kind={kind}" for kind in ("", *KINDS)]
+    scopes += [f"function={name}" for name in ("job_1", "job_0", "effect_1", "effect_0")]
+    others = ("", "period=7d", "tenant=rare", f"before={common['next']}")
+    filters = [f"{a}&state={b}&{c}" for a, b, c in product(scopes, ("", *STATES), others)]
+    filters += ["until=2020-01-01T00:00Z", f"key={common['items'][0]['subject']}", "key=missing"]
+    return [f"api/activity?{one}" for one in filters]
+
+
+def other_requests(http: httpx.Client) -> list[str]:
+    """Return the incidents, the workers, and a timeline and a search for each kind of item."""
+    items = [http.get(f"api/activity?kind={kind}").json()["items"][0] for kind in KINDS]
+    (incident,) = http.get("api/incidents").json()["incidents"]
+    return [
+        *("api/incidents", f"api/incidents/{incident['id']}/items", "api/workers"),
+        *(f"api/activity/{item['id']}" for item in items),
+        *(f"api/find?q={item['subject']}" for item in items),
+    ]
+
+
+def response_ms(http: httpx.Client, path: str) -> float:
+    return 1000 * http.get(path).raise_for_status().elapsed.total_seconds()
 
 
 # --- Idempotent routes and the event log ----------------------------------------------------------

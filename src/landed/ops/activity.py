@@ -112,10 +112,8 @@ _EFFECTS: Final = _Source(
     },
 )
 _UNHANDLED: Final = {"ignored": "ignored", "quarantined": "quarantined", "rejected": "cancelled"}
-# Literal conditions, because a partial index is used only if they match its definition.
+# A literal, because a partial index is used only if the condition matches its definition.
 _FAILING: Final = "state = 'queued' AND last_error IS NOT NULL"
-_UNFINISHED_TASKS: Final = "state IN ('queued','parked')"
-_UNFINISHED_EFFECTS: Final = "state NOT IN ('confirmed','rejected','fenced','cancelled')"
 
 
 class Position(NamedTuple):
@@ -240,22 +238,24 @@ class Activity:
     def counts(self) -> dict[str, int]:
         """Return the numbers of unfinished items by state. Each stops at ``COUNT_MAX``."""
 
-        def count(table: Table, condition: str, *others: ColumnElement[bool]) -> Any:
-            rows = select(table.c.state).where(text(condition), *others).limit(COUNT_MAX)
+        def count(table: Table, *conditions: Any) -> Any:
+            rows = select(table.c.state).where(*conditions).limit(COUNT_MAX)
             return select(func.count()).select_from(rows.subquery()).scalar_subquery()
 
+        def count_unfinished(source: _Source, state: str, *conditions: Any) -> Any:
+            names = [one.stored_name for one in self.functions if one.source is source]
+            is_unfinished = source.table.c.state == state, source.finished_at.is_(None)
+            return count(source.table, source.function.in_(names), *is_unfinished, *conditions)
+
         is_listed = outbox.c.kind.in_(_KIND_OF_TASK)
-        is_idle = is_listed, outbox.c.outbox_id.not_in(self._running)
-        is_new = outbox.c.state.concat("") == "queued", outbox.c.last_error.is_(None)
+        is_running = outbox.c.outbox_id.in_(self._running)
         queries = {
-            "running": count(effects, "state = 'sending'")
-            + count(outbox, "1 = 1", is_listed, outbox.c.outbox_id.in_(self._running)),
-            "waiting": count(effects, _UNFINISHED_EFFECTS, effects.c.state.concat("") == "pending")
-            + count(outbox, _UNFINISHED_TASKS, *is_new, *is_idle),
-            "retrying": count(effects, "state = 'retry'") + count(outbox, _FAILING, *is_idle),
-            "unknown": count(
-                effects, "state IN ('unknown','accepted')", effects.c.state.concat("") == "unknown"
-            ),
+            "running": count_unfinished(_EFFECTS, "sending") + count(outbox, is_running, is_listed),
+            "waiting": count_unfinished(_EFFECTS, "pending")
+            + count_unfinished(_TASKS, "queued", outbox.c.last_error.is_(None), ~is_running),
+            "retrying": count_unfinished(_EFFECTS, "retry")
+            + count(outbox, text(_FAILING), ~is_running, is_listed),
+            "unknown": count_unfinished(_EFFECTS, "unknown"),
         }
         row = self._conn.execute(select(*queries.values())).one()
         return {state: min(number, COUNT_MAX) for state, number in zip(queries, row, strict=True)}

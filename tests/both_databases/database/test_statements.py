@@ -216,11 +216,11 @@ _MANY = {
         (
             "receipt_id, namespace, identity_digest, identity_rule, type, received_at,"
             " fingerprint_form, fingerprint, size_bytes, auth_method, auth_key_id, auth_result,"
-            " transport, disposition, settled_at, erased_level"
+            " transport, disposition, settled_at, erased_level, event_id"
         ),
         (
             "{id}, 'shop', {digest}, 'webhook-id', 't', n, 'jcs-1', {digest}, 1, 'hmac', 'k',"
-            " 'verified', 'http', 'accepted', n, {level}"
+            " 'verified', 'http', 'accepted', n, {level}, 'evt' || n"
         ),
     ),
     "landed_outbox": (
@@ -235,11 +235,11 @@ _MANY = {
             "effect_id, recipient, effect_type, payload_form, fingerprint,"
             " idempotency_key, contract_digest, order_domain, order_key, version, is_behind_head,"
             " state, is_absence_final, has_late_success, is_contradicted, is_cancel_requested,"
-            " created_at, settled_at, erased_level, send_deadline"
+            " created_at, settled_at, erased_level, send_deadline, effect_key"
         ),
         (
             "{id}, 'acme', 'collect', 'jcs-1', {digest}, {id}, {digest}, 'd', 'k', n, {no},"
-            " 'confirmed', {no}, {no}, {no}, {no}, n, n, {level}, n"
+            " 'confirmed', {no}, {no}, {no}, {no}, n, n, {level}, n, 'key' || n"
         ),
     ),
     "landed_effect_causes": (
@@ -261,11 +261,11 @@ _MANY = {
 }
 
 
-def fill(db, rows, *, level="2"):
+def fill(db, rows, *, level="2", but=None):
     """Terminal rows in every table that grows, and as many waiting rows of another queue."""
     if db.is_postgres:
         words = {
-            "id": "md5('id' || n)::uuid",
+            "id": "lpad(to_hex(n), 32, '0')::uuid",
             "no": "false",
             "digest": "decode(md5('d' || n) || md5('e' || n), 'hex')",
         }
@@ -283,6 +283,8 @@ def fill(db, rows, *, level="2"):
     schema = "landed." if db.is_postgres else ""
     with db.engine.begin() as conn:
         for table, (columns, values) in _MANY.items():
+            if table == but:
+                continue
             conn.exec_driver_sql(
                 f"INSERT INTO {schema}{table} ({columns}) SELECT {values.format(**words, level=level)} FROM {source}".replace(
                     "%", "%%" if db.is_postgres else "%"

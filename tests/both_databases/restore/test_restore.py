@@ -378,3 +378,25 @@ async def test_the_guide_declares_an_effect_that_keeps_its_key(database, provide
             database.restore(backup)
             command(database.url, "--yes")
     assert keys == [keys[0]] * 2
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("is_paused", [True, False])
+async def test_the_dashboard_does_not_cancel_an_effect_that_may_have_run(
+    database, provider, is_paused
+):
+    async def enqueue(shop):
+        await shop.transact(lambda db: shop.sell.later(db, "a"))
+
+    await lose(database, provider, enqueue)
+    if not is_paused:
+        command(database.url, "--yes")
+    async with Shop(database.url, provider) as shop:
+        await shop.work("handle")
+        transport = httpx.ASGITransport(shop.landed.asgi(auth=lambda _: "ann"))
+        async with httpx.AsyncClient(transport=transport, base_url="http://tests") as page:
+            items = (await page.get("/api/activity?kind=effect&state=waiting")).json()["items"]
+            cancel = {"action": "cancel", "ids": [one["id"] for one in items], "reason": "a test"}
+            results = (await page.post("/api/activity", json=cancel)).json()["results"]
+        assert ["restored" in (result["error"] or "") for result in results] == [True] * 4
+        assert shop.rows(select(tables.effects.c.state)) == [("pending",)] * 4
