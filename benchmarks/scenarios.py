@@ -24,7 +24,7 @@ from benchmarks.report import Row, Sample
 from benchmarks.storage import KINDS
 from benchmarks.storage import measure as measure_storage
 
-from landed.ops.activity import KINDS, STATES
+from landed.ops import activity
 from landed.providers import Stripe
 from tests.support.broker_peers import cloudevent, peer_of
 from tests.support.brokers import running
@@ -473,17 +473,17 @@ def start_dashboard(bench: Bench, finished: int) -> tuple[Deployment, httpx.Clie
 def activity_requests(http: httpx.Client) -> list[str]:
     """Return every kind, and common and rare functions, with every state and each other filter."""
     common = http.get("api/activity?function=job_1&state=succeeded").json()
-    scopes = [f"kind={kind}" for kind in ("", *KINDS)]
+    scopes = [f"kind={kind}" for kind in ("", *activity.KINDS)]
     scopes += [f"function={name}" for name in ("job_1", "job_0", "effect_1", "effect_0")]
     others = ("", "period=7d", "tenant=rare", f"before={common['next']}")
-    filters = [f"{a}&state={b}&{c}" for a, b, c in product(scopes, ("", *STATES), others)]
+    filters = [f"{a}&state={b}&{c}" for a, b, c in product(scopes, ("", *activity.STATES), others)]
     filters += ["until=2020-01-01T00:00Z", f"key={common['items'][0]['subject']}", "key=missing"]
     return [f"api/activity?{one}" for one in filters]
 
 
 def other_requests(http: httpx.Client) -> list[str]:
     """Return the incidents, the workers, and a timeline and a search for each kind of item."""
-    items = [http.get(f"api/activity?kind={kind}").json()["items"][0] for kind in KINDS]
+    items = [http.get(f"api/activity?kind={kind}").json()["items"][0] for kind in activity.KINDS]
     (incident,) = http.get("api/incidents").json()["incidents"]
     return [
         *("api/incidents", f"api/incidents/{incident['id']}/items", "api/workers"),

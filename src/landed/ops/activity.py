@@ -19,7 +19,6 @@ from sqlalchemy import (
     Column,
     ColumnElement,
     Row,
-    Select,
     Table,
     Text,
     and_,
@@ -89,13 +88,17 @@ class _Source(NamedTuple):
 
 _TASKS: Final = _Source(
     outbox,
-    *outbox.c["outbox_id", "destination", "done_at"],
+    outbox.c.outbox_id,
+    outbox.c.destination,
+    outbox.c.done_at,
     unfinished={"queued": "waiting", "parked": "failed"},
     finished={"done": "succeeded", "cancelled": "cancelled"},
 )
 _EFFECTS: Final = _Source(
     effects,
-    *effects.c["effect_id", "effect_type", "settled_at"],
+    effects.c.effect_id,
+    effects.c.effect_type,
+    effects.c.settled_at,
     unfinished={
         "pending": "waiting",
         "sending": "running",
@@ -338,7 +341,7 @@ class Activity:
             pairs = function.join(state, true())
             if is_postgres(self._conn.dialect):
                 lateral = newest.lateral()
-                merged: Select[Any] = select(lateral).select_from(pairs.join(lateral, true()))
+                merged: Any = select(lateral).select_from(pairs.join(lateral, true()))
             else:  # SQLite has no LATERAL
                 is_chosen = source.id.in_(newest.with_only_columns(id))
                 merged = select(source.finished_at, source.id)

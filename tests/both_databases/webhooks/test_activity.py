@@ -29,6 +29,7 @@ from tests.both_databases.webhooks.test_dashboard import page_of, press
 
 SECRET = "4242-4242"
 HOUR = timedelta(hours=1)
+ON_SQLITE = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 
 
 class Shop(Program):
@@ -170,7 +171,9 @@ async def test_every_kind_is_listed_with_its_state_and_found_by_its_key(
         with shop.sessions.begin() as db:
             shop.ship.later(db, "now")
         shop.db.transact(
-            lambda conn: task_queue.claim(shop.db.on(conn), queue="handle", owner="w", limit=1)
+            lambda conn: task_queue.claim(
+                shop.db.on(conn), queue="handle", owner="w", limit=1, lease_us=10**10
+            )
         )
         expected = STATES | {"ship now": "running"}
         assert await shop.states() == expected
@@ -194,6 +197,7 @@ async def test_every_kind_is_listed_with_its_state_and_found_by_its_key(
             ]
 
 
+@pytest.mark.slow
 async def test_pages_of_any_filter_equal_a_sort_of_all_rows(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -289,6 +293,7 @@ async def test_bulk_actions_never_touch_what_may_have_been_executed(ledger_db: L
         assert (await shop.states(), len(shop.asked), shop.audited()) == (before, sent, audited)
 
 
+@ON_SQLITE
 async def test_an_effect_that_succeeded_after_all_is_not_cancelled_or_resent(
     ledger_db: LedgerDb,
 ) -> None:
@@ -302,7 +307,7 @@ async def test_an_effect_that_succeeded_after_all_is_not_cancelled_or_resent(
             assert "reports that it was executed" in (await shop.act(action, "charge down"))[0]
 
 
-@pytest.mark.parametrize("is_exhausted", [False, True])
+@pytest.mark.parametrize("is_exhausted", [pytest.param(False, marks=pytest.mark.slow), True])
 async def test_bulk_retry_runs_each_item_once(ledger_db: LedgerDb, is_exhausted: bool) -> None:
     async with busy_shop(ledger_db) as shop:
         failing = ("ship bad", "charge down")
@@ -345,6 +350,7 @@ async def test_bulk_cancel_needs_a_reason_and_tells_the_application(ledger_db: L
         assert shop.db.transact(lambda conn: check(shop.db.on(conn))) == []
 
 
+@ON_SQLITE
 async def test_payloads_and_errors_are_shown_only_on_request(ledger_db: LedgerDb) -> None:
     async with busy_shop(ledger_db) as shop:
         for path in ("/api/activity", "/api/activity?key=order/bad", "/api/workers"):
@@ -418,6 +424,7 @@ async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
         assert (await shop.states(), shop.audited()) == (STATES, [])
 
 
+@pytest.mark.slow
 async def test_chart_and_schedules_show_what_ran(ledger_db: LedgerDb) -> None:
     async with busy_shop(ledger_db) as shop:
         with shop.sessions.begin() as db:

@@ -133,6 +133,7 @@ function drawSelection() {
   for (const box of boxes) box.checked = selected.has(box.dataset.id);
   Object.assign($("all"), { disabled: boxes.length === 0, checked: selected.size > 0 && selected.size === boxes.length, indeterminate: selected.size > 0 && selected.size < boxes.length });
   $("bulk").hidden = selected.size === 0;
+  $("pause").hidden = selected.size > 0;
   $("bulk").replaceChildren(h("b", {}, `${selected.size} selected`), ...actionButtons([...selected.values()], true),
     button("Clear", () => { chooseAll(false); $("all").focus(); }, { kind: "quiet" }));
   $("refreshing").textContent = selected.size ? "Paused while items are selected." : isPaused ? "Paused." : `Updates every ${REFRESH_MS / 1000} seconds.`;
