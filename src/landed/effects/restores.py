@@ -56,8 +56,8 @@ def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion |
             continue  # the rule was applied before that attempt
         is_copied = effect.created_at <= restore.copied_until
         since_us = due_us if is_copied or effect.triggered_at is None else effect.triggered_at
-        if not is_copied and effect.created_at < restore.suspect_until:
-            since_us = 0
+        if not is_copied and min(effect.created_at, since_us) < restore.suspect_until:
+            since_us = 0  # any work of that period may be a retry
         if since_us < restore.at:
             is_key_known = is_copied or effect.has_stable_key
             found.append(Suspicion(max(since_us, restore.lost_from), restore.at, is_key_known))

@@ -3,7 +3,7 @@ import pytest
 from tests.both_databases.restore.shop import Database, Provider
 
 
-@pytest.fixture(params=["sqlite", "postgres"])
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.slow)])
 def database(request, tmp_path):
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
     created = Database(tmp_path, cluster)

@@ -132,6 +132,7 @@ async def test_a_response_for_a_lost_effect_is_logged(database, provider, caplog
     assert "ended (success), but a restore or failover has lost the effect" in caplog.text
 
 
+@pytest.mark.slow
 @ON_POSTGRES
 async def test_a_restore_is_detected_through_a_transaction_pooler(database, provider):
     await lose(database, provider)
@@ -168,6 +169,7 @@ async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
         assert registry.get_sample_value(*paused) == 0
 
 
+@pytest.mark.parametrize("database", ["sqlite", "postgres"], indirect=True)
 async def test_a_running_worker_sends_nothing_even_before_it_notices(database, provider):
     async with Shop(database.url, provider) as shop:
         await shop.order("a")
@@ -240,7 +242,7 @@ async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(databa
 
 
 @ON_SQLITE
-async def test_suspect_for_covers_a_request_that_a_client_repeats(database, provider):
+async def test_suspect_for_covers_the_work_of_a_repeated_request(database, provider):
     async with Shop(database.url, provider) as shop:
         backup = database.back_up()
         await shop.order("a")
@@ -248,7 +250,8 @@ async def test_suspect_for_covers_a_request_that_a_client_repeats(database, prov
     database.restore(backup)
     command(database.url, "--yes", "--suspect-for", "10")
     async with Shop(database.url, provider) as shop:
-        await shop.order("a")
+        await shop.transact(lambda db: shop.sell.later(db, "a"))
+    async with Shop(database.url, provider, hours_ago=-1) as shop:  # the job runs after that period
         await shop.work()
         assert (provider.twice(), shop.incidents()) == ([], {"unknown_outcome": 3})
 
