@@ -13,7 +13,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from sqlalchemy import ColumnElement, Connection, exists, func, not_, select, update
+from sqlalchemy import ColumnElement, Connection, exists, func, select, update
 
 from landed._internal.fingerprint import digest_parts
 from landed.db.connection import AppConnection
@@ -54,7 +54,8 @@ def is_new(parts: StatementParts, kind: str, *identity: Any) -> ColumnElement[bo
     """
     if parts.is_postgres:
         function = getattr(func.landed, f"landed_has_{kind}")
-        return not_(function(parts["marker"], *identity, type_=FLAG))
+        is_known: ColumnElement[bool] = function(parts["marker"], *identity, type_=FLAG)
+        return ~is_known
     # SQLite has one writer, so no row can be deleted during the insert.
     return ~has(parts["marker"])
 
