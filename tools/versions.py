@@ -63,6 +63,8 @@ THIRD_PARTY_WARNINGS = [
     "ignore:Please use `import python_multipart`",
     "ignore:Unclosed <MemoryObject:ResourceWarning",
     "ignore:The anyio.abc.BlockingPortal alias is deprecated",
+    # Old releases of FastAPI and Starlette call it. Ruff keeps it out of Landed.
+    "ignore:'asyncio.iscoroutinefunction' is deprecated",
     # Typer 0.20 imports names that Click has deprecated since.
     "ignore:'click.",
 ]
