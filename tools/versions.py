@@ -65,8 +65,6 @@ THIRD_PARTY_WARNINGS = [
     "ignore:The anyio.abc.BlockingPortal alias is deprecated",
     # Old releases of FastAPI and Starlette call it. Ruff keeps it out of Landed.
     "ignore:'asyncio.iscoroutinefunction' is deprecated",
-    # Typer 0.20 imports names that Click has deprecated since.
-    "ignore:'click.",
 ]
 """Filters for warnings that a dependency causes by itself, in the syntax of ``python -W``."""
 

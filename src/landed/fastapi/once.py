@@ -11,6 +11,7 @@ from contextlib import suppress
 from types import MemberDescriptorType, ModuleType
 from typing import Annotated, Any, Final
 
+from anyio import from_thread
 from fastapi import BackgroundTasks, Depends, Header, Request, Response
 from fastapi.dependencies.utils import get_typed_signature
 from fastapi.encoders import jsonable_encoder
@@ -24,6 +25,7 @@ from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp, Message
 
 from landed._internal.errors import ConfigurationError, Rejected, StorageError, is_final
+from landed.db.drivers import running_loop
 from landed.fastapi.exchange import (
     ROUTE_ATTRIBUTE,
     SCOPE_KEY,
@@ -668,7 +670,11 @@ class _SyncOutsideFastApi:
         self.__call__ = endpoint  # type: ignore[method-assign]
 
     def __call__(self, *args: Any, **given: Any) -> Any:
-        return (self._endpoint if _is_from_fastapi(given) else self._direct)(*args, **given)
+        if not _is_from_fastapi(given):
+            return self._direct(*args, **given)
+        if running_loop() is None:  # old FastAPI releases ignore the attribute, and use a thread
+            return from_thread.run(functools.partial(self._endpoint, *args, **given))
+        return self._endpoint(*args, **given)
 
 
 def _is_from_fastapi(given: dict[str, Any]) -> bool:
