@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
@@ -315,7 +315,7 @@ class Activity:
         limit: int | None = PAGE_SIZE + 1,
     ) -> Iterator[Position]:
         """Yield the newest unfinished and finished rows, up to ``each`` per function and state."""
-        row = source.table.alias("candidate")
+        row = _alias(source.table)
         id, finished_at = row.c[source.id.name], row.c[source.finished_at.name]
         is_unfinished = and_(finished_at.is_(None), filter.created_within(id))
         if source is _TASKS and filter.state == "waiting":
@@ -543,9 +543,15 @@ def _newest_first(items: Iterable[Item]) -> list[Item]:
     return sorted(items, key=lambda item: item.position, reverse=True)
 
 
+@cache  # building an alias takes longer than running the query
+def _alias(table: Table) -> Any:
+    return table.alias("candidate")
+
+
+@cache
 def _distinct(column: Column[Any]) -> Any:
     """Return a subquery of a column's distinct values that takes one index probe for each."""
-    value = column.table.alias("probe").c[column.name]
+    value = _alias(column.table).c[column.name]
     lowest = select(value).order_by(value).limit(1)
     names = select(lowest.scalar_subquery().label("name")).cte("names", recursive=True)
     following = lowest.where(value > names.c.name).scalar_subquery()
