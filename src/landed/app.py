@@ -744,7 +744,10 @@ class Landed(Registrations):
 
     @cached_property
     def runtime(self) -> Runtime:
-        """The internal object that holds the handlers, jobs, effects and their connection pool."""
+        """The internal object that holds the handlers, jobs, effects and their connection pool.
+
+        :meta private:
+        """
         sessions = self._key_store.sessions
         options: dict[str, Any] = {
             "auto_migrate": self._auto_migrate,
@@ -779,7 +782,10 @@ class Landed(Registrations):
 
     @cached_property
     def intake(self) -> Intake:
-        """The internal object that verifies and stores incoming webhooks and broker messages."""
+        """The internal object that verifies and stores incoming webhooks and broker messages.
+
+        :meta private:
+        """
         return Intake(self.runtime)
 
     def _declare_retention(self, registry: Registry) -> None:

@@ -54,12 +54,18 @@ class Registrations(ABC):
     @property
     @abstractmethod
     def runtime(self) -> Runtime:
-        """The internal object that holds the registered background work and its connection pool."""
+        """The internal object that holds the registered background work and its connection pool.
+
+        :meta private:
+        """
 
     @property
     @abstractmethod
     def intake(self) -> Intake:
-        """The internal object that verifies and stores incoming webhooks and broker messages."""
+        """The internal object that verifies and stores incoming webhooks and broker messages.
+
+        :meta private:
+        """
 
     def webhooks(
         self,

@@ -109,6 +109,8 @@ class Api:
         """Replace this API's HTTP transport with a fake one, for development.
 
         The fake prints each request instead of sending it, and returns status 200.
+
+        :meta private:
         """
         self.transport = httpx.MockTransport(_fake_response)
 
@@ -117,6 +119,8 @@ class Api:
 
         Raises:
             ConfigurationError: A secret is missing. The message names it.
+
+        :meta private:
         """
         del environ  # the application's own function reads the environment
         try:
@@ -131,6 +135,8 @@ class Api:
         """Return the headers for every request, calling the ``headers`` function if there is one.
 
         With a fake transport, a missing secret (``KeyError``) is ignored and the result is empty.
+
+        :meta private:
         """
         if not callable(self.headers):
             return self.headers
@@ -142,7 +148,10 @@ class Api:
             return {}
 
     def is_write(self, request: httpx.Request) -> bool:
-        """Return whether a request may change something at the provider."""
+        """Return whether a request may change something at the provider.
+
+        :meta private:
+        """
         if request.method in READ_METHODS or request.extensions.get("read_only"):
             return False
         path = request.url.path
@@ -153,16 +162,23 @@ class Api:
         """Return whether a URL has this API's host and port.
 
         Always true if the API has no base URL.
+
+        :meta private:
         """
         return not self.url or url.netloc == httpx.URL(self.url).netloc
 
     def check_function(self, name: str, function: Callable[..., Any]) -> None:
-        """Raise ``ConfigurationError`` at startup if an effect function cannot work with this provider."""
+        """Raise ``ConfigurationError`` at startup if an effect function cannot work with this provider.
+
+        :meta private:
+        """
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
         """Create the Stripe SDK client that an effect function uses as ``api.stripe``.
 
         Only ``Stripe.api()`` supports this. The base class raises ``ConfigurationError``.
+
+        :meta private:
         """
         del client
         raise ConfigurationError(

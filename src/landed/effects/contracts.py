@@ -262,11 +262,17 @@ class Contract:
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def declaration(self) -> bytes:
-        """Serialize a provider's declared guarantees as canonical JSON, for storing and hashing."""
+        """Serialize a provider's declared guarantees as canonical JSON, for storing and hashing.
+
+        :meta private:
+        """
         return _declaration(self)
 
     def digest(self) -> bytes:
-        """Return the SHA-256 hash that identifies this contract (a provider's declared guarantees)."""
+        """Return the SHA-256 hash that identifies this contract (a provider's declared guarantees).
+
+        :meta private:
+        """
         return hashlib.sha256(self.declaration()).digest()
 
     def describe(self) -> dict[str, str]:
@@ -289,7 +295,10 @@ class Contract:
         return {name: str(value or "not recorded") for name, value in values.items()}
 
     def evidence_of(self, effect_type: str) -> tuple[str, ...]:
-        """Return the webhook event types that prove that an effect of this type was executed."""
+        """Return the webhook event types that prove that an effect of this type was executed.
+
+        :meta private:
+        """
         return tuple(event.type for event in self.evidence_events if event.proves == effect_type)
 
     @property

@@ -535,6 +535,8 @@ class Effect(Task[Result], Generic[P]):
 
         Raises:
             ConfigurationError: The provider does not support one of the effect's options.
+
+        :meta private:
         """
         self._provider.check_function(self.name, self.function.function)
         self.contract = contract = self._contract()
@@ -622,7 +624,10 @@ class Effect(Task[Result], Generic[P]):
 
     @property
     def has_lookup(self) -> bool:
-        """Whether the effect has an ``@effect.lookup`` function to ask the provider for its status."""
+        """Whether the effect has an ``@effect.lookup`` function to ask the provider for its status.
+
+        :meta private:
+        """
         return self._lookup is not None
 
     def adjust(self, contract: Contract) -> Contract:
@@ -630,6 +635,8 @@ class Effect(Task[Result], Generic[P]):
 
         The settings are the timeout, the retry limit, and the ``lookup`` and ``tombstone``
         functions. This lets new settings apply to effects that are already enqueued.
+
+        :meta private:
         """
         limits, fields = self.limits, dict[str, Any]()
         if limits.timeout_s is not None:
@@ -643,7 +650,10 @@ class Effect(Task[Result], Generic[P]):
         return replace(contract, **fields) if fields else contract
 
     def result(self, ended: EffectView) -> Result:
-        """Convert an effect's database row to the ``Result`` that application code receives."""
+        """Convert an effect's database row to the ``Result`` that application code receives.
+
+        :meta private:
+        """
         is_over = ended.state in TERMINAL and ended.reason != EffectReason.GIVEN_UP.value
         return Result(
             key=ended.effect_key or "",
@@ -658,6 +668,8 @@ class Effect(Task[Result], Generic[P]):
 
         Raises:
             TypeError: The arguments do not match the function's current signature.
+
+        :meta private:
         """
         return self._arguments.decode(json.loads(stored))
 
@@ -673,6 +685,8 @@ class Effect(Task[Result], Generic[P]):
         """Call the effect function once, and return the outcome.
 
         ``headers`` are added to its write request.
+
+        :meta private:
         """
         effect = begun.effect
         assert isinstance(effect.payload, bytes), "an attempt begins only with readable arguments"
@@ -728,6 +742,8 @@ class Effect(Task[Result], Generic[P]):
 
         Return ``Present``, ``Absent`` or ``InProgress``, or ``Inconclusive`` for an invalid return
         value.
+
+        :meta private:
         """
         match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
@@ -745,6 +761,8 @@ class Effect(Task[Result], Generic[P]):
         Return ``TombstoneWritten`` if it agreed, ``AlreadyCompleted`` if it had already executed
         the effect,
         or ``Inconclusive`` for an invalid return value.
+
+        :meta private:
         """
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):

@@ -105,6 +105,8 @@ class StoredResponse(NamedTuple):
         """Build the response from a row of the idempotency key table.
 
         The body and headers are empty if they were erased or cannot be decrypted.
+
+        :meta private:
         """
         headers = json.loads(if_readable(row.headers) or b"[]")
         body = if_readable(row.body) or b""

@@ -109,6 +109,8 @@ class Inbox(Source):
         Raises:
             ConfigurationError: The URL is missing or invalid, or the broker's client is not
                 installed.
+
+        :meta private:
         """
         if self._reader is None:
             variable = re.sub(r"\W", "_", self.name).upper() + "_URL"
@@ -124,12 +126,17 @@ class Inbox(Source):
         """Turn off reading from the broker, for development mode.
 
         Events then come only from the dashboard and ``landed dev --send``.
+
+        :meta private:
         """
         self._is_fake = True
         _LOG.warning("Inbox %s has no usable URL, so development mode reads no broker.", self.name)
 
     def declare(self, registry: Registry) -> None:
-        """Register this inbox, its handlers, and the background loop that reads from its broker."""
+        """Register this inbox, its handlers, and the background loop that reads from its broker.
+
+        :meta private:
+        """
         super().declare(registry)
         config = sources_of(registry)[self.name] = replace(
             sources_of(registry)[self.name], parse=self._parse_again, order_by=self._key_of

@@ -130,6 +130,8 @@ class Provider:
         """Return a copy of this provider under another name.
 
         The new name also determines which environment variables hold the copy's secrets.
+
+        :meta private:
         """
         other = copy.copy(self)
         other.name, other._authentication = _checked_name(name), None
@@ -173,6 +175,8 @@ class Provider:
         """Return environment variables that give this provider a random secret and a local URL.
 
         Use them in tests and development.
+
+        :meta private:
         """
         variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"

@@ -322,6 +322,8 @@ class Source:
         """Handle a request to this source's webhook endpoint synchronously. Return the response.
 
         ``read(n)`` must return up to ``n`` bytes of the request body.
+
+        :meta private:
         """
         try:
             app = self._intake.app_sync()
@@ -358,7 +360,10 @@ class Source:
         ]
 
     def declare(self, registry: Registry) -> None:
-        """Add this webhook source and its handlers to the application's registry."""
+        """Add this webhook source and its handlers to the application's registry.
+
+        :meta private:
+        """
         provider, types = self.provider, self.types
         source_config = SourceConfig(
             namespace=self.name,

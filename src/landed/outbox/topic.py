@@ -163,6 +163,8 @@ class Topic:
 
         Raises:
             ConfigurationError: The URL or a signing secret is missing or invalid.
+
+        :meta private:
         """
         if self.sink is not None:
             return
@@ -200,11 +202,17 @@ class Topic:
         self.sink = HttpSink(url, keys=keys, timeout_s=timeout_s)
 
     def use_fake(self) -> None:
-        """Make this outbox log its messages instead of sending them, for development mode."""
+        """Make this outbox log its messages instead of sending them, for development mode.
+
+        :meta private:
+        """
         self.sink = LogSink()
 
     def declare(self, registry: Registry) -> None:
-        """Register this outbox as a destination, so that workers deliver its messages."""
+        """Register this outbox as a destination, so that workers deliver its messages.
+
+        :meta private:
+        """
         registry.destinations[self.name] = Destination(
             name=self.name,
             sink=_CurrentSink(self),

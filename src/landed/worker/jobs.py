@@ -285,7 +285,10 @@ class Job(Task[JobStatus], Generic[P]):
         return _reschedule(tx, self.name, scoped(key, tenant), after=after)
 
     def declare(self, registry: Registry) -> None:
-        """Register the job and its cron schedule, if any, so that workers can run it."""
+        """Register the job and its cron schedule, if any, so that workers can run it.
+
+        :meta private:
+        """
         run = self._runtime.wrap_handler(self.function, self.run)
         registry.jobs[self.name] = Handler(name=self.name, function=run, mismatch=self.mismatch)
         registry.key_subjects[self.name] = self.about
@@ -293,7 +296,10 @@ class Job(Task[JobStatus], Generic[P]):
             registry.schedules[self.name] = self.schedule
 
     def run(self, session: Any, arguments: bytes) -> Any:
-        """Run the job's function in ``session``, with arguments decoded from their stored JSON."""
+        """Run the job's function in ``session``, with arguments decoded from their stored JSON.
+
+        :meta private:
+        """
         typed = self._arguments.decode(json.loads(arguments))
         if self.schedule is not None:
             return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
