@@ -1,0 +1,16 @@
+"""Settings and effects that the three versions of the shop share."""
+
+import os
+from datetime import timedelta
+from pathlib import Path
+
+from landed import Api
+
+RELEASE = int(Path(os.environ["SHOP_RELEASE_FILE"]).read_text(encoding="utf-8"))
+"""Stands for the checked-out code. A process reads it when it imports the application."""
+DATABASE_URL = os.environ["SHOP_DATABASE_URL"]
+ENGINE_OPTIONS = {"connect_args": {"prepare_threshold": None}, "pool_pre_ping": True}
+TIMEOUT_S = 10
+
+bank = Api("bank", os.environ["SHOP_BANK_URL"], idempotency_ttl=timedelta(days=1))
+post = Api("post", os.environ["SHOP_POST_URL"])

@@ -1,0 +1,56 @@
+"""The shop on FastAPI, with asynchronous sessions."""
+
+from typing import Annotated
+
+from common import DATABASE_URL, ENGINE_OPTIONS, RELEASE, TIMEOUT_S, bank, post
+from fastapi import Body, FastAPI
+from sqlalchemy import text
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+
+from landed import Landed, ReceivedEvent, Result
+from landed.providers import StandardWebhooks
+
+engine = create_async_engine(DATABASE_URL, **ENGINE_OPTIONS)
+landed = Landed("shop", async_sessionmaker(engine), caller="anonymous", auto_migrate=False)
+carrier = landed.webhooks(StandardWebhooks(name="carrier"))
+app = FastAPI()
+
+
+@app.post("/orders", status_code=201)
+@landed.once
+async def place(ref: Annotated[str, Body(embed=True)], db: AsyncSession) -> dict:
+    order = await db.scalar(text("INSERT INTO orders (ref) VALUES (:r) RETURNING id"), {"r": ref})
+    await charge.later(db, order, ref=ref)
+    return {"id": order, "release": RELEASE}
+
+
+@landed.effect(bank, timeout=TIMEOUT_S)
+async def charge(api, order: int, ref: str):
+    return await api.post("/charges", json={"ref": ref})
+
+
+@charge.done
+async def charged(result: Result, db: AsyncSession) -> None:
+    row = {"o": int(result.key), "r": (result.value or {}).get("ref", "manual")}
+    await db.execute(text("INSERT INTO receipts (order_id, ref) VALUES (:o, :r)"), row)
+
+
+@carrier.on("parcel.shipped")
+async def shipped(event: ReceivedEvent, db: AsyncSession) -> None:
+    await db.execute(text("INSERT INTO parcels (ref) VALUES (:ref)"), event.object)
+    await notify.later(db, event.object["ref"])
+
+
+@landed.effect(post, timeout=TIMEOUT_S)
+async def notify(api, ref: str):
+    return await api.post("/letters", json={"ref": ref})
+
+
+if RELEASE >= 2:
+
+    @carrier.on("parcel.shipped")
+    async def survey(event: ReceivedEvent, db: AsyncSession) -> None:
+        await db.execute(text("INSERT INTO surveys (ref) VALUES (:ref)"), event.object)
+
+
+landed.install(app, worker=False)

@@ -1,0 +1,58 @@
+"""The shop on Flask and Flask-SQLAlchemy."""
+
+from common import DATABASE_URL, ENGINE_OPTIONS, RELEASE, TIMEOUT_S, bank, post
+from flask import Flask, request
+from flask_sqlalchemy import SQLAlchemy
+from sqlalchemy import text
+
+from landed import Landed, ReceivedEvent, Result
+from landed.providers import StandardWebhooks
+
+db = SQLAlchemy()
+landed = Landed("shop", db, caller="anonymous", auto_migrate=False)
+carrier = landed.webhooks(StandardWebhooks(name="carrier"))
+app = Flask(__name__)
+app.config.update(SQLALCHEMY_DATABASE_URI=DATABASE_URL, SQLALCHEMY_ENGINE_OPTIONS=ENGINE_OPTIONS)
+
+
+@app.post("/orders")
+@landed.once
+def place():
+    row = request.get_json()
+    order = db.session.scalar(text("INSERT INTO orders (ref) VALUES (:ref) RETURNING id"), row)
+    charge.later(order, ref=row["ref"])
+    db.session.commit()
+    return {"id": order, "release": RELEASE}, 201
+
+
+@landed.effect(bank, timeout=TIMEOUT_S)
+def charge(api, order: int, ref: str):
+    return api.post("/charges", json={"ref": ref})
+
+
+@charge.done
+def charged(result: Result) -> None:
+    row = {"o": int(result.key), "r": (result.value or {}).get("ref", "manual")}
+    db.session.execute(text("INSERT INTO receipts (order_id, ref) VALUES (:o, :r)"), row)
+
+
+@carrier.on("parcel.shipped")
+def shipped(event: ReceivedEvent) -> None:
+    db.session.execute(text("INSERT INTO parcels (ref) VALUES (:ref)"), event.object)
+    notify.later(event.object["ref"])
+
+
+@landed.effect(post, timeout=TIMEOUT_S)
+def notify(api, ref: str):
+    return api.post("/letters", json={"ref": ref})
+
+
+if RELEASE >= 2:
+
+    @carrier.on("parcel.shipped")
+    def survey(event: ReceivedEvent) -> None:
+        db.session.execute(text("INSERT INTO surveys (ref) VALUES (:ref)"), event.object)
+
+
+db.init_app(app)
+landed.init_app(app)
