@@ -18,7 +18,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-brokers test-debian-postgres dist test-dist test-versions long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-deployment test-brokers test-debian-postgres dist test-dist test-versions long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -57,6 +57,9 @@ test: setup ## The checks and the main test suite, in under ten minutes
 
 test-slow: setup ## The event log's expensive suites: conformance, fleets, kills, offline browsers
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'slow and not long'
+
+test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
+	$(BIN)/python -m pytest -n 2 -q tests/deployment
 
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers

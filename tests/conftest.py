@@ -38,6 +38,7 @@ settings.load_profile("afresh" if os.environ.get("LANDED_TEST_AFRESH") else "sam
 share_compiled_statements()
 
 collect_ignore_glob = ["site"]  # needs the built site, so `make docs` names it
+collect_ignore = ["deployment"]  # `make test-deployment` names it
 
 # With Python's own thresholds the collector of cycles took a fifteenth of the tests' time.
 gc.set_threshold(50_000, 5, 20)

@@ -237,7 +237,12 @@ class Rehearsal:
 
         wait_for("all acknowledged work to finish", is_settled)
         self.check_executions()
-        for column in ("ref FROM orders", "ref FROM parcels", "ref FROM surveys", "order_id FROM receipts"):
+        for column in (
+            "ref FROM orders",
+            "ref FROM parcels",
+            "ref FROM surveys",
+            "order_id FROM receipts",
+        ):
             assert self.database.query(f"SELECT {column} GROUP BY 1 HAVING count(*) > 1") == []
 
     def repeat_requests(self) -> int:
