@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, docs, test-slow, test-dist, test-versions, test-brokers, test-debian-postgres]
+        target: [test, docs, test-slow, test-deployment, test-dist, test-versions, test-brokers, test-debian-postgres]
     steps:
       - uses: actions/checkout@v5
         with:

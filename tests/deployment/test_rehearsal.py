@@ -11,6 +11,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
+from psycopg.errors import InsufficientPrivilege
 
 from tests.deployment.rehearsal import DJANGO, FASTAPI, FLASK, Rehearsal
 from tests.deployment.servers import PGBOUNCER, PROGRAMS, Machine, Postgres, wait_for
@@ -34,9 +35,8 @@ def machine():
 def test_nothing_acknowledged_is_lost_and_no_effect_is_executed_twice(machine, stack, request):
     shop = Rehearsal(machine, stack)
     shop.start()
-    with psycopg.connect(shop.database.url("app")) as conn:
-        with pytest.raises(psycopg.errors.InsufficientPrivilege):
-            conn.execute("CREATE TABLE landed.mine ()")
+    with psycopg.connect(shop.database.url("app")) as conn, pytest.raises(InsufficientPrivilege):
+        conn.execute("CREATE TABLE landed.mine ()")
     deploy(shop)
     check_monitoring(shop)
     fail_over(shop)
