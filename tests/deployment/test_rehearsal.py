@@ -76,14 +76,10 @@ def test_the_rehearsal_fails_without_the_restore_command(machine):
 def deploy(shop: Rehearsal) -> None:
     """Roll out a release with one more handler: first the worker, then the web processes."""
     shop.release.write_text("2")
-    old = shop.worker
-    with shop.effects_in_flight():  # before the new worker starts, so that the old one has them
-        old.popen.terminate()
-        wait_for("the worker to be draining", lambda: 503 in shop.statuses("readyz"))
-    assert old.popen.wait(60) == 0
-    shop.worker = shop.start_worker()
+    old, shop.worker = shop.worker, shop.start_worker()
     shop.surveyed_from = shop.clients.next_number()
-    shop.wait_for_requests()  # the old web processes enqueue the new handler too
+    shop.wait_for_progress()  # two releases share the queue, and old processes receive the events
+    old.stop()
     assert {order["release"] for order in shop.clients.orders.copy().values()} == {1}
     shop.reload_web()
     shop.wait_for_progress()
@@ -131,21 +127,25 @@ def fail_over(shop: Rehearsal) -> None:
 
 def lose_database(shop: Rehearsal, back_up):
     """Take a backup that holds unfinished work, finish that work, and then lose the database."""
-    shop.bank.is_busy = shop.post.is_busy = True  # leaves effects that wait for a retry
-    shop.wait_for_requests()
-    shop.worker.stop()  # leaves effects that were never attempted, and events that are not handled
-    shop.wait_for_requests()
+    shop.resolved.clear()
+    with shop.effects_in_flight():
+        shop.bank.is_busy = shop.post.is_busy = True  # leaves effects that wait for a retry
+        shop.wait_for_requests()
+        shop.worker.popen.terminate()
+        wait_for("the worker to be draining", lambda: 503 in shop.statuses("readyz"))
+    assert shop.worker.popen.wait(60) == 0
+    shop.wait_for_requests()  # leaves effects that were never attempted, and unhandled events
     kept = shop.clients.acknowledged()
     backup = back_up()
     shop.bank.is_busy = shop.post.is_busy = False
     shop.worker = shop.start_worker()
     shop.wait_for_progress()
     shop.settle()
+    assert not shop.resolved, "SIGTERM must let the effects in flight finish."
     with shop.effects_in_flight():
         shop.worker.kill()
     shop.web.stop()
     shop.database.kill()
-    shop.resolved.clear()
     return kept, backup
 
 
