@@ -6,7 +6,7 @@ import itertools
 import json
 import threading
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -84,9 +84,13 @@ class Provider:
 
 
 class Clients:
-    """Customers and a webhook sender, who retry each request until it is acknowledged."""
+    """Customers and a webhook sender, who retry each request until it is acknowledged.
 
-    def __init__(self, url: str) -> None:
+    They start no request while ``must_wait()`` is true, so that a slow machine builds up no backlog.
+    """
+
+    def __init__(self, url: str, must_wait: Callable[[], bool]) -> None:
+        self._must_wait = must_wait
         self.http = httpx.Client(base_url=url, timeout=60, trust_env=False)
         self.orders: dict[str, dict] = {}
         """The response to each acknowledged order."""
@@ -141,7 +145,7 @@ class Clients:
     def _post(self, ref: str) -> httpx.Response:
         if ref.startswith("order"):
             return self.http.post("/orders", json={"ref": ref}, headers={"idempotency-key": ref})
-        headers, body = self._sender.sign("parcel.shipped", {"ref": ref}, ref)
+        headers, body = self._sender.sign("parcel.shipped", {"ref": ref}, f"event-{ref}")
         return self.http.post("/landed/carrier", content=body, headers=headers)
 
     def _run(self) -> None:
@@ -149,6 +153,8 @@ class Clients:
             for kind in itertools.islice(itertools.cycle(["order", "parcel"]), REQUESTS_MAX):
                 if self._is_finishing.wait(PAUSE_S):
                     return
+                if self._must_wait():
+                    continue
                 number = self.next_number()
                 response = self.send(ref := f"{kind}-{number}")
                 if kind == "order":

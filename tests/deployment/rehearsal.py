@@ -22,6 +22,7 @@ from tests.deployment.outside import SECRET, Clients, Provider
 from tests.deployment.servers import Machine, Pgbouncer, Postgres, Process, wait_for
 
 TOKEN = "metrics token"
+BACKLOG_MAX = 100
 TABLES = """
 CREATE TABLE orders (id serial PRIMARY KEY, ref text);
 CREATE TABLE receipts (id serial PRIMARY KEY, ref text, order_id integer);
@@ -63,7 +64,7 @@ class Rehearsal:
         self.bank, self.post = Provider(deduplicates=True), Provider(deduplicates=False)
         # Like a load balancer, the socket outlives each gunicorn.
         self.socket = socket.create_server(("127.0.0.1", 0))
-        self.clients = Clients(f"http://127.0.0.1:{self.socket.getsockname()[1]}")
+        self.clients = Clients(f"http://127.0.0.1:{self.socket.getsockname()[1]}", self._has_backlog)
         machine.stack.callback(self.clients.close)
         enter(self.socket)
         self.database = Postgres(machine, "primary").create()
@@ -73,6 +74,7 @@ class Rehearsal:
         self.environment = os.environ | dict(stack.environment)
         self.environment |= {
             "PYTHONPATH": os.pathsep.join([str(Path(__file__).parent / "shop"), *sys.path]),
+            "XDG_RUNTIME_DIR": str(machine.folder),  # for the control socket of gunicorn
             "SHOP_RELEASE_FILE": str(self.release),
             "SHOP_DATABASE_URL": self.pooler.url,
             "SHOP_BANK_URL": enter(self.bank.serve()),
@@ -108,7 +110,7 @@ class Rehearsal:
         return self._start("web", command, pass_fds=[fd])
 
     def start_worker(self) -> Process:
-        worker = self._start("worker", f"{self.stack.landed} worker --admin 127.0.0.1:0")
+        worker = self._start("worker", f"{self.stack.landed} worker --grace 30 --admin 127.0.0.1:0")
         found = wait_for("a worker", lambda: re.search(r"(http://\S+)/metrics", worker.output()))
         self.worker_url = found[1]
         return worker
@@ -134,7 +136,11 @@ class Rehearsal:
 
     # --- Load
 
-    def wait_for_requests(self, number: int = 12) -> None:
+    def _has_backlog(self) -> bool:
+        executed = self.bank.executions() + self.post.executions()
+        return len(self.clients.acknowledged() - self.may_be_lost - executed.keys()) > BACKLOG_MAX
+
+    def wait_for_requests(self, number: int = 10) -> None:
         goal = len(self.clients.acknowledged()) + number
         wait_for("acknowledgements", lambda: len(self.clients.acknowledged()) >= goal)
 

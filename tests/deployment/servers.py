@@ -28,6 +28,7 @@ UNPRIVILEGED: dict[str, Any] = (
 )
 """PostgreSQL and pgbouncer do not run as root."""
 WITHIN_S = 120
+LOG_SHOWN = 200_000
 SERVER_CONNECTIONS = 8
 
 
@@ -67,7 +68,7 @@ class Machine:
 
     def logs(self) -> str:
         return "\n".join(
-            f"--- {log.name}\n{log.read_text(errors='replace')[-6_000:]}"
+            f"--- {log.name}\n{log.read_text(errors='replace')[-LOG_SHOWN:]}"
             for log in sorted(self.folder.glob("*.log"))
         )
 

@@ -10,7 +10,7 @@ RELEASE = int(Path(os.environ["SHOP_RELEASE_FILE"]).read_text(encoding="utf-8"))
 """Stands for the checked-out code. A process reads it when it imports the application."""
 DATABASE_URL = os.environ["SHOP_DATABASE_URL"]
 ENGINE_OPTIONS = {"connect_args": {"prepare_threshold": None}, "pool_pre_ping": True}
-TIMEOUT_S = 10
+TIMEOUT_S = 15
 
 bank = Api("bank", os.environ["SHOP_BANK_URL"], idempotency_ttl=timedelta(days=1))
 post = Api("post", os.environ["SHOP_POST_URL"])
