@@ -64,7 +64,9 @@ class Rehearsal:
         self.bank, self.post = Provider(deduplicates=True), Provider(deduplicates=False)
         # Like a load balancer, the socket outlives each gunicorn.
         self.socket = socket.create_server(("127.0.0.1", 0))
-        self.clients = Clients(f"http://127.0.0.1:{self.socket.getsockname()[1]}", self._has_backlog)
+        self.clients = Clients(
+            f"http://127.0.0.1:{self.socket.getsockname()[1]}", self._has_backlog
+        )
         machine.stack.callback(self.clients.close)
         enter(self.socket)
         self.database = Postgres(machine, "primary").create()

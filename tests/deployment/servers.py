@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
+from itertools import count
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -46,6 +47,7 @@ class Machine:
 
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         self.folder, self.stack = folder, stack
+        self.ports = count(5432)  # they only name Unix sockets in this folder
         if UNPRIVILEGED:
             os.chown(folder, NOBODY, NOBODY)
 
@@ -108,13 +110,14 @@ class Process:
 
 
 class Postgres:
-    """A server on a Unix socket in its data folder."""
+    """A server that listens on a Unix socket."""
 
     def __init__(self, machine: Machine, name: str) -> None:
         self.machine, self.name, self.data = machine, name, machine.folder / name
+        self.port = next(machine.ports)
 
     def url(self, role: str = "postgres", database: str = "shop") -> str:
-        return f"postgresql://{role}@/{database}?host={self.data}"
+        return f"postgresql://{role}@/{database}?host={self.machine.folder}&port={self.port}"
 
     def tool(self, name: str, *arguments: object, **options: Any) -> str:
         return self.machine.run(PROGRAMS / name, *arguments, **UNPRIVILEGED, **options)
@@ -135,7 +138,15 @@ class Postgres:
 
     def start(self) -> Postgres:
         settings = ("listen_addresses=", "shared_buffers=16MB", "dynamic_shared_memory_type=mmap")
-        command = [PROGRAMS / "postgres", "-D", self.data, "-k", self.data]
+        command = [
+            PROGRAMS / "postgres",
+            "-D",
+            self.data,
+            "-k",
+            self.machine.folder,
+            "-p",
+            self.port,
+        ]
         command += [f"--{setting}" for setting in settings]
         self.process = self.machine.start(self.name, *command, **UNPRIVILEGED)
         self.machine.stack.callback(self.kill)
@@ -174,7 +185,7 @@ class Pgbouncer:
 
     def _write(self, server: Postgres) -> None:
         self._settings.write_text(
-            f"[databases]\nshop = host={server.data}\n"
+            f"[databases]\nshop = host={server.machine.folder} port={server.port}\n"
             f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {self.port}\nunix_socket_dir =\n"
             "auth_type = trust\nauth_file = users\nlog_connections = 0\nlog_disconnections = 0\n"
             f"pool_mode = transaction\ndefault_pool_size = {SERVER_CONNECTIONS}\n"
