@@ -59,7 +59,7 @@ test-slow: setup ## The event log's expensive suites: conformance, fleets, kills
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'slow and not long'
 
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
-	$(BIN)/python -m pytest -n 2 -q tests/deployment
+	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/deployment
 
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers

@@ -17,7 +17,7 @@ from landed.providers import StandardWebhooks
 SECRET = "whsec_" + "c2FtcGxl" * 4
 CLIENTS = 3
 REQUESTS_MAX = 5_000
-PAUSE_S = 0.3
+PAUSE_S = 0.4
 """A client's pause between two requests, and before a retry."""
 
 

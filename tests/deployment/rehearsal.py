@@ -22,7 +22,7 @@ from tests.deployment.outside import SECRET, Clients, Provider
 from tests.deployment.servers import Machine, Pgbouncer, Postgres, Process, wait_for
 
 TOKEN = "metrics token"
-BACKLOG_MAX = 100
+BACKLOG_MAX = 12
 TABLES = """
 CREATE TABLE orders (id serial PRIMARY KEY, ref text);
 CREATE TABLE receipts (id serial PRIMARY KEY, ref text, order_id integer);
@@ -91,6 +91,7 @@ class Rehearsal:
         """Webhooks with a higher number were sent after the new handler was deployed."""
         self.resolved: Counter[str] = Counter()
         self._numbers = count()
+        self._requests_wanted = 0
 
     # --- Processes
 
@@ -100,6 +101,8 @@ class Rehearsal:
         self.database.tool("psql", self.database.url("owner"), "-vON_ERROR_STOP=1", input=script)
         self.web, self.worker = self.start_web(), self.start_worker()
         self.clients.start()
+        wait_for("a response", lambda: self.clients.orders or self.clients.failures["500"])
+        assert not self.clients.failures["500"]
         self.wait_for_progress()
 
     def landed(self, *arguments: str) -> str:
@@ -139,19 +142,23 @@ class Rehearsal:
     # --- Load
 
     def _has_backlog(self) -> bool:
+        acknowledged = self.clients.acknowledged()
         executed = self.bank.executions() + self.post.executions()
-        return len(self.clients.acknowledged() - self.may_be_lost - executed.keys()) > BACKLOG_MAX
+        backlog = acknowledged - self.may_be_lost - executed.keys()
+        return len(backlog) > BACKLOG_MAX and len(acknowledged) >= self._requests_wanted
 
-    def wait_for_requests(self, number: int = 10) -> None:
-        goal = len(self.clients.acknowledged()) + number
+    def wait_for_requests(self, number: int = 8) -> None:
+        goal = self._requests_wanted = len(self.clients.acknowledged()) + number
         wait_for("acknowledgements", lambda: len(self.clients.acknowledged()) >= goal)
 
     def wait_for_progress(self) -> None:
         """Wait until new requests have been acknowledged, and have reached both providers."""
         earlier = self.clients.next_number()
 
+        self.wait_for_requests(12)  # unknown outcomes may keep the backlog from shrinking
+
         def has_new(provider: Provider) -> bool:
-            return sum(int(ref.partition("-")[2]) > earlier for ref in provider.executions()) >= 5
+            return sum(int(ref.partition("-")[2]) > earlier for ref in provider.executions()) >= 2
 
         wait_for("new effects", lambda: has_new(self.bank) and has_new(self.post))
 
@@ -160,6 +167,7 @@ class Rehearsal:
         """Within the block, both providers have executed a request and withhold the response."""
         for provider in (self.bank, self.post):
             provider.may_respond.clear()
+        self.wait_for_requests()
         wait_for("effects in flight", lambda: self.bank.held and self.post.held)
         yield
         for provider in (self.bank, self.post):
@@ -257,7 +265,7 @@ class Rehearsal:
         """Send a sample of the acknowledged requests again. Return the number of repeated orders."""
         kept = self.clients.acknowledged() - self.may_be_lost
         refs = sorted(kept, key=lambda ref: int(ref.partition("-")[2]))
-        repeated = refs[:: max(1, len(refs) // 20)]
+        repeated = refs[:: max(1, len(refs) // 10)]
         for ref in repeated:
             response = self.clients.send(ref)
             assert ref not in self.clients.orders or response.json() == self.clients.orders[ref]

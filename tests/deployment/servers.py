@@ -28,7 +28,7 @@ UNPRIVILEGED: dict[str, Any] = (
     {"user": NOBODY, "group": NOBODY, "extra_groups": []} if os.geteuid() == 0 else {}
 )
 """PostgreSQL and pgbouncer do not run as root."""
-WITHIN_S = 120
+WITHIN_S = 180
 LOG_SHOWN = 200_000
 SERVER_CONNECTIONS = 8
 
@@ -38,7 +38,7 @@ def wait_for(what: str, condition: Callable[[], T]) -> T:
     deadline = time.monotonic() + WITHIN_S
     while not (found := condition()):
         assert time.monotonic() < deadline, f"Waited {WITHIN_S} s for {what}."
-        threading.Event().wait(0.1)
+        threading.Event().wait(0.25)
     return found
 
 

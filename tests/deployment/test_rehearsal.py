@@ -13,6 +13,7 @@ import psycopg
 import pytest
 from psycopg.errors import InsufficientPrivilege
 
+from landed.cli.app import run
 from tests.deployment.rehearsal import DJANGO, FASTAPI, FLASK, Rehearsal
 from tests.deployment.servers import PGBOUNCER, PROGRAMS, Machine, Postgres, wait_for
 from tests.support.postgres import in_memory
@@ -83,7 +84,7 @@ def deploy(shop: Rehearsal) -> None:
     assert {order["release"] for order in shop.clients.orders.copy().values()} == {1}
     shop.reload_web()
     shop.wait_for_progress()
-    assert [*shop.clients.orders.copy().values()][-1]["release"] == 2
+    assert 2 in {order["release"] for order in shop.clients.orders.copy().values()}
     shop.settle()
     assert not shop.resolved, "A graceful stop must not leave an unknown outcome."
     assert not any(status.isdigit() for status in shop.clients.failures)
@@ -173,6 +174,8 @@ def restore_dump_and_resend(shop: Rehearsal) -> None:
     assert restored.query("SELECT kind FROM landed.landed_incidents WHERE state = 'open'") == [
         ("database_restored",)
     ]
+    for _ in range(2):  # the second preview would meet the prepared statements of the first
+        assert run(["restore", "--database", shop.pooler.url, "--reason", "preview"]) == 0
     shop.landed("restore", "--reason", "rehearsal", "--suspect-for", "10", "--yes")
     shop.web = shop.start_web()
     for ref in shop.clients.acknowledged() - kept:

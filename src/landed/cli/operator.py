@@ -252,7 +252,7 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
     if loaded is not None:
         engine = loaded.runtime.engine
     elif database is not None:
-        engine = open_engine(database)
+        engine = open_engine(database, prepares=False)
     else:
         raise ConfigurationError(
             "No database was specified. Pass --app MODULE:APP or --database URL."

@@ -35,7 +35,14 @@ from sqlalchemy import (
 )
 from sqlalchemy.dialects import postgresql, sqlite
 from sqlalchemy.engine import ExceptionContext
-from sqlalchemy.exc import ArgumentError, DBAPIError, IntegrityError, OperationalError
+from sqlalchemy.exc import (
+    ArgumentError,
+    DBAPIError,
+    IntegrityError,
+    InvalidRequestError,
+    OperationalError,
+)
+from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 from sqlalchemy.pool import ConnectionPoolEntry
 
 from landed._internal.clock import Clock, NonDecreasingClock, SystemClock
@@ -273,8 +280,10 @@ def is_among(
     return column.in_(chosen)
 
 
-def open_engine(url: str, *, pool_size: int = 5) -> Engine:
+def open_engine(url: str, *, pool_size: int = 5, prepares: bool = True) -> Engine:
     """Create an engine for a SQLite or PostgreSQL URL, configured for durable commits.
+
+    With ``prepares=False`` it uses no prepared statements, which a pooler may not support.
 
     Raises:
         ConfigurationError: The URL is invalid or unsupported, or the driver is not installed.
@@ -290,6 +299,8 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
     options: dict[str, Any] = (
         {"factory": CancellableConnection} if url.startswith("sqlite:") else dict(KEEPALIVES)
     )
+    if not prepares and url.startswith("postgresql"):
+        options["prepare_threshold"] = None
     try:
         engine = create_engine(
             url,
@@ -441,6 +452,19 @@ def require_durable_commit(conn: Connection) -> None:
         conn.exec_driver_sql(_RAISE)
 
 
+def _check_out(engine: Engine) -> Connection:
+    """Take a connection from the pool, whose own errors are not errors of the driver.
+
+    Raises:
+        StorageError: The pool is exhausted, or new connections fail their ping. The latter happens
+            when a pooler accepts connections while its server is down.
+    """
+    try:
+        return engine.connect()
+    except (PoolTimeoutError, InvalidRequestError) as e:
+        raise StorageError(f"the database failed: no usable connection ({e.args[0]})") from e
+
+
 def transact(
     engine: Engine,
     work: Callable[[Connection], T],
@@ -468,7 +492,7 @@ def transact(
     for attempt in range(1, tries_max + 1):
         is_committing = False
         try:
-            with engine.connect() as conn, conn.begin() as transaction:
+            with _check_out(engine) as conn, conn.begin() as transaction:
                 if is_durable or wait_ms is not None:
                     configure_transaction(conn, wait_ms)
                 result = work(conn)
@@ -493,7 +517,7 @@ def read(engine: Engine, work: Callable[[Connection], T]) -> T:
         StorageError: The database failed.
     """
     try:
-        with engine.connect().execution_options(**{_READS: True}) as conn, conn.begin():
+        with _check_out(engine).execution_options(**{_READS: True}) as conn, conn.begin():
             return work(conn)
     except DBAPIError as e:
         raise failure_of(e, is_committing=False) from e
@@ -524,7 +548,7 @@ def autocommit(engine: Engine, work: Callable[[Connection], T], *, in_place: boo
                 driver.autocommit = False
 
     try:
-        with engine.connect() as conn, conn.begin():
+        with _check_out(engine) as conn, conn.begin():
             return run_in_place(conn, lambda: run(conn)) if in_place else run(conn)
     except DBAPIError as e:
         raise failure_of(e, is_committing=False) from e
@@ -627,7 +651,7 @@ def ping(engine: Engine) -> None:
         StorageError: The database cannot be reached. The message includes the likely fix.
     """
     try:
-        with engine.connect() as conn:
+        with _check_out(engine) as conn:
             conn.execute(text("SELECT 1"))
             if not is_postgres(conn.dialect):
                 conn.execute(text("PRAGMA schema_version"))  # SQLite opens its file lazily

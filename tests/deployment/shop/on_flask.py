@@ -20,7 +20,7 @@ app.config.update(SQLALCHEMY_DATABASE_URI=DATABASE_URL, SQLALCHEMY_ENGINE_OPTION
 def place():
     row = request.get_json()
     order = db.session.scalar(text("INSERT INTO orders (ref) VALUES (:ref) RETURNING id"), row)
-    charge.later(order, ref=row["ref"])
+    charge.later(db.session, order, ref=row["ref"])
     db.session.commit()
     return {"id": order, "release": RELEASE}, 201
 
@@ -39,7 +39,7 @@ def charged(result: Result) -> None:
 @carrier.on("parcel.shipped")
 def shipped(event: ReceivedEvent) -> None:
     db.session.execute(text("INSERT INTO parcels (ref) VALUES (:ref)"), event.object)
-    notify.later(event.object["ref"])
+    notify.later(db.session, event.object["ref"])
 
 
 @landed.effect(post, timeout=TIMEOUT_S)
