@@ -17,7 +17,6 @@ from typing import NamedTuple
 import httpx
 from prometheus_client.parser import text_string_to_metric_families
 
-from landed.cli.app import run
 from tests.deployment.outside import SECRET, Clients, Provider
 from tests.deployment.servers import Machine, Pgbouncer, Postgres, Process, wait_for
 
@@ -32,6 +31,12 @@ GRANT SELECT, INSERT ON ALL TABLES IN SCHEMA public TO app;
 GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO app;
 """
 """The application's tables. They have no unique constraint that would hide a duplicate."""
+_RUN_LINES = """
+import sys
+from landed.cli.app import run
+sys.exit(max(run(line.split()) for line in sys.stdin))
+"""
+"""Runs many commands in one process. All versions of the shop register the same functions."""
 
 
 class Stack(NamedTuple):
@@ -202,6 +207,7 @@ class Rehearsal:
 
     def resolve_incidents(self) -> None:
         """Decide each unknown outcome that needs an operator, by the provider's records."""
+        commands = []
         for kind, effect, function, ref in self.database.query(
             "SELECT kind, effect_id, effect_type, coalesce(orders.ref, effect_key)"
             " FROM landed.landed_incidents"
@@ -212,9 +218,12 @@ class Rehearsal:
             assert kind == "unknown_outcome"
             provider = self.bank if function == "charge" else self.post
             decision = "mark-succeeded" if provider.executions()[ref] else "mark-failed --retry"
-            options = f"--database {self.pooler.url} --reason records --no-approver"
-            assert run(f"incidents resolve {effect} {decision} {options}".split()) == 0
+            options = "--app on_fastapi:landed --reason records --no-approver"
+            commands.append(f"incidents resolve {effect} {decision} {options}")
             self.resolved[f"{function} {decision}"] += 1
+        if commands:
+            lines = "\n".join(commands)
+            self.machine.run(sys.executable, "-c", _RUN_LINES, input=lines, env=self.environment)
 
     def refs(self, table: str) -> Counter[str]:
         return Counter(ref for (ref,) in self.database.query(f"SELECT ref FROM {table}"))

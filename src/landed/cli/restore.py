@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.task_errors import RetryTransactionError
 from landed.cli.operator import CommandResult, OpenedDatabase, when, with_options
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from uuid import UUID
 
     from sqlalchemy import Connection
 
@@ -134,9 +136,18 @@ def _mark(db: OpenedDatabase, recorded: Recorded, *, is_dry_run: bool) -> Counte
     ids = db.read(lambda conn: restores.find_open(db.app_context.on(conn)))
     registry = None if db.app is None else db.registry
     counts: Counter[str] = Counter()
+
+    def mark(batch: list[UUID]) -> Counter[str]:
+        return db.act(restores.mark, batch, recorded.restores, registry, is_dry_run=is_dry_run)
+
     for start in range(0, len(ids), restores.BATCH):
         batch = ids[start : start + restores.BATCH]
-        counts += db.act(restores.mark, batch, recorded.restores, registry, is_dry_run=is_dry_run)
+        try:
+            counts += mark(batch)
+        except (RetryTransactionError, StorageError):
+            # A running worker marks the same effects, so a whole batch can conflict every time.
+            for effect_id in batch:
+                counts += mark([effect_id])
         if len(ids) > restores.BATCH:
             typer.echo(f"{start + len(batch):,} of {len(ids):,} open effects", err=True)
     return counts

@@ -512,6 +512,8 @@ def _log_event(name: str, fields: Mapping[str, Any]) -> None:
     """Log handler, webhook and worker failures to the ``landed`` logger. Ignore other events."""
     if name == "handling.failed":
         fields["error"].log(_LOG, fields["handler"])
+    elif name == "intake.failed" and fields.get("members") == 0:
+        _LOG.warning("The webhook endpoint could not store its statistics: %s", fields["error"])
     elif name == "intake.failed":
         _LOG.error(
             "A webhook was not stored, and its sender was asked to retry: %s", fields["error"]

@@ -8,7 +8,7 @@ import ssl
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, closing
+from contextlib import ExitStack, asynccontextmanager, closing
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -20,7 +20,7 @@ import httpx
 import psycopg
 import pytest
 from sqlalchemy import create_engine, event, text
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy.exc import DBAPIError, DisconnectionError
 from sqlalchemy.ext.asyncio import (
     AsyncEngine,
     AsyncSession,
@@ -32,6 +32,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Aggregate, ConfigurationError, Landed
 from landed import event as aggregate_event
 from landed._internal.errors import StorageError
+from landed.db.connection import autocommit, read, transact
 from landed.db.engines import derive_engine
 from landed.providers.services import Stripe
 from landed.worker.registry import ReceivedEvent
@@ -497,3 +498,22 @@ async def test_a_task_cancelled_in_a_statement_releases_the_sqlite_write_lock(tm
     with closing(sqlite3.connect(tmp_path / "app.db", timeout=0)) as other:
         other.execute("BEGIN IMMEDIATE")
         assert other.execute("SELECT * FROM orders").fetchall() == []
+
+
+@pytest.mark.parametrize("is_exhausted", [False, True])
+def test_a_pool_without_a_usable_connection_is_a_storage_error(tmp_path, is_exhausted):
+    """Any other exception would end the background task that receives it."""
+    engine = create_engine(f"sqlite:///{tmp_path}/db", pool_timeout=0, **ONE_CONNECTION)
+
+    def fail_ping(*_):
+        raise DisconnectionError  # as when a pooler accepts connections, but its server is down
+
+    with ExitStack() as stack:
+        stack.callback(engine.dispose)
+        if is_exhausted:
+            stack.enter_context(engine.connect())
+        else:
+            event.listen(engine, "checkout", fail_ping)
+        for run in (transact, read, autocommit):
+            with pytest.raises(StorageError, match="no usable connection"):
+                run(engine, lambda conn: None)

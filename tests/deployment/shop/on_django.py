@@ -38,6 +38,8 @@ def charge(api, order: int, ref: str):
 
 @charge.done
 def charged(result: Result) -> None:
+    if not result.succeeded:
+        return
     Receipt.objects.create(order_id=int(result.key), ref=(result.value or {}).get("ref", "manual"))
 
 

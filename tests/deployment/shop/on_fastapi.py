@@ -31,6 +31,8 @@ async def charge(api, order: int, ref: str):
 
 @charge.done
 async def charged(result: Result, db: AsyncSession) -> None:
+    if not result.succeeded:
+        return
     row = {"o": int(result.key), "r": (result.value or {}).get("ref", "manual")}
     await db.execute(text("INSERT INTO receipts (order_id, ref) VALUES (:o, :r)"), row)
 

@@ -32,6 +32,8 @@ def charge(api, order: int, ref: str):
 
 @charge.done
 def charged(result: Result) -> None:
+    if not result.succeeded:
+        return
     row = {"o": int(result.key), "r": (result.value or {}).get("ref", "manual")}
     db.session.execute(text("INSERT INTO receipts (order_id, ref) VALUES (:o, :r)"), row)
 
