@@ -13,7 +13,7 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
 from landed import Api, Contract, Fence, NotFound, ReceivedEvent
-from landed._internal.task_errors import EffectInProgressError
+from landed._internal.task_errors import EffectInProgressError, RetryTransactionError
 from landed.cli.app import run
 from landed.db import tables
 from landed.inbox import Batch, Message
@@ -64,6 +64,22 @@ async def test_the_command_previews_marks_and_audits_and_can_be_repeated(
         assert "may repeat an effect that a restore has lost" in capsys.readouterr().out
         assert shop.rows(select(tables.audit_log.c.action)) == [("database.restore",)] * 2
         invariants(shop.landed)
+
+
+@ON_SQLITE
+async def test_the_command_finishes_although_a_worker_conflicts_with_every_batch(
+    database, provider, monkeypatch
+):
+    def mark(db, effect_ids, *arguments, **options):
+        if len(effect_ids) > 1:
+            raise RetryTransactionError("changed concurrently")
+        return original(db, effect_ids, *arguments, **options)
+
+    await lose(database, provider)
+    expected, original = command(database.url)["unknown"], restores.mark
+    monkeypatch.setattr(restores, "mark", mark)
+    assert sum(expected.values()) > 1
+    assert command(database.url, "--yes")["unknown"] == expected
 
 
 @ON_SQLITE
