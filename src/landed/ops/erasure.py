@@ -182,7 +182,7 @@ def _search(
 
 def _needed(conn: Connection, mentions: Mentions) -> Iterator[UUID]:
     """Yield the ids of the matched items that are still in use, and so cannot be erased yet."""
-    for row in _rows(conn, outbox.c.cause_id, mentions.receipts):
+    for row in _rows(conn, outbox.c.cause_id, mentions.receipts | mentions.effects):
         if row.state not in ("done", "cancelled"):
             yield row.cause_id
     for row in _rows(conn, quarantine.c.receipt_id, mentions.receipts):

@@ -452,6 +452,9 @@ async def test_unfinished_work_keeps_its_payload_until_it_finishes(
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         assert run(erase) == 1
         assert "Unfinished: 1 of these" in capsys.readouterr().out
+        for queue_name in ("handle", "effect"):
+            await program.landed.worker(queues=[queue_name]).run_until_idle()
+        assert run(erase) == 1  # the effect's done function has yet to read its arguments
         await program.work()
         assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
         assert run(erase) == 0
