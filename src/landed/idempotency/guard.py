@@ -104,12 +104,16 @@ class StoredResponse(NamedTuple):
     def of_row(cls, row: Row[Any]) -> StoredResponse:
         """Build the response from a row of the idempotency key table.
 
-        The body and headers are empty if they were erased or cannot be decrypted.
+        If the response was erased or cannot be decrypted, only its status remains, and its only
+        header is ``Landed-Response-Erased: true``. An error status would report a completed request
+        as failed.
 
         :meta private:
         """
+        body = if_readable(row.body)
+        if body is None:
+            return cls(row.status, b"", "", (("landed-response-erased", "true"),))
         headers = json.loads(if_readable(row.headers) or b"[]")
-        body = if_readable(row.body) or b""
         return cls(
             row.status, body, row.content_type, tuple((name, value) for name, value in headers)
         )

@@ -455,7 +455,7 @@ class OnceFunction:
             raise Rejected(
                 "response_expired",
                 "The call completed, but its result has been erased.",
-                status=410,
+                status=409,  # a 410 would promise that it was never executed
             )
         if response.content_type == PROBLEM_TYPE:
             retryable = "Retry-After" in dict(response.headers)

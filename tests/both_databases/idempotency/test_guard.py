@@ -297,7 +297,8 @@ def test_an_erasure_empties_what_can_be_read_and_still_no_repeat_acts(db):
         row = conn.execute(select(keys)).one()
     assert (row.headers, row.body) == (None, None)
     again = charged(db.engine, "k")
-    assert (again.replayed, again.response) == (True, StoredResponse(201, b"", ""))
+    erased = StoredResponse(201, b"", "", (("landed-response-erased", "true"),))
+    assert (again.replayed, again.response) == (True, erased)
     assert count(db) == 1
 
 

@@ -209,6 +209,7 @@ def test_an_old_response_is_erased_and_its_key_never_executes_again(ledger_db, l
     assert asyncio.run(landed.purge_responses(timedelta(days=1))) == 0
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert asyncio.run(landed.purge_responses(timedelta(seconds=-60))) == 1
-    with pytest.raises(Rejected, match="response_expired"):
+    with pytest.raises(Rejected, match="response_expired") as caught:
         landed.run_sync(add, key="1", what="tea")
+    assert caught.value.status == 409  # a client reads 410 as "never executed"
     assert rows(ledger_db) == ["tea"]

@@ -257,8 +257,9 @@ def test_a_server_purges_old_responses_automatically():
                 await shop.run(add, key="1", card="x")
 
     shop.run_sync(add, key="1", card="x")
-    with pytest.raises(Rejected, match="response_expired"):
+    with pytest.raises(Rejected, match="response_expired") as caught:
         asyncio.run(serve())
+    assert caught.value.status == 409  # a client reads 410 as "never executed"
     assert shop.get_sync(Card, "x").cents == 1
     asyncio.run(shop.close())
 

@@ -333,7 +333,7 @@ class AggregateStore:
             raise Rejected(
                 "response_expired",
                 "This request was already processed, but its response is no longer stored.",
-                status=410,
+                status=409,  # a 410 would promise that it was never executed
             )
         return Outcome(record_value.response, is_replayed=True)
 
