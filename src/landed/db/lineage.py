@@ -171,7 +171,13 @@ def sidecar_of(conn: Connection) -> str | None:
     path = conn.exec_driver_sql(
         "SELECT file FROM pragma_database_list WHERE name = 'main'"
     ).scalar()
-    return f"{path}-landed" if path and os.access(Path(path).parent, os.W_OK) else None
+    if not path or not os.access(Path(path).parent, os.W_OK):
+        return None
+    with suppress(OSError):
+        # A file that is mounted into a container outlives the directory around it.
+        if Path(path).stat().st_dev == Path(path).parent.stat().st_dev:
+            return f"{path}-landed"
+    return None
 
 
 def read_sidecar(path: str) -> Sighting | None:

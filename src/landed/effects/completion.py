@@ -464,7 +464,8 @@ def _supersede_older(
             is_not_terminal(effects.c.state),
         )
     )
-    for older in views(db.conn, list(rows.scalars())):
+    for found in views(db.conn, list(rows.scalars())):
+        older = found if found.state is EffectState.SENDING else recheck(db, found)
         transition = decide(Trigger.SUPERSEDED, situation_of(older.history, contract))
         if transition.kind is TransitionKind.MOVE:
             values = {

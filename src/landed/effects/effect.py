@@ -73,7 +73,7 @@ from landed.worker.registry import Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tasks import Subscription, effect_topic
 from landed.worker.tenants import ActivationError, activate_tenant, choose_tenant
-from landed.worker.transactions import Tx, is_open
+from landed.worker.transactions import Tx, is_open, running_since
 
 _LOG: Final = logging.getLogger("landed")
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -709,9 +709,10 @@ class Effect(Task[Result], Generic[P]):
         returned = None
         try:
             async with asyncio.timeout(timeout_s * _TIMEOUT_SHARE):
-                returned = await _invoke(
-                    self._runtime, self.function, client, arguments, effect.tenant
-                )
+                with running_since(effect.first_started_at):
+                    returned = await _invoke(
+                        self._runtime, self.function, client, arguments, effect.tenant
+                    )
         except ActivationError as e:  # the function has not been called
             self._log(effect, contract, e)
             recorder.close()

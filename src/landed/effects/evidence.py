@@ -30,6 +30,7 @@ from landed._internal.fingerprint import Json, parse_json
 from landed._internal.keys import if_readable
 from landed.db import markers
 from landed.db.connection import AppConnection, is_postgres
+from landed.db.lineage import read_restores
 from landed.db.tables import effects, payloads, receipts, reconciliations
 from landed.db.types import is_protected
 from landed.effects import compacted, completion
@@ -51,6 +52,7 @@ from landed.effects.models import (
     TombstoneWritten,
 )
 from landed.effects.records import EffectView, moved, view
+from landed.effects.restores import earliest_delivery_us, restore_before
 from landed.effects.transitions import LateMove, TransitionKind, Trigger, decide, late, situation_of
 
 # --- Results of lookups and tombstones
@@ -311,7 +313,8 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
 
     The event's JSON must contain the effect's idempotency key, or all the arguments that form the
     effect's key, such as an order id. Arguments are not accepted as proof if another effect of the
-    same type has the same values, or if the event belongs to another tenant.
+    same type has the same values, if the event belongs to another tenant, or if it may be about an
+    effect with the same values that a restore has lost.
     """
     if not types or effect.first_started_at is None:
         return None
@@ -325,13 +328,18 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
     if is_plain:
         found = [_contains(conn, text) for text in sought]
         held = held.where(or_(*found, is_protected(payloads.c.body)))
+    restore = None
+    if effect.sent_key != effect.idempotency_key:  # its id may have been used before a restore
+        restore = restore_before(effect, read_restores(conn))
     newest = held.order_by(receipts.c.received_at.desc())
     with conn.execute(newest, execution_options={"yield_per": _PAGE}) as rows:
         for row in rows:
             body = if_readable(row.body) or b""
             if is_plain and not any(text.encode() in body for text in sought):
                 continue  # the body is encrypted, so the database could not filter it
-            if _names(body, str(effect.sent_key), wanted if row.tenant == effect.tenant else {}):
+            is_lost = restore is not None and earliest_delivery_us(row) < restore.at
+            is_comparable = row.tenant == effect.tenant and not is_lost
+            if _names(body, str(effect.sent_key), wanted if is_comparable else {}):
                 return Proof(body, f"{row.type} {row.receipt_id}", hashlib.sha256(body).digest())
     return None
 
@@ -388,8 +396,7 @@ def _held(recipient: str, types: tuple[str, ...], since_us: int) -> Select[Any]:
         select(
             receipts.c.receipt_id,
             receipts.c.type,
-            receipts.c.received_at,
-            receipts.c.tenant,
+            *receipts.c["occurred_at", "signed_at", "received_at", "origin", "tenant"],
             payloads.c.body,
         )
         .join(payloads, payloads.c.receipt_id == receipts.c.receipt_id)

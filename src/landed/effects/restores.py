@@ -16,7 +16,7 @@ the effect need not know about the restore.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from sqlalchemy import insert, update
@@ -32,6 +32,7 @@ from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
 from landed.effects.records import EFFECT, EffectView
 from landed.effects.transitions import TransitionKind, Trigger, decide, situation_of
 from landed.worker import incidents, queue
+from landed.worker.transactions import LIVE
 
 UNKNOWN_OUTCOME: Final = "unknown_outcome"
 """The incident kind for an unknown outcome that requires manual review."""
@@ -71,8 +72,21 @@ def provider_key_of(effect: EffectView, restores: Sequence[Restore]) -> UUID | N
     """Return the value for an effect's ``provider_key`` column when its first attempt starts."""
     if effect.provider_key is not None or effect.attempt_no > 0:
         return effect.provider_key
-    earlier = [restore for restore in restores if restore.copied_until < effect.created_at]
-    return key_in_epoch(effect.idempotency_key, earlier[-1].epoch) if earlier else None
+    restore = restore_before(effect, restores)
+    return None if restore is None else key_in_epoch(effect.idempotency_key, restore.epoch)
+
+
+def restore_before(effect: EffectView, restores: Sequence[Restore]) -> Restore | None:
+    """Return the latest restore after which an effect may have been enqueued, or ``None``."""
+    return next((one for one in reversed(restores) if one.copied_until < effect.created_at), None)
+
+
+def earliest_delivery_us(event: Any) -> int:
+    """Return the earliest time at which an event could have arrived. ``event`` is its receipt."""
+    if event.occurred_at is None and event.origin != LIVE:
+        return 0
+    times = event.occurred_at, event.signed_at, event.received_at
+    return min(int(at) for at in times if at is not None)
 
 
 def needs_operator(suspicion: Suspicion, contract: Contract) -> bool:

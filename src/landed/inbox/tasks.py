@@ -13,6 +13,7 @@ from landed._internal.errors import ConfigurationError, TenantError
 from landed.db.connection import AppConnection
 from landed.db.statements import Prepared
 from landed.db.tables import payloads, receipts
+from landed.effects.restores import earliest_delivery_us
 from landed.inbox.classification import Invalid, SourceConfig
 from landed.inbox.events import DeliveredEvent, IdentityRule, split_query
 from landed.inbox.receipts import stored_headers
@@ -21,7 +22,7 @@ from landed.worker import tasks
 from landed.worker.failures import Call
 from landed.worker.handlers import CallBuilder
 from landed.worker.registry import Handler, ReceivedEvent, Registry, TransportRef
-from landed.worker.transactions import LIVE, Cause
+from landed.worker.transactions import Cause
 
 
 class StoredEvent(Struct, frozen=True):
@@ -130,13 +131,6 @@ def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
         ) from None
 
 
-def _since_us(row: StoredEvent) -> int:
-    """Return the earliest time at which a delivery of this event could have been handled."""
-    if row.occurred_at is None and row.origin != LIVE:
-        return 0
-    return min(at for at in (row.occurred_at, row.signed_at, row.received_at) if at is not None)
-
-
 def load_events(
     db: AppConnection, registry: Registry, rows: Sequence[tasks.OutboxRow]
 ) -> CallBuilder:
@@ -160,7 +154,7 @@ def load_events(
                 handler=name,
                 origin=row.origin,
                 tenant=event.tenant,
-                since_us=_since_us(events[row.cause_id]),
+                since_us=earliest_delivery_us(events[row.cause_id]),
             ),
             subject=f"{event.id or event.receipt_id}"
             + (f" ({event.subject})" if event.subject else ""),

@@ -64,6 +64,7 @@ from landed.worker.transactions import (
     attach_tx,
     commit_session,
     in_managed_transaction,
+    running_since,
 )
 
 # --- Landed's statements in a handler's transaction
@@ -674,7 +675,9 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             return await self._failures.record_crashes(task)
         timeout_s = task.handler.limits.timeout_s or self._settings.limit_s
         try:
-            return "done" if await self._caller.run(task, timeout_s=timeout_s) else "done_before"
+            with running_since(task.call.cause.since_us):
+                has_run = await self._caller.run(task, timeout_s=timeout_s)
+                return "done" if has_run else "done_before"
         except TimeoutError:
             return await self._failures.record_timeout(task, timeout_s)
         except HandlerError as e:

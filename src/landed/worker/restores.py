@@ -85,13 +85,13 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
         # A restore that was recorded after a sighting already accounts for it.
         if seen and seen.installation == installation(db) and seen.at >= row.restored_at
     ]
+    ahead_us = [seen.at for seen in witnesses if seen.marks > row.marks]
     loss = None
     if is_detecting:
-        is_behind = any(seen.marks > row.marks for seen in witnesses)
-        loss = _find_loss(db.conn, stored, identity, now_us, is_behind=is_behind)
+        loss = _find_loss(db.conn, stored, identity, now_us, is_behind=bool(ahead_us))
         if loss is None and sidecar and in_file is None and row.marks and not row.is_paused:
             loss = _find_copy(db.conn, sidecar)
-    if loss is not None and _has_rows(db.conn, effects, outbox, receipts, markers):
+    if loss is not None and _has_work(db.conn, until_us=max(ahead_us, default=None)):
         seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
         _record(db, row, loss, now_us, max(seen_us, default=None))
     else:
@@ -158,14 +158,21 @@ def _find_loss(
 
 def _find_copy(conn: Connection, sidecar: str) -> _Loss | None:
     evidence = f"The database file was copied or moved, because {sidecar} is missing"
-    if _has_rows(conn, queue):
+    if conn.scalar(select(exists().select_from(queue))):
         return _Loss(evidence)
     _LOG.warning("%s. If it is a restored backup, run `landed restore`.", evidence)
     return None
 
 
-def _has_rows(conn: Connection, *tables: Any) -> bool:
-    return bool(conn.scalar(select(or_(*(exists().select_from(table) for table in tables)))))
+def _has_work(conn: Connection, *, until_us: int | None) -> bool:
+    """Return whether the database had held an event, job or effect by ``until_us``, or by now.
+
+    Rows that are newer than the last sighting of the old database are not from a backup. A test
+    enqueues such rows after it has emptied the database.
+    """
+    times = effects.c.created_at, outbox.c.created_at, receipts.c.received_at
+    rows = [exists().where(at.is_not(None) if until_us is None else at <= until_us) for at in times]
+    return bool(conn.scalar(select(or_(exists().select_from(markers), *rows))))
 
 
 def _record(

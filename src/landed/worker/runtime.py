@@ -55,7 +55,7 @@ from landed.worker.functions import FunctionSpec
 from landed.worker.loops import Wakeup
 from landed.worker.registry import Registry
 from landed.worker.tenants import Tenants
-from landed.worker.transactions import Cause, Sessions, Tx, attached_tx, in_transaction
+from landed.worker.transactions import Sessions, Tx, attached_tx, in_transaction, local_cause
 
 R = TypeVar("R")
 
@@ -504,8 +504,7 @@ class Runtime:
         return await asyncio.to_thread(function)
 
     def _begin(self, db: AppConnection, cause: str, session: Session | None = None) -> Tx:
-        caused_by = Cause(kind=cause, id=str(db.context.new_id()))
-        return Tx(db, cause=caused_by, session=session)
+        return Tx(db, cause=local_cause(cause, db.context.new_id()), session=session)
 
 
 def _log_event(name: str, fields: Mapping[str, Any]) -> None:

@@ -110,6 +110,27 @@ class Cause(Struct, frozen=True, kw_only=True):
         return None if self.since_us is None else self.since_us + max(0, delay_us or 0)
 
 
+_SINCE_US: Final[ContextVar[int | None]] = ContextVar("landed_running_since", default=None)
+
+
+@contextmanager
+def running_since(since_us: int | None) -> Iterator[None]:
+    """Give ``Cause.since_us`` to the work that a task enqueues outside its own transaction.
+
+    Examples are Django's ``on_commit`` functions, and an effect that calls ``now`` or ``later``.
+    """
+    before = _SINCE_US.set(since_us)
+    try:
+        yield
+    finally:
+        _SINCE_US.reset(before)
+
+
+def local_cause(kind: str, id: UUID) -> Cause:
+    """Return the cause of work that is enqueued in a transaction of the application's own."""
+    return Cause(kind=kind, id=str(id), since_us=_SINCE_US.get())
+
+
 class Tx:
     """An open database transaction in which jobs and effects can be enqueued.
 

@@ -1,0 +1,223 @@
+"""Restores together with other features, and changes of a database that are not restores."""
+
+from __future__ import annotations
+
+import os
+from contextvars import ContextVar
+from datetime import timedelta
+from pathlib import Path
+
+import httpx
+import pytest
+from sqlalchemy import create_engine, func, select
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, Contract, Fence, Landed, Tenants
+from landed.db import tables
+from landed.effects import EvidenceEvent
+from tests.both_databases.restore.shop import PastClock, Shop, command, now
+from tests.both_databases.restore.test_restore import ON_SQLITE, lose
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("call", ["later", "now"])
+async def test_work_that_a_retried_effect_enqueues_is_suspect(database, provider, call):
+    def create():
+        shop = Shop(database.url, provider)
+
+        @shop.landed.effect(shop.charge.api)
+        async def pay(api, sale: str):
+            await api.post("/pay", json={"sale": sale})
+            if call == "now":
+                await shop.mail.now(sale, sale, wait=0)
+            else:
+                await shop.transact(lambda db: shop.mail.later(db, sale, sale))
+
+        return shop, pay
+
+    shop, pay = create()
+    async with shop:
+        await shop.transact(lambda db: pay.later(db, "a"))
+        backup = database.back_up()
+        await shop.work()
+    database.restore(backup)
+    command(database.url, "--yes")
+    async with create()[0] as shop:
+        await shop.work()
+        assert provider.executed == {("pay", "a"): 1, ("mail", "a"): 1}
+        assert shop.incidents() == {"unknown_outcome": 1}
+
+
+@pytest.mark.parametrize("database", ["postgres"], indirect=True)
+async def test_work_that_a_job_enqueues_in_another_session_is_suspect(database, provider):
+    shop = Shop(database.url, provider)
+
+    @shop.landed.job
+    def greet(db: Session, sale: str):
+        with shop.sessions.begin() as own:
+            shop.mail.later(own, sale, sale)
+
+    async with shop:
+        await shop.transact(lambda db: greet.later(db, "a"))
+        backup = database.back_up()
+        await shop.work()
+        database.restore(backup)
+        command(database.url, "--yes")
+        await shop.work()
+        assert (provider.twice(), shop.incidents()) == ([], {"unknown_outcome": 1})
+
+
+@ON_SQLITE
+async def test_a_newer_version_does_not_prove_that_a_suspect_one_never_ran(database, provider):
+    def create(hours_ago):
+        shop = Shop(database.url, provider, hours_ago=hours_ago)
+        crm = provider.api("crm", contract=Contract(fence=Fence()))
+
+        @shop.landed.effect(crm, order_by="{user}", latest_wins=True)
+        async def rename(api, name: str, user: int):
+            return await api.post("/rename", json={"sale": name})
+
+        @shop.landed.job
+        def sign_up(db: Session, user: int):
+            rename.later(db, "old", user, after=timedelta(minutes=5))
+
+        return shop, rename, sign_up
+
+    shop, rename, sign_up = create(2)
+    async with shop:
+        await shop.transact(lambda db: sign_up.later(db, 1))
+        backup = database.back_up()
+        await shop.work()
+    async with create(1)[0] as shop:
+        await shop.work()
+    database.restore(backup)
+    command(database.url, "--yes")
+    shop, rename, _ = create(0)
+    async with shop:
+        await shop.work()
+        await shop.transact(lambda db: rename.later(db, "new", 1))
+        await shop.work()
+        assert provider.executed == {("rename", "old"): 1, ("rename", "new"): 1}
+        assert (await rename.get("old")).succeeded is None
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("is_lost_event", [True, False])
+async def test_a_lost_orders_webhook_does_not_confirm_the_order_that_reuses_its_id(
+    database, provider, monkeypatch, is_lost_event
+):
+    def time_out(request):
+        raise httpx.ReadTimeout("the response was lost")
+
+    await lose(database, provider)
+    command(database.url, "--yes")
+    shop = Shop(database.url, provider)
+    clock = shop.landed.runtime.clock = PastClock(0)
+    proof = EvidenceEvent("charge.succeeded", proves="capture")
+    stripe = Api("stripe", "https://stripe.example", contract=Contract(evidence_events=(proof,)))
+    stripe.transport = httpx.MockTransport(time_out)
+
+    @shop.landed.effect(stripe)
+    async def capture(api, id: str):
+        return await api.post("/captures")
+
+    async with shop:
+        await shop.transact(lambda db: capture.later(db, "17"))
+        await shop.work("effect")
+        signed = now() + 2  # a signature has whole seconds, and must be newer than the restore
+        monkeypatch.setattr("tests.both_databases.restore.shop.now", lambda: signed)
+        await shop.deliver("17", signed - 600 * is_lost_event)
+        clock.hours = -1  # the next check is due
+        await shop.work()
+        assert (await capture.get("17")).succeeded is (None if is_lost_event else True)
+
+
+@ON_SQLITE
+async def test_an_old_backup_with_tenants_and_a_schedule(database, provider):
+    """The backup is older than the retention period, and holds markers as well as open work."""
+    tenant, tenants = ContextVar("tenant"), ("acme", "globex")
+
+    def activate(name):
+        token = tenant.set(name)
+        yield
+        tenant.reset(token)
+
+    async def run(days_ago, *sales):
+        engine = create_engine(database.url)
+        sessions = sessionmaker(engine)
+        landed = Landed("shop", sessions, tenants=Tenants(current=tenant.get, activate=activate))
+        landed.runtime.clock = PastClock(24 * days_ago)
+
+        @landed.effect(provider.api("bank", idempotency_ttl=timedelta(days=1)), stable_key=True)
+        async def charge(api, sale: str):
+            return await api.post("/charge", json={"sale": f"{tenant.get()} {sale}"})
+
+        @landed.job
+        def bill(db: Session, sale: str):
+            charge.later(db, sale)
+
+        @landed.job(cron="0 0 * * *")
+        def nightly(db: Session):
+            for name in tenants:
+                with landed.for_tenant(name):
+                    bill.later(db, f"fee {days_ago < 40}")
+
+        await landed.start()
+        for name in tenants:
+            with sessions.begin() as db, landed.for_tenant(name):
+                for sale in sales:
+                    bill.later(db, sale)
+        await landed.worker().run_until_idle()
+        with sessions.begin() as db, landed.for_tenant("acme"):
+            values = [(await charge.get(sale)).value for sale in sales]
+            markers = db.scalar(select(func.count()).select_from(tables.markers))
+        await landed.close()
+        engine.dispose()
+        return values, markers
+
+    await run(60, "deleted")
+    await run(59)
+    assert (await run(41, "kept"))[1] > 0
+    backup = database.back_up()
+    await run(20)
+    provider.responses.clear()
+    database.restore(backup)
+    command(database.url, "--yes")
+    values, _ = await run(0, "deleted", "kept", "new")
+    assert values == [None, None, {"sale": "acme new"}]
+    sales = ("deleted", "kept", "new", "fee False", "fee True")
+    assert provider.executed == {("charge", f"{t} {s}"): 1 for t in tenants for s in sales}
+
+
+# --- Changes that must not pause effects
+
+
+@pytest.mark.parametrize("database", ["sqlite", "postgres"], indirect=True)
+async def test_a_test_suite_may_reset_the_database_of_a_running_application(database, provider):
+    async with Shop(database.url, provider) as shop:
+        template = database.back_up()
+        for sale in ("a", "b"):
+            await shop.transact(lambda db, sale=sale: shop.notify.later(db, sale, sale))
+            await shop.work()
+            assert (provider.executed["notify", sale], shop.incidents()) == (1, {})
+            database.restore(template)
+
+
+@ON_SQLITE
+async def test_a_file_that_is_mounted_into_a_new_container_is_not_a_copy(
+    database, provider, monkeypatch
+):
+    stat = Path.stat
+
+    def stat_with_mount(path, **options):
+        mode, inode, device, *rest = stat(path, **options)
+        return os.stat_result((mode, inode, device + (str(path) == database.name), *rest))
+
+    monkeypatch.setattr(Path, "stat", stat_with_mount)
+    async with Shop(database.url, provider) as shop:
+        await shop.order("a")
+        await shop.work("handle")
+    (database.folder / "app.db-landed").unlink(missing_ok=True)  # it was in the old container
+    async with Shop(database.url, provider) as shop:
+        await shop.work()
+        assert (provider.executed.total(), shop.incidents()) == (5, {})
