@@ -62,8 +62,8 @@ def test_idempotent_routes_run(command, tmp_path):
     "command",
     [
         "log serve --engine memory:",
-        "log list --log sqlite:///log.db",
-        "log list --log postgresql://localhost/log",
+        "log list sqlite:///log.db",
+        "log list postgresql://localhost/log",
     ],
 )
 def test_a_stored_event_log_is_rejected_with_one_message(command, tmp_path):

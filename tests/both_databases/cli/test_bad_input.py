@@ -176,7 +176,7 @@ def check(tmp_path, monkeypatch, capsys, caplog):
                 sys.modules.pop("shop", None)
         printed = capsys.readouterr()
         text = printed.out + printed.err + caplog.text
-        is_one_line = re.fullmatch(r"landed: .+\n", text)
+        is_one_line = re.fullmatch(r"\n?landed: .+\n", text)  # old Rich leaves a blank line
         if code in (1, 2) and is_one_line and re.search(fix, text) and PASSWORD not in text:
             return None
         return f"exit code {code}: {text[:500]}"
