@@ -361,9 +361,6 @@ def load_frozen(databases, version, *kinds):
     files += [ROWS / f"{version}.{databases.dialect}{kind}.sql" for kind in ("", *kinds)]
     databases.execute(url, "BEGIN;" + "".join(path.read_text() for path in files) + "COMMIT;")
     assert run(["migrate", "--database", url]) == 0
-    databases.execute(
-        url, f"DELETE FROM {'landed.' * bool(databases.cluster)}landed_lineage"
-    )  # a copy
     return url
 
 
@@ -383,7 +380,10 @@ def test_a_frozen_version_upgrades_to_the_current_tables_with_rows_in_every_stat
 
 @pytest.mark.parametrize("version", VERSIONS)
 async def test_work_of_a_frozen_version_is_finished_and_not_repeated(databases, version, tmp_path):
-    shop = Shop(load_frozen(databases, version))
+    url = load_frozen(databases, version)
+    # Loading the rows into another database looks like a restore, which would pause effects.
+    assert run(["restore", "--database", url, "--nothing-lost", "--reason", "move", "--yes"]) == 0
+    shop = Shop(url)
     try:
         for order in ("paid", "declined", "lost", "waiting"):
             assert await shop.landed.run(shop.place, key=order, order=order) == f"placed {order}"
