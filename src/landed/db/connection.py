@@ -389,7 +389,11 @@ def configure_sqlite(engine: Engine) -> None:
         connection.isolation_level = None  # type: ignore[attr-defined]  # no implicit BEGIN
         cursor = connection.cursor()  # type: ignore[attr-defined]
         cursor.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
-        cursor.execute("PRAGMA journal_mode = WAL")
+        try:
+            cursor.execute("PRAGMA journal_mode = WAL")
+        except sqlite3.Error:  # not a database, for example; SQLAlchemy would leave it open
+            connection.close()  # type: ignore[attr-defined]
+            raise
         cursor.execute("PRAGMA synchronous = FULL")
         cursor.execute("PRAGMA secure_delete = ON")  # or erased data stays in the file
         cursor.close()
