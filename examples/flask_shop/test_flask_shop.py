@@ -21,7 +21,7 @@ def app(monkeypatch):
         db.session.add(User(email="ada@example.org", token="ada"))
         db.session.commit()
     yield app
-    landed.runtime.close()
+    landed.close_sync()
     with app.app_context():
         db.engine.dispose()
 

@@ -1,7 +1,7 @@
 """Alembic support: ``upgrade`` creates Landed's tables, and a plugin keeps autogenerate from dropping them.
 
-Alembic 1.18 and later load the plugin automatically. With an older version, pass ``include_name`` to
-``context.configure`` in your ``env.py``.
+Alembic 1.18 and later load the plugin automatically. An older version is protected if it is imported
+before your ``Landed`` object is created. Otherwise, pass ``include_name`` to ``context.configure``.
 """
 
 from __future__ import annotations
@@ -74,7 +74,21 @@ def setup(plugin: Any) -> None:
     )
 
 
-def _exclude_landed_tables(context: Any, _operations: object) -> None:
+def install_without_plugins() -> None:
+    """Do the same as ``setup`` for a version of Alembic before 1.18, which loads no plugins.
+
+    :meta private:
+    """
+    # The public decorator appends a comparator, which would run after the tables were compared.
+    comparators = getattr(sys.modules.get("alembic.autogenerate"), "comparators", None)
+    if comparators is None or "alembic.runtime.plugins" in sys.modules:
+        return
+    registered = comparators._registry.setdefault(("schema", "default"), [])
+    if _exclude_landed_tables not in registered:
+        registered.insert(0, _exclude_landed_tables)
+
+
+def _exclude_landed_tables(context: Any, *_: object) -> None:
     run = context.run_name_filters
 
     def run_name_filters(name: str | None, type_: str, parent_names: Any) -> bool:

@@ -31,6 +31,7 @@ from sqlalchemy.ext.asyncio import AsyncEngine
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
+from landed._internal.process import run_coroutine
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.effects import records
 from landed.idempotency.key_store import KeyStore
@@ -160,6 +161,10 @@ class Landed(Registrations):
     ) -> None:
         super().__init__()
         set_encryption_keys(encryption_keys)
+        if "alembic" in sys.modules:
+            from landed.alembic import install_without_plugins
+
+            install_without_plugins()
         self._flask_database = None
         if isinstance(database, getattr(sys.modules.get("flask_sqlalchemy"), "SQLAlchemy", ())):
             from landed.flask.database import FlaskDatabase
@@ -550,6 +555,10 @@ class Landed(Registrations):
         await self._close_runtime()
         if self._log is not None:
             await self._log.close()
+
+    def close_sync(self) -> None:
+        """Close Landed's connections. This is the blocking form of ``close``."""
+        run_coroutine(self.close())
 
     async def _close_runtime(self) -> None:
         if self._has_runtime:

@@ -141,7 +141,8 @@ Scope = MutableMapping[str, Any]
 
 _LOG: Final = logging.getLogger("landed")
 _ACCESS_DENIED: Final = (
-    "Access denied. The dashboard is open only to users whom landed.asgi(auth=…) accepts."
+    "Access denied. Log in to the application as an operator, then reload this page. The function "
+    "that is passed as auth= to landed.install, init_app or asgi decides who is an operator."
 )
 BODY_BYTES_MAX: Final = 2**20
 _PAGES: Final = {"": "index.html", "activity": "activity.html", "workers": "workers.html"}

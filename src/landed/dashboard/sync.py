@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, MutableMapping
+from http import HTTPStatus
 from typing import Any, Final, Literal, NamedTuple
 
+from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
 from landed.dashboard.app import BODY_BYTES_MAX, Dashboard, is_monitoring
 from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
 from landed.ops import endpoints
 
+_LOG: Final = logging.getLogger("landed")
 _POLL: Final = WebhookResponse(
     200, {"content-type": "text/event-stream", "cache-control": "no-store"}, b"retry: 2000\n\n"
 )
@@ -60,6 +64,12 @@ def respond(
         headers = {name.lower(): value for name, value in request.headers.items()}
         authorization = headers.get("authorization", "")
         reply = endpoints.respond([intake.runtime], request.method, path, authorization)
+        if path == endpoints.READINESS and reply.status == HTTPStatus.OK:
+            try:  # a WSGI application has no startup at which a missing secret could stop it
+                intake.load_secrets()
+            except ConfigurationError as e:
+                _LOG.warning("%s is not ready: %s", intake.runtime.name, e)
+                reply = endpoints.NOT_READY
         return WebhookResponse(reply.status.value, reply.headers, reply.body.encode())
     if only == "webhooks":
         return WebhookResponse(404, {"content-type": "text/plain"}, b"No such webhook source.")

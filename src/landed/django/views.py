@@ -31,7 +31,6 @@ from django.db.models import Model
 from django.http import Http404, HttpRequest, HttpResponse, HttpResponseBase, JsonResponse
 from django.http.multipartparser import MultiPartParserError
 from django.template import TemplateDoesNotExist, loader
-from django.utils.html import format_html
 from django.utils.module_loading import import_string
 from django.views import View
 
@@ -39,10 +38,11 @@ from landed._internal.annotations import signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected
 from landed.django.once import WRITE, DjangoFunction
 from landed.django.requests import fingerprint_request, read_form_keys
+from landed.idempotency import forms
 from landed.idempotency.checks import dependency_of, stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import is_anonymous
-from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, IdempotencyError, RejectionReason
+from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, IdempotencyError
 from landed.idempotency.once import OnceFunction, Options
 from landed.idempotency.transaction import IdempotentRequest, Result, is_transient
 
@@ -73,18 +73,6 @@ _OPERATION: Final = "_landed_operation"
 _CHECKED: Final = "landed-checked-object"
 """Stored with the response and never sent: an object whose permissions the original request checked."""
 _GET_OBJECT: Final = "get_object"
-_PAGE: Final = (
-    '<!doctype html><html lang="en"><meta charset="utf-8">'
-    '<meta name="viewport" content="width=device-width"><title>{0}</title><main><h1>{0}</h1><p>{1}</p></main>'
-)
-_FORM_MESSAGES: Final[dict[str, str]] = {
-    RejectionReason.KEY_REUSED: "This form was already submitted. To submit it again, go back and reload it.",
-    RejectionReason.KEY_IN_USE: "Your submission is still being processed. Reload this page in a moment.",
-    RejectionReason.TEMPORARILY_UNAVAILABLE: "The server is busy. Reload this page in a moment.",
-    RejectionReason.KEY_INVALID: (
-        "The form has no valid idempotency key. Its template needs {% idempotency_key %}."
-    ),
-}
 
 
 # --- Decorating ---------------------------------------------------------------------------------
@@ -539,7 +527,9 @@ class _Exchange:
             self._has_form_key = bool(keys)
             headers += [("Idempotency-Key", key) for key in keys]
         fingerprint = fingerprint_request(self._raw, self._request)
-        return self._once.http_request(caller, headers, fingerprint, arguments)
+        return self._once.http_request(
+            caller, headers, fingerprint, arguments, form_tag="{% idempotency_key %}"
+        )
 
     # --- The first request ----------------------------------------------------------------------
 
@@ -663,12 +653,11 @@ class _Exchange:
         status, headers = rejection.status, rejection.headers
         if "text/html" not in self._raw.headers.get("Accept", ""):
             return HttpResponse(rejection.document(), PROBLEM_TYPE, status, headers=headers)
-        message = _FORM_MESSAGES.get(rejection.code) or rejection.detail or rejection.code
         try:
-            context = {"rejection": rejection, "message": message}
-            page = loader.render_to_string("landed/rejected.html", context, self._raw)
+            context = {"rejection": rejection, "message": forms.format_message(rejection)}
+            page = loader.render_to_string(forms.TEMPLATE, context, self._raw)
         except TemplateDoesNotExist:
-            page = format_html(_PAGE, f"Error {status}", message)
+            page = forms.render_page(rejection)
         return HttpResponse(page, status=status, headers=headers)
 
     def _send(self, response: Any) -> Any:

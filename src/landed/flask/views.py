@@ -19,6 +19,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from typing import IO, Any, Final
 
 import flask
+from jinja2 import TemplateNotFound
 from sqlalchemy.orm import Session
 from werkzeug.exceptions import HTTPException
 from werkzeug.local import LocalProxy
@@ -32,9 +33,16 @@ from landed._internal.errors import (
 )
 from landed._internal.fingerprint import digest_parts
 from landed.flask.contexts import sharing
+from landed.idempotency import forms
 from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
-from landed.idempotency.models import FORM_FIELD, SAFE_METHODS, BodyDigest, database_busy
+from landed.idempotency.models import (
+    FORM_FIELD,
+    FORM_TYPES,
+    SAFE_METHODS,
+    BodyDigest,
+    database_busy,
+)
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.worker.transactions import in_managed_transaction
@@ -44,7 +52,6 @@ Caller = Callable[..., Any] | str
 _EXTENSION: Final = "landed.once"
 _EXCHANGE: Final = "landed_exchange"
 _WAITING: Final = "landed.waiting"
-_FORM_TYPES: Final = ("application/x-www-form-urlencoded", "multipart/form-data")
 _OF_ONE_RESPONSE: Final = frozenset(
     {
         "content-encoding",
@@ -258,13 +265,26 @@ class Exchange:
         self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
     ) -> IdempotentRequest:
         request, user = flask.request, _resolve_caller(caller)
+        if user is None and "Authorization" in request.headers:
+            _LOGGER.warning(
+                "%s responds with 401, because caller= returned no user for a request with an "
+                "Authorization header. If the view has its own authentication, pass its user: "
+                "@landed.once(caller=token_auth.current_user).",
+                request.endpoint,
+            )
         fingerprint = _fingerprint(request)
         headers = list(request.headers.items())
-        if request.mimetype in _FORM_TYPES and "Idempotency-Key" not in request.headers:
+        if request.mimetype in FORM_TYPES and "Idempotency-Key" not in request.headers:
             keys = request.form.getlist(FORM_FIELD)
             headers += [("Idempotency-Key", key) for key in keys]
             self._is_form = bool(keys)
-        identity = once.http_request(user, headers, fingerprint, {"request": request, **arguments})
+        identity = once.http_request(
+            user,
+            headers,
+            fingerprint,
+            {"request": request, **arguments},
+            form_tag="{{ idempotency_key() }}",
+        )
         self._has_key = identity.key is not None
         return identity
 
@@ -489,7 +509,7 @@ def _fingerprint(request: Any) -> bytes:
 
     The view can still read the body afterwards.
     """
-    is_form = request.mimetype in _FORM_TYPES
+    is_form = request.mimetype in FORM_TYPES
     digest = BodyDigest("" if is_form else request.content_type or "")
     spool = tempfile.SpooledTemporaryFile(_SPOOL_BYTES)  # noqa: SIM115  # closed with the request
     request.close = functools.partial(_close_both, request.close, spool)
@@ -501,8 +521,11 @@ def _fingerprint(request: Any) -> bytes:
     spool.seek(0)
     request.stream = spool
     if is_form:  # by its fields, because a CSRF check may have parsed and discarded the raw body
+        # Flask-WTF's token contains the time, so a client that refreshes it is still retrying.
+        csrf_field = flask.current_app.config.get("WTF_CSRF_FIELD_NAME", "csrf_token")
         for name, value in request.form.items(multi=True):
-            digest.update(digest_parts(name.encode(), value.encode()))
+            if name != csrf_field:
+                digest.update(digest_parts(name.encode(), value.encode()))
         for name, upload in request.files.items(multi=True):
             position = upload.tell()
             upload.seek(0)
@@ -574,8 +597,21 @@ def _from_stored(stored: StoredResponse) -> Any:
 
 
 def _problem(rejected: Rejected) -> Any:
-    headers = {**rejected.headers, "Content-Type": PROBLEM_TYPE}
-    return flask.current_app.response_class(rejected.document(), rejected.status, headers)
+    """Return a rejection as an HTML page for a browser, and as a problem document otherwise."""
+    respond, status, headers = flask.current_app.response_class, rejected.status, rejected.headers
+    if not flask.has_request_context() or "text/html" not in flask.request.headers.get(
+        "Accept", ""
+    ):
+        return respond(rejected.document(), status, headers, content_type=PROBLEM_TYPE)
+    try:
+        template = flask.current_app.jinja_env.get_template(forms.TEMPLATE)
+    except TemplateNotFound:
+        page = forms.render_page(rejected)
+    else:
+        page = flask.render_template(
+            template, rejection=rejected, message=forms.format_message(rejected)
+        )
+    return respond(page, status, headers, mimetype="text/html")
 
 
 @functools.lru_cache(1024)

@@ -114,6 +114,7 @@ def database_busy() -> IdempotencyError:
 
 T = TypeVar("T")
 
+FORM_TYPES: Final = ("application/x-www-form-urlencoded", "multipart/form-data")
 FORM_FIELD: Final = "idempotency_key"
 SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE"})
 _PORT: Final = re.compile(r":\d+$")
@@ -163,17 +164,31 @@ def keyed_request(
     return KeyedRequest(key, fingerprint, read_fence(lines), read_expiry(lines), body)
 
 
-def read_key(lines: list[tuple[str, str]], *, is_required: bool) -> str | None:
+def read_key(
+    lines: list[tuple[str, str]], *, is_required: bool, form_tag: str | None = None
+) -> str | None:
     """Read ``Idempotency-Key`` from headers with lowercase names.
+
+    If a form has no key, the error recommends the template code ``form_tag``.
 
     Raises:
         IdempotencyError: the header is invalid, repeated, or required and missing.
     """
     values = [value for name, value in lines if name == "idempotency-key"]
+    if form_tag and is_required and not values and _is_form(lines):
+        raise IdempotencyError(
+            RejectionReason.KEY_INVALID,
+            f"The form has no idempotency key. Its template needs {form_tag} inside the form, which "
+            f"adds the hidden field {FORM_FIELD}. Other clients send an Idempotency-Key header.",
+        )
     try:
         return parse_key_header(values) if values or is_required else None
     except BadKeyError as e:
         raise IdempotencyError(RejectionReason.KEY_INVALID, str(e)) from None
+
+
+def _is_form(lines: list[tuple[str, str]]) -> bool:
+    return dict(lines).get("content-type", "").lower().startswith(FORM_TYPES)
 
 
 def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:

@@ -160,11 +160,14 @@ class OnceFunction:
         fingerprint: bytes,
         arguments: Mapping[str, Any] | None,
         db: object = None,
+        *,
+        form_tag: str | None = None,
     ) -> IdempotentRequest:
         """Return an HTTP request's idempotency key, user and content hash.
 
         The key comes from the ``Idempotency-Key`` header or the ``key=`` function. ``arguments`` is
         ``None`` when only a stored response is being looked up. ``db`` is the request's session.
+        ``form_tag`` is the template code that adds a key to an HTML form, if the framework has any.
 
         Raises:
             Rejected: the user is not logged in, or a header is missing or invalid.
@@ -175,7 +178,7 @@ class OnceFunction:
         if callable(self.key):
             key: str | None = self._derive_key(self.key, arguments or {})
         else:
-            key = read_key(lines, is_required=self.key == "required")
+            key = read_key(lines, is_required=self.key == "required", form_tag=form_tag)
         fence = read_fence(lines)
         if (fence is not None) != (self.fence == "header"):
             problem = "does not support" if fence else "requires"

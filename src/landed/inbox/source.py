@@ -612,9 +612,18 @@ class Intake:
         """
         if self._app is not None:
             return self._app
-        self.runtime.load_secrets(os.environ, is_sending=False)
+        self.load_secrets()
         self.runtime.prepare()
         return self.open()
+
+    def load_secrets(self) -> None:
+        """Load the signing secrets, unless webhooks are already being received.
+
+        Raises:
+            ConfigurationError: A secret is missing or invalid.
+        """
+        if self._app is None:
+            self.runtime.load_secrets(os.environ, is_sending=False)
 
     def open(self, *, is_grouping: bool = True) -> WebhookApp:
         """Return the ASGI application that receives webhooks, creating it on the first call.

@@ -3,11 +3,13 @@
 import io
 import json
 import re
+import sys
 import threading
 import tracemalloc
 from contextlib import ExitStack, suppress
 from datetime import timedelta
 from itertools import count
+from types import SimpleNamespace
 
 import flask
 import flask_migrate
@@ -16,6 +18,7 @@ from flask import Flask, abort, current_app, g, redirect, render_template_string
 from flask.views import MethodView
 from flask_login import LoginManager, UserMixin, current_user, login_required, login_user
 from flask_sqlalchemy import SQLAlchemy
+from jinja2 import DictLoader
 from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import OperationalError
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
@@ -146,6 +149,47 @@ def test_a_form_is_corrected_with_its_key_and_a_double_click_gets_the_first_redi
     with client:  # Flask then closes the request twice
         assert client.post("/", data={"item": "tea"}).status_code == 400
     assert shop.rows() == ["tea"]
+
+
+def test_a_form_gets_errors_that_a_browser_can_show(small_shop):
+    small_shop.add_route_with_job()
+    app = small_shop.create_app()
+    app.jinja_loader = DictLoader(templates := {})
+
+    def submit(accept="text/html", **fields):
+        return app.test_client().post("/orders/1", data=fields, headers={"Accept": accept})
+
+    assert "{{ idempotency_key() }}" in submit("*/*", item="tea").json["detail"]
+    assert "header is required" in app.test_client().post("/orders/1", json={}).json["detail"]
+    page = submit(item="tea")
+    assert (page.status_code, page.mimetype) == (400, "text/html")
+    assert "{{ idempotency_key() }}" in page.text
+    for token in ("first", "refreshed"):
+        assert submit(idempotency_key="1", item="tea", csrf_token=token).text == "placed"
+    templates["landed/rejected.html"] = "{{ rejection.status }} {{ message }}"
+    page = submit(idempotency_key="1", item="coffee")
+    assert page.status_code == 422
+    assert page.text.startswith("422 This form was already submitted.")
+    assert small_shop.rows() == ["1"]
+
+
+def test_a_token_that_the_caller_does_not_know_logs_the_fix(new_shop, caplog):
+    shop = new_shop("sqlite://", caller=lambda: None)
+    shop.add_route_with_job()
+    client = shop.create_app().test_client()
+    assert client.post("/orders/1", headers=KEY).status_code == 401
+    assert "caller=" not in caplog.text
+    assert client.post("/orders/1", headers={**KEY, "Authorization": "Bearer 1"}).status_code == 401
+    assert "@landed.once(caller=" in caplog.text
+
+
+def test_an_application_without_its_webhook_secret_is_not_ready(small_shop, monkeypatch, caplog):
+    small_shop.landed.webhooks(Stripe())
+    client = small_shop.create_app().test_client()
+    assert client.get("/landed/readyz").status_code == 200
+    monkeypatch.delenv("STRIPE_WEBHOOK_SECRET")
+    assert client.get("/landed/readyz").status_code == 503
+    assert "STRIPE_WEBHOOK_SECRET" in caplog.text
 
 
 def test_an_upload_is_hashed_as_a_stream(small_shop, tmp_path):
@@ -651,3 +695,19 @@ def test_flask_migrate_leaves_landeds_tables_alone(shop, tmp_path, monkeypatch):
         flask_migrate.migrate()
     (revision,) = (tmp_path / "migrations/versions").glob("*.py")
     assert re.findall(r"drop_table\('(\w+)", revision.read_text()) == ["obsolete"]
+
+
+def test_alembic_without_plugins_leaves_landeds_tables_alone(monkeypatch):
+    def compare_tables(context, _operations, _schemas):
+        names = ("obsolete", "landed_idempotency_keys")
+        dropped.extend(name for name in names if context.run_name_filters(name, "table", {}))
+
+    dropped, registered = [], [compare_tables]
+    comparators = SimpleNamespace(_registry={("schema", "default"): registered})  # as in 1.12
+    monkeypatch.setattr("alembic.autogenerate.comparators", comparators)
+    monkeypatch.delitem(sys.modules, "alembic.runtime.plugins", raising=False)
+    Landed("shop", SQLAlchemy())
+    context = SimpleNamespace(run_name_filters=lambda *_: True, table_key_to_table={})
+    for comparator in registered:
+        comparator(context, None, {None})
+    assert dropped == ["obsolete"]
