@@ -25,11 +25,13 @@ from django.db import DatabaseError, connection, connections, transaction
 from django.db.models.functions import Floor
 from django.http import HttpResponse
 from django.test import Client, RequestFactory
+from sqlalchemy import select
 from trials import effects
 from trials.effects import doubtful, events, expire, landed, refund, slow
 from trials.models import Entry, Order
 
 from landed import ConfigurationError, Landed
+from landed.db import tables
 from landed.django.connection import borrow
 from landed.testing.app_harness import _expire_leases
 
@@ -244,6 +246,16 @@ def test_a_handler_commits_once(how, refunds):
     work(until=lambda: state_of(order) == "refunded")
     assert (count(how), count("hook"), refunds) == (1, 1, {f"pi_{order}": 1})
     assert incidents() == []
+
+
+def test_an_effect_from_on_commit_is_dated_by_its_event(refunds):
+    """After a restore, that date decides whether the effect may have been executed."""
+    order = new_order()
+    deliver("trial", how="hook_enqueues", order=order)
+    work(until=lambda: state_of(order) == "refunded")
+    with transaction.atomic(), borrow("default") as conn:
+        dates = dict(conn.execute(select(*tables.effects.c["effect_type", "triggered_at"])).all())
+    assert dates["doubtful"] == dates["refund"] is not None
 
 
 @pytest.mark.parametrize(

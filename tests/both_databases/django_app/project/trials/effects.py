@@ -123,6 +123,8 @@ def trial(event):
             connection.close()
         case "hook_raises":
             transaction.on_commit(lambda: 1 / 0)
+        case "hook_enqueues":
+            transaction.on_commit(lambda: doubtful.later(order))
         case "hook_closes":
             transaction.on_commit(connection.close)
         case "bad_foreign_key":
