@@ -836,6 +836,7 @@ async def _invoke(
         with runtime.application_context(), activate_tenant(runtime.tenants, tenant):
             return call()
 
+    returned: Any = None
     if not function.is_async:
         # Not in a pool, which a provider that hangs would fill for everyone else.
         returned = await on_thread(call_as_tenant, name=f"landed {function.name}")
