@@ -29,6 +29,7 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine
 
 from landed._internal.clock import SystemClock
+from landed._internal.config import is_django_project
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
 from landed._internal.process import run_coroutine
@@ -209,7 +210,7 @@ class Landed(Registrations):
         self._feed: AggregateHandlers | None = None
         self._using = using
         self._tenants = tenants
-        if _is_django_project():
+        if is_django_project():
             from landed.django.runtime import register
 
             register(self)
@@ -266,7 +267,7 @@ class Landed(Registrations):
                     f"@landed.once or @landed.once(key={found!r})."
                 )
             options: Options = {"key": key, "wait": wait, "name": name, "fence": fence}
-            if _is_django_project():
+            if is_django_project():
                 from landed.django.views import decorate_method
 
                 bound = decorate_method(
@@ -500,7 +501,7 @@ class Landed(Registrations):
         Raises:
             LandedError: The event log failed. It is safe to call this method again.
         """
-        if self._database is None and _is_django_project() and not self._log_url:
+        if self._database is None and is_django_project() and not self._log_url:
             _ = self.runtime  # its pool reaches Django's database
         erased = await self._key_store.purge_responses(older_than)
         if self._log is not None or isinstance(self._database, str):
@@ -768,7 +769,7 @@ class Landed(Registrations):
             from landed.flask.database import FlaskRuntime
 
             runtime = FlaskRuntime(self.name, self._flask_database, **options)
-        elif _is_django_project() and not isinstance(self._database, str):
+        elif is_django_project() and not isinstance(self._database, str):
             from landed.django.runtime import create_runtime
 
             runtime = create_runtime(self, sessions, options)
@@ -822,7 +823,7 @@ class Landed(Registrations):
                 f"{function.__name__} needs a database because it takes no aggregate parameter, but Landed was given only an event log. "
                 f'Pass your database too: Landed("{self.name}", sessionmaker(engine), log=...).'
             )
-        if _is_django_project():
+        if is_django_project():
             from landed.django.once import DjangoFunction
 
             return declare(self._key_store, function, options or {}, DjangoFunction)
@@ -844,14 +845,6 @@ class Landed(Registrations):
                 raise ConfigurationError(NO_LOG)
             self._log = ApplicationLog(self.name, url, auto_migrate=self._auto_migrate)
         return self._log
-
-
-def _is_django_project() -> bool:
-    if "django" not in sys.modules:
-        return False
-    return "DJANGO_SETTINGS_MODULE" in os.environ or (
-        "django.conf" in sys.modules and sys.modules["django.conf"].settings.configured
-    )
 
 
 def _checked_caller(caller: object) -> Callable[..., object] | str:

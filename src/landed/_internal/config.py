@@ -1,28 +1,64 @@
-"""Reading of environment variables, and redaction of secrets in messages."""
+"""Reading of Landed's settings, and redaction of secrets in messages."""
 
 from __future__ import annotations
 
 import os
 import re
+import sys
 from collections.abc import Iterable
+from importlib import import_module
 from typing import Final
 from urllib.parse import unquote
 
 from landed._internal.errors import ConfigurationError
 
-# --- Settings that are read from environment variables.
+# --- Settings that are read from environment variables or from Django's settings.
 
 _TRUE: Final = ("1", "true", "yes", "on")
 _FALSE: Final = ("", "0", "false", "no", "off")
 
 
+def is_django_project() -> bool:
+    """Return whether Django is imported and has settings."""
+    if "django" not in sys.modules:
+        return False
+    return "DJANGO_SETTINGS_MODULE" in os.environ or (
+        "django.conf" in sys.modules and sys.modules["django.conf"].settings.configured
+    )
+
+
+def read_setting(name: str) -> str:
+    """Return the Django setting ``name``, or else that environment variable, or an empty string.
+
+    A setting that is ``None`` or empty counts as missing. ``False`` gives an empty string, and a
+    list is joined with spaces.
+
+    Raises:
+        ConfigurationError: The setting has an unsupported type.
+    """
+    value = None
+    if is_django_project():
+        value = getattr(import_module("django.conf").settings, name, None)
+    if isinstance(value, bool):
+        return "1" if value else ""
+    if value is None or value in ("", [], ()):
+        return os.environ.get(name, "")
+    parts = value if isinstance(value, list | tuple) else [value]
+    # str() of a wrapper such as pydantic's SecretStr is a row of asterisks, which anyone can guess.
+    if not all(isinstance(part, str | int | os.PathLike) for part in parts):
+        raise ConfigurationError(
+            f"The Django setting {name} is a {type(value).__name__}. Set it to a string."
+        )
+    return " ".join(map(str, parts))
+
+
 def environment_flag(name: str) -> bool:
-    """Return the value of a boolean environment variable. An unset or empty one is false.
+    """Return the value of a boolean setting. An unset or empty one is false.
 
     Raises:
         ConfigurationError: The value is not a boolean.
     """
-    value = os.environ.get(name, "")
+    value = read_setting(name)
     word = value.strip().lower()
     if word not in (*_TRUE, *_FALSE):
         raise ConfigurationError(f"{name} must be true or false, not {value!r}.")

@@ -9,12 +9,12 @@ from __future__ import annotations
 import base64
 import binascii
 import hashlib
-import os
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from landed._internal.config import read_setting
 from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
@@ -241,16 +241,16 @@ def set_encryption_keys(keys: Sequence[str] | None) -> None:
 
 
 def read_secret(name: str) -> str:
-    """Return the environment variable ``name``, or the contents of the file in ``<name>_FILE``.
+    """Return the setting ``name``, or the contents of the file in ``<name>_FILE``.
 
     Returns an empty string if neither variable is set.
 
     Raises:
         ConfigurationError: The file is unreadable or empty.
     """
-    if text := os.environ.get(name):
+    if text := read_setting(name):
         return text
-    if path := os.environ.get(f"{name}_FILE"):
+    if path := read_setting(f"{name}_FILE"):
         try:
             found = Path(path).read_text(encoding="utf-8").strip()
         except (OSError, UnicodeError) as e:

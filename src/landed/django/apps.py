@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from typing import Any
 
@@ -33,6 +34,7 @@ class LandedConfig(AppConfig):  # type: ignore[misc]
     def ready(self) -> None:
         """Register the checks and the table creation hook, and import the ``effects`` modules."""
         checks.register(check_applications, "landed")
+        checks.register(check_deployment, "landed", deploy=True)
         post_migrate.connect(_create_without_migrations, sender=self)
         autodiscover_modules("effects")
 
@@ -74,6 +76,29 @@ def check_applications(**_: object) -> list[Any]:
         ]
         seen.update(shared)
     return found
+
+
+def check_deployment(**_: object) -> list[Any]:
+    """Report development mode and missing secrets, for ``manage.py check --deploy``.
+
+    A web server would notice a missing secret only at the first webhook.
+    """
+    return [one for landed in applications() for one in _check_secrets(landed)]
+
+
+def _check_secrets(landed: Any) -> Iterator[Any]:
+    if landed.runtime.is_dev:
+        yield checks.Warning(
+            "LANDED_DEV is set. An effect whose secret is missing is not sent, and counts as "
+            "succeeded.",
+            "Unset LANDED_DEV in production.",
+            id="landed.W003",
+        )
+    for secrets in landed.runtime.secrets.values():
+        try:
+            secrets.load(os.environ)
+        except ConfigurationError as e:
+            yield checks.Warning(str(e), id="landed.W004")
 
 
 def _check(landed: Any) -> Iterator[Any]:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from django.db import transaction
+from django.db import router, transaction
+from django.db.migrations.operations.base import Operation
 from sqlalchemy import Table
 
-from landed.db import migrations
+from landed.db import migrations, scripts
 from landed.db.types import PREFIX, SCHEMA
 from landed.django.connection import VENDORS, Wrapper, borrow
 from landed.idempotency.models import TABLES
@@ -15,6 +16,37 @@ from landed.idempotency.models import TABLES
 TABLE_SETS: Final = (migrations.CORE, TABLES)
 _INSTALLATION: Final = ("meta", "contracts", "subscriptions", "fingerprint_schemes")
 """Tables that describe the deployment. Running processes rely on them, so ``flush`` keeps their rows."""
+
+
+class CreateTables(Operation):  # type: ignore[misc]
+    """The migration operation that creates Landed's tables. ``sqlmigrate`` prints its statements."""
+
+    def state_forwards(self, app_label: str, state: Any) -> None:
+        """Change no state, because the tables have no models."""
+
+    def database_forwards(self, app_label: str, editor: Any, *_: object) -> None:
+        """Create the tables, or only collect the SQL."""
+        wrapper = editor.connection
+        if not router.allow_migrate(wrapper.alias, app_label):
+            return
+        if not editor.collect_sql:
+            migrate(wrapper)
+        elif wrapper.vendor in VENDORS:
+            statements = scripts.changes(wrapper.vendor, "application", 1)
+            editor.collected_sql += [f"{statement};" for statement in statements]
+
+    def database_backwards(self, app_label: str, editor: Any, *_: object) -> None:
+        """Drop the tables, or only describe that."""
+        if not router.allow_migrate(editor.connection.alias, app_label):
+            return
+        if editor.collect_sql:
+            editor.collected_sql.append("-- Drops Landed's tables. This is not available as SQL.")
+        else:
+            drop(editor.connection)
+
+    def describe(self) -> str:
+        """Return the description for ``migrate --plan``."""
+        return "Create Landed's tables"
 
 
 def migrate(wrapper: Wrapper) -> None:

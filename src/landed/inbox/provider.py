@@ -18,7 +18,7 @@ from urllib.parse import parse_qsl
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
-from landed._internal.keys import SigningKey
+from landed._internal.keys import SigningKey, check_secret
 from landed.db.types import is_storable
 from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths
@@ -125,6 +125,7 @@ class Provider:
                 '"order/{metadata.order_id}".'
             )
         self._authentication: Authentication | None = None
+        self._test_environ: dict[str, str] = {}
 
     def renamed(self, name: str) -> Self:
         """Return a copy of this provider under another name.
@@ -135,6 +136,7 @@ class Provider:
         """
         other = copy.copy(self)
         other.name, other._authentication = _checked_name(name), None
+        other._test_environ = {}
         return other
 
     @property
@@ -148,8 +150,23 @@ class Provider:
             ConfigurationError: A secret is missing or insecure, or the provider signs the
                 endpoint's URL and no URL is configured.
         """
+        self._load(environ, self._given)
+
+    def load_for_testing(self) -> None:
+        """Load a random secret and a local URL, unless the application passed a valid secret.
+
+        A secret from the application's settings is often empty or a placeholder in tests.
+
+        :meta private:
+        """
+        self._test_environ = self._test_environ or self.with_test_secret()
+        try:
+            self.load(self._test_environ)
+        except ConfigurationError:
+            self._load(self._test_environ, None)
+
+    def _load(self, environ: Mapping[str, str], given: Sequence[str] | None) -> None:
         variable = self._variable
-        given = self._given
         if given is None:
             names = (f"{variable}_SECRET", f"{variable}_SECRET_OLD")
             given = [environ[name] for name in names if environ.get(name)]
@@ -164,6 +181,8 @@ class Provider:
                 f"{self.name} signs the endpoint's URL. Set {variable}_URL to the URL that "
                 f"you registered with the provider, or pass {type(self).__name__}(url=…)."
             )
+        for secret in given:
+            check_secret(secret.strip().encode(), f"{self.name}: the webhook secret")
         self._authentication = self._scheme(
             tuple(
                 SigningKey(id=f"{self.name}-{number}", secret=secret.strip().encode())

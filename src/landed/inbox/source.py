@@ -11,7 +11,7 @@ import typing
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from functools import cache, partial
+from functools import partial
 from threading import Lock
 from typing import Any, Final, Protocol, TypeVar, Unpack
 from uuid import UUID
@@ -590,10 +590,9 @@ class Intake:
                 f'landed.webhooks(…, name="{source.name}_2").'
             )
         provider = source.provider
-        fake = cache(provider.with_test_secret)  # the same at each start
         self.runtime.declarations.append(source.declare)
         self.runtime.secrets[source] = Secrets(
-            provider.load, lambda: provider.load(fake()), is_outbound=False
+            provider.load, provider.load_for_testing, is_outbound=False
         )
 
     async def app(self) -> WebhookApp:

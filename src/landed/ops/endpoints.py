@@ -6,12 +6,12 @@ They need no dashboard login, because probes and scrapers have none.
 from __future__ import annotations
 
 import hmac
-import os
 from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Final
 
 from landed._internal.admin_server import PROMETHEUS, Reply
+from landed._internal.config import read_setting
 from landed.ops import health, metrics
 from landed.worker.runtime import Runtime
 
@@ -57,7 +57,7 @@ def scrape(*runtimes: Runtime) -> Reply:
 
 
 def _has_token(authorization: str) -> bool:
-    token = os.environ.get(_TOKEN, "").strip()
+    token = read_setting(_TOKEN).strip()
     scheme, _, given = authorization.partition(" ")
     is_equal = hmac.compare_digest(
         given.strip().encode(errors="replace"), token.encode(errors="replace")

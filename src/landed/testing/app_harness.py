@@ -176,7 +176,7 @@ class Harness:
         Call :meth:`settle` to run its handlers.
         """
         provider = source.provider
-        provider.load(provider.with_test_secret())
+        provider.load_for_testing()
         event_id = id or f"evt_{secrets.token_hex(8)}"
         headers, body = provider.sign(type, data, event_id, now_s=self._clock.us // 1_000_000)
         lines = {name.lower(): [value] for name, value in headers.items()}

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
@@ -22,6 +21,7 @@ from sqlalchemy import (
     update,
 )
 
+from landed._internal.config import read_setting
 from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import alerts, incidents
 from landed.db.types import storable
@@ -287,7 +287,7 @@ def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, erro
     For example, a job's stored arguments no longer match its signature. Tasks of the same function
     share one incident.
     """
-    name = os.environ.get("LANDED_RELEASE")
+    name = read_setting("LANDED_RELEASE") or None
     open_incident(
         db,
         NewIncident(

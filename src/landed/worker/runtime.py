@@ -224,8 +224,8 @@ class Runtime:
                     missing.append(str(e))
         if missing:
             hint = (
-                "For local development, `landed dev MODULE:APP` runs without these secrets. "
-                "In tests, set LANDED_DEV=1."
+                "To run without these secrets in development or in tests, set LANDED_DEV=1, as "
+                "the command landed dev does."
             )
             raise ConfigurationError("\n".join([*missing, hint]))
 

@@ -10,10 +10,7 @@ class Migration(migrations.Migration):  # type: ignore[misc]
 
     initial = True
     operations = (
-        migrations.RunPython(
-            lambda _apps, editor: tables.migrate(editor.connection),
-            lambda _apps, editor: tables.drop(editor.connection),
-        ),
+        tables.CreateTables(),
         migrations.CreateModel(
             "Incident",
             [("id", models.UUIDField(primary_key=True, serialize=False))],

@@ -469,6 +469,23 @@ def test_the_migration_can_be_reversed_and_applied_again():
     assert expire.later(1).created
 
 
+def test_sqlmigrate_prints_sql_that_creates_working_tables():
+    def print_sql(*options):
+        return call_command("sqlmigrate", "landed", "0001", *options, stdout=io.StringIO())
+
+    expire.later(1)
+    print_sql("--backwards")
+    assert expire.get_sync(1) is not None
+    call_command("migrate", "landed", "zero", verbosity=0)
+    script, driver = print_sql(), connection.connection
+    driver.executescript(script) if connection.vendor == "sqlite" else driver.cursor().execute(
+        script
+    )
+    call_command("migrate", "landed", fake=True, verbosity=0)
+    landed.runtime._reset()
+    assert expire.later(1).created
+
+
 def test_using_puts_the_tables_and_the_transaction_on_another_database():
     second = Landed("second", using="other", auto_migrate=False)
     failures = [ZeroDivisionError]

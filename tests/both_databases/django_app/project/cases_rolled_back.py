@@ -1,6 +1,7 @@
 """Tests as a Django user writes them, in a transaction that is rolled back; and the system checks."""
 
 import asyncio
+import base64
 import io
 import os
 import time
@@ -19,7 +20,9 @@ from trials.effects import events, expire, landed, orders, refund
 from trials.models import Entry, Order
 
 from landed import ConfigurationError, Landed
+from landed._internal import keys
 from landed.django import runtime, tables
+from landed.providers import Stripe
 from landed.testing import harness_sync
 
 
@@ -193,3 +196,52 @@ def test_the_checks_find_mistakes_in_the_settings(alone, settings):
         assert sorted(problems()) == [
             f"landed.{id}" for id in ["E001", "E004", "E005", "W001", "W002"]
         ]
+
+
+def test_landeds_variables_can_be_django_settings(alone, settings, client, db, monkeypatch):
+    monkeypatch.setattr(keys, "_HELD", [])
+    monkeypatch.setenv("LANDED_DEV", "1")
+    monkeypatch.setenv("LANDED_METRICS_TOKEN", "variable")
+    settings.LANDED_DEV, settings.LANDED_METRICS_TOKEN = False, "setting"
+    settings.LANDED_DIGEST_KEY = "d" * 32
+    settings.LANDED_ENCRYPTION_KEYS = [
+        base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2)
+    ]
+    app = Landed("configured")
+    app.outbox("orders")
+    assert keys.get_encryption_keys() == keys.PayloadKeys(settings.LANDED_ENCRYPTION_KEYS)
+    assert (keys.load_digest_key(None), app.runtime.is_dev) == (b"d" * 32, False)
+
+    def scrape(token):
+        return client.get("/landed/metrics", headers={"authorization": f"Bearer {token}"})
+
+    assert (scrape("setting").status_code, scrape("variable").status_code) == (200, 403)
+    settings.LANDED_METRICS_TOKEN = None
+    assert scrape("variable").status_code == 200
+    settings.LANDED_DIGEST_KEY = object()
+    with pytest.raises(ConfigurationError, match="LANDED_DIGEST_KEY is a"):
+        keys.load_digest_key(None)
+
+
+@pytest.mark.parametrize("secret", ["", "changeme"])
+def test_a_placeholder_secret_works_only_in_tests_and_development(alone, settings, db, secret):
+    def create():
+        runtime._APPLICATIONS.clear()
+        app = Landed("shop")
+        source = app.webhooks(Stripe(secret))
+        source.on("paid", name="paid")(lambda event: Entry.objects.create(what="paid"))
+        found = checks.run_checks(tags=["landed"], include_deployment_checks=True)
+        return app, source, sorted(one.id for one in found)
+
+    app, source, found = create()
+    assert found == ["landed.W004"]
+    with harness_sync(app) as h:
+        h.receive(source, "paid", {})
+        h.settle()
+    assert Entry.objects.count() == 1
+    with pytest.raises(ConfigurationError, match="stripe: the webhook secret"):
+        app.runtime.load_secrets({})
+    settings.LANDED_DEV = True
+    app, _, found = create()
+    assert found == ["landed.W003", "landed.W004"]
+    app.runtime.load_secrets({})
