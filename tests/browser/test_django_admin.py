@@ -10,23 +10,27 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import expect
+from playwright.sync_api import Page, expect
 
 from tests.browser.conftest import Visit
 from tests.support import forked
 
 SERVER = """
+from datetime import timedelta
 import django
 django.setup()
-from django.contrib.auth.models import User
+from django.contrib.auth.models import Permission, User
 from django.contrib.staticfiles.handlers import StaticFilesHandler
 from django.core.management import call_command
 from django.core.servers.basehttp import run
 from django.core.wsgi import get_wsgi_application
-from shop.effects import apologize
+from shop.effects import apologize, expire
 
 call_command("migrate", verbosity=0)
 User.objects.create_superuser("ann", password="secret")
+viewer = User.objects.create_user("vic", password="secret", is_staff=True)
+viewer.user_permissions.add(Permission.objects.get(codename="view_incident"))
+expire.later(8, after=timedelta(days=1))
 apologize.later(7)  # fails with an unknown outcome, since there is no such order
 call_command("landed", "worker", "--once", stdout=open("worker.log", "w"))
 site = StaticFilesHandler(get_wsgi_application())
@@ -46,12 +50,31 @@ def admin_url(tmp_path: Path) -> Iterator[str]:
             server.kill()
 
 
-def test_staff_resolve_an_incident_in_the_admin(admin_url: str, visit: Visit) -> None:
-    page = visit(admin_url)
-    page.get_by_label("Username").fill("ann")
+def log_in(page: Page, name: str) -> None:
+    page.get_by_label("Username").fill(name)
     page.get_by_label("Password").fill("secret")
     page.get_by_role("button", name="Log in").click()
     page.get_by_role("link", name="Incidents").click()
+
+
+def test_a_viewer_is_offered_no_actions_and_sees_djangos_commands(admin_url, visit: Visit) -> None:
+    log_in(page := visit(admin_url), "vic")
+    page.get_by_role("link", name="as a full page").click()
+    incident = page.get_by_role("article").filter(has_text="order/7")
+    incident.get_by_role("button", name="More").click()
+    expect(incident).to_contain_text("line: manage.py landed incidents resolve")
+    expect(incident.get_by_role("button")).to_have_text(["More"])
+    page.get_by_role("link", name="Workers").click()
+    expect(page.locator("#no-workers code")).to_have_text("manage.py landed worker")
+    page.get_by_role("link", name="Activity").click()
+    page.get_by_role("link", name="/8").click()
+    expect(page.locator("#drawer")).to_contain_text("Timeline")
+    expect(page.locator("#drawer button")).to_have_count(1)  # Close
+    expect(page.locator("#items input")).to_have_count(0)
+
+
+def test_staff_resolve_an_incident_in_the_admin(admin_url: str, visit: Visit) -> None:
+    log_in(page := visit(admin_url), "ann")
     incident = page.frame_locator("iframe").get_by_role("article").filter(has_text="order/7")
     resolve = incident.get_by_role("button", name=re.compile("happened|succeeded"))
     resolve.click()

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any
+import re
+from typing import Any, Final
 
 from django.conf import settings
 from django.contrib import admin
@@ -18,6 +19,11 @@ from landed.dashboard import sync
 from landed.django.models import Incident
 from landed.django.runtime import applications
 from landed.django.urls import without_atomic_requests
+
+_COMMAND: Final = re.compile(
+    rb'(?<="command":")landed [^"]*|\blanded (?:worker|restore|replay) [\w -]*MODULE:APP'
+)
+"""A command line that the dashboard suggests."""
 
 
 @admin.register(Incident)
@@ -73,14 +79,21 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         )
         response = HttpResponse(result.body, status=result.status_code, headers=result.headers)
         if response["Content-Type"].startswith("text/html"):
-            _embed(request, response)
+            _embed(request, response, can_change=self.has_change_permission(request))
+        if request.method == "GET":  # payloads, which must stay as they are, come from a POST
+            response.content = _COMMAND.sub(_for_manage_py, response.content)
         return response
 
 
-def _embed(request: HttpRequest, response: HttpResponse) -> None:
-    """Add the CSRF token to a dashboard page, and allow the admin to show it in an iframe."""
+def _for_manage_py(command: re.Match[bytes]) -> bytes:
+    return b"manage.py " + re.sub(rb" (--app )?MODULE:APP", b"", command[0])
+
+
+def _embed(request: HttpRequest, response: HttpResponse, *, can_change: bool) -> None:
+    """Add the CSRF token and the permission to a page, and allow it in the admin's iframe."""
     tag = format_html(
-        '<meta name="csrf-token" data-header="{}" content="{}"></head>',
+        '<meta name="access" content="{}"><meta name="csrf-token" data-header="{}" content="{}"></head>',
+        "change" if can_change else "view",
         HttpHeaders.parse_header_name(settings.CSRF_HEADER_NAME),
         get_token(request),
     )

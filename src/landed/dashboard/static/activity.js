@@ -1,6 +1,6 @@
 // The activity page. The URL's query holds the filters, and its fragment the open item.
 
-import { $, announce, button, clock, get, h, many, pause, post, timeline, when } from "./parts.js";
+import { $, announce, button, clock, get, h, isViewOnly, many, pause, post, timeline, when } from "./parts.js";
 import { KINDS, REFRESH_MS, count, link, load, redraw, shortName, state, stateOf } from "./items.js";
 import { drawChart } from "./chart.js";
 
@@ -105,7 +105,7 @@ function row(item) {
   const click = ({ target }) => { if (!target.closest("a, time, .pick") && getSelection().isCollapsed) location.hash = item.id; };
   const isLater = item.due_at !== null && Date.parse(item.due_at) > Date.now();
   return h("tr", { click },
-    h("td", { class: "pick" }, item.actions.length ? pick : null),
+    h("td", { class: "pick" }, item.actions.length && !isViewOnly ? pick : null),
     h("th", { scope: "row", class: "subject" }, h("a", { href: `#${item.id}`, "data-focus": item.id }, item.subject), h("small", {}, describe(item))),
     h("td", { class: "function" }, item.function === null ? h("span", { class: "soft" }, "No handler") : h("code", {}, shortName(item))),
     h("td", { class: "status" }, stateOf(item), isLater ? h("small", {}, item.state === "retrying" ? "next attempt " : "runs ", when(item.due_at)) : null),
@@ -140,6 +140,7 @@ function drawSelection() {
 }
 
 function actionButtons(chosen, isBulk) {
+  if (isViewOnly) return [];
   return Object.entries(ACTIONS).flatMap(([action, label]) => {
     const able = chosen.filter((item) => item.actions.includes(action));
     return able.length ? [button(`${label}${isBulk ? ` ${able.length}` : ""}…`, () => confirmAction(action, able), { kind: action === "retry" ? "main" : "" })] : [];
@@ -226,7 +227,7 @@ function itemDetails({ item, timeline: lines, explanation, waits_for: next, rela
     h("h3", {}, "Timeline"), timeline(lines),
     related.length ? [h("h3", {}, "Related"), h("ul", { class: "rows" }, related.map((one) => h("li", {},
       h("a", { href: `#${one.id}` }, one.subject), h("span", { class: "soft" }, one.function === null ? KINDS[one.kind] : shortName(one)), stateOf(one))))] : null,
-    h("h3", {}, "Payload"), payloadForm(item),
+    isViewOnly ? null : [h("h3", {}, "Payload"), payloadForm(item)],
   ];
 }
 

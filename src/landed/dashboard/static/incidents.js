@@ -1,6 +1,6 @@
 // Incident cards and their resolution buttons. All incident text comes from the server.
 
-import { button, failure, get, h, post, announce, timeline, when } from "./parts.js";
+import { button, failure, get, h, isViewOnly, post, announce, timeline, when } from "./parts.js";
 
 const LANDED = document.documentElement.dataset.landed ?? "./"; // the relative URL of landed.asgi()
 const OPEN_AT_ONCE = 10; // later incidents are collapsed to one row each
@@ -86,7 +86,7 @@ const more = (incident) => `More about ${incident.subject}`;
 /** Return the main buttons. Those that discard work are under "More", to prevent accidental clicks. */
 function choices(card) {
   return [
-    ...card.incident.actions.filter((option) => !option.quiet).map((option) => choice(card, option)),
+    ...card.incident.actions.filter((option) => !option.quiet && !isViewOnly).map((option) => choice(card, option)),
     button("More", (element) => toggle(card, element), { kind: "quiet more", "aria-expanded": "false", "aria-label": more(card.incident) }),
   ];
 }
@@ -142,7 +142,7 @@ async function toggle(card, element) {
     card.panel = null;
   } else {
     const { incident } = card;
-    const discarding = incident.actions.filter((option) => option.quiet);
+    const discarding = incident.actions.filter((option) => option.quiet && !isViewOnly);
     const [first] = incident.actions; // the action of incident.command
     card.panel = h("div", { class: "panel" },
       await loadDetails(incident),

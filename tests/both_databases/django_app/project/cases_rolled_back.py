@@ -204,9 +204,7 @@ def test_landeds_variables_can_be_django_settings(alone, settings, client, db, m
     monkeypatch.setenv("LANDED_METRICS_TOKEN", "variable")
     settings.LANDED_DEV, settings.LANDED_METRICS_TOKEN = False, "setting"
     settings.LANDED_DIGEST_KEY = "d" * 32
-    settings.LANDED_ENCRYPTION_KEYS = [
-        base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2)
-    ]
+    settings.LANDED_ENCRYPTION_KEYS = [base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2)]
     app = Landed("configured")
     app.outbox("orders")
     assert keys.get_encryption_keys() == keys.PayloadKeys(settings.LANDED_ENCRYPTION_KEYS)
@@ -229,7 +227,7 @@ def test_a_placeholder_secret_works_only_in_tests_and_development(alone, setting
         runtime._APPLICATIONS.clear()
         app = Landed("shop")
         source = app.webhooks(Stripe(secret))
-        source.on("paid", name="paid")(lambda event: Entry.objects.create(what="paid"))
+        source.on("paid", name="paid")(lambda event: Order.objects.create())
         found = checks.run_checks(tags=["landed"], include_deployment_checks=True)
         return app, source, sorted(one.id for one in found)
 
@@ -238,7 +236,7 @@ def test_a_placeholder_secret_works_only_in_tests_and_development(alone, setting
     with harness_sync(app) as h:
         h.receive(source, "paid", {})
         h.settle()
-    assert Entry.objects.count() == 1
+    assert Order.objects.count() == 1
     with pytest.raises(ConfigurationError, match="stripe: the webhook secret"):
         app.runtime.load_secrets({})
     settings.LANDED_DEV = True
