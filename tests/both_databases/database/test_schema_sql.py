@@ -16,6 +16,7 @@ from sqlalchemy import NullPool, create_engine, make_url, select
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed.cli.app import run
 from landed.db.migrations import CORE
+from landed.log.connect import connect
 from landed.testing import deliver, invariants, settle
 from tests.both_databases.database.frozen.shop import Card, Shop
 from tests.support import forked
@@ -202,6 +203,19 @@ def test_the_printed_grants_are_enough_and_allow_no_ddl(databases, capsys):
     ):
         with pytest.raises(Exception, match=r"permission denied|must be owner"):
             query(as_role(url, role), statement)
+
+
+@on_postgres
+def test_the_grants_are_enough_to_move_a_log_into_the_database(databases, tmp_path):
+    role, source = databases.role(), f"sqlite:///{tmp_path / 'log.db'}"
+    url = as_role(migrated(databases, "--role", role), role).replace("+psycopg", "")
+
+    async def create():
+        async with await connect(source):
+            pass
+
+    asyncio.run(create())
+    assert run(["log", "copy", source, url]) == 0
 
 
 @on_postgres
