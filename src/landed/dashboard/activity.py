@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any, Final
 from uuid import NAMESPACE_URL, UUID, uuid4, uuid5
 
@@ -29,8 +30,9 @@ from landed.ops.activity import (
 )
 from landed.ops.incident_text import moment
 from landed.ops.incidents import format_timeline
-from landed.ops.resolution import WHY_CHARS_MIN
+from landed.ops.resolution import REASON_MISSING, WHY_CHARS_MIN
 from landed.ops.timeline import load_timelines
+from landed.worker import restores
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
@@ -263,12 +265,23 @@ def _transact(runtime: Runtime, work: Callable[[AppConnection], Any]) -> Any:
     return transact(runtime.engine, run, wait_ms=_LOCK_WAIT_MS, tries_max=2)
 
 
+def detect_restore(runtime: Runtime) -> None:
+    """Record a restore that happened since this process started. Call this before an action.
+
+    Only workers watch for one, and none may be running. An effect that was sent in the lost interval
+    would then be cancelled as never executed.
+    """
+    runtime.prepare()
+    if not runtime.is_in_test:  # a test's rollback would look like a restore
+        _transact(runtime, partial(restores.check_at_startup, is_detecting=not runtime.is_dev))
+
+
 def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:
     """Retry or cancel the items in a request, and return the result for each.
 
     Raises:
         InvalidRequestError: The request is invalid. Nothing was changed.
-        StorageError: The outcome of a commit is unknown. Repeat the request with the same ``key``.
+        StorageError: The database failed, perhaps during a commit. Repeat the request with the same ``key``.
     """
     verb, ids = body["action"], body["ids"]
     reason = check_text("reason", body.get("reason", ""))
@@ -276,8 +289,9 @@ def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:
         raise InvalidRequestError("action must be retry or cancel.")
     if not isinstance(ids, list) or not 0 < len(ids) <= BULK_MAX:
         raise InvalidRequestError(f"ids must be a list of 1 to {BULK_MAX} ids.")
-    results = []
-    for id in dict.fromkeys(map(UUID, ids)):
+    unique_ids, results = dict.fromkeys(map(UUID, ids)), []
+    detect_restore(runtime)
+    for id in unique_ids:
         action_id = uuid5(uuid5(NAMESPACE_URL, f"{actor}/{key}"), f"{verb}/{id}")
         action = audit.Action(action_id=action_id, actor=actor, reason=reason)
 
@@ -308,9 +322,7 @@ def reveal(runtime: Runtime, id: UUID, body: Json, *, actor: str) -> Json:
     """
     reason = check_text("reason", body.get("reason", ""))
     if len(reason) < WHY_CHARS_MIN:
-        raise InvalidRequestError(
-            "Enter a short reason. It is stored in the audit log with your name."
-        )
+        raise InvalidRequestError(REASON_MISSING)
     action = audit.Action(action_id=uuid4(), actor=actor, reason=reason)
 
     def work(db: AppConnection) -> list[bytes]:

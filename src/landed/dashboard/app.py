@@ -21,14 +21,16 @@ from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, Final, Literal, TypeVar
-from urllib.parse import urlsplit
 from uuid import UUID, uuid4, uuid5
 
 from sqlalchemy import Connection
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response, StreamingResponse
 
+from landed._internal.admin_server import Reply
+from landed._internal.errors import StorageError
 from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
+from landed._internal.process import on_thread
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
 from landed._internal.task_errors import ActionRejectedError
 from landed.dashboard import activity
@@ -41,7 +43,13 @@ from landed.ops.audit import Action, audit_timelines
 from landed.ops.dry_run import preview_event, replay_event
 from landed.ops.incidents import IncidentList
 from landed.ops.replay import RunContext
-from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
+from landed.ops.resolution import (
+    REASON_MISSING,
+    WHY_CHARS_MIN,
+    ReasonMissingError,
+    ResolutionRequest,
+    decide,
+)
 from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 
 # --- Live updates, polled from the database and sent as server-sent events
@@ -187,6 +195,7 @@ class Dashboard:
         self._auth = auth
         self._only = only
         self._pages = _DEVELOPERS_PAGES if intake.runtime.is_dev else _PAGES
+        self._readiness: asyncio.Future[Reply] | None = None
 
     async def __call__(
         self,
@@ -218,8 +227,22 @@ class Dashboard:
     async def _monitor(self, request: Request, path: str) -> Response:
         authorization = request.headers.get("authorization", "")
         respond = partial(endpoints.respond, [self._runtime], request.method, path, authorization)
-        # Liveness must not wait for a thread, since all of them may be waiting for the database.
-        reply = respond() if path == endpoints.LIVENESS else await self._runtime.off_loop(respond)
+        # Not the loop's thread pool, since all of its threads may be waiting for the database.
+        self._runtime.use_running_loop()
+        if path == endpoints.LIVENESS:
+            reply = respond()
+        elif path == endpoints.READINESS and request.method in ("GET", "HEAD"):
+            shared = self._readiness  # anyone may call it, so all callers wait for one thread
+            if (
+                shared is None
+                or shared.done()
+                or shared.get_loop() is not asyncio.get_running_loop()
+            ):
+                shared = asyncio.ensure_future(on_thread(respond, name="landed readiness"))
+                self._readiness = shared
+            reply = await asyncio.shield(shared)
+        else:
+            reply = await on_thread(respond, name="landed metrics")
         return Response(reply.body, reply.status, reply.headers)
 
     async def _page(self, request: Request, path: str) -> Response:
@@ -233,6 +256,9 @@ class Dashboard:
             return await self._get(path, request.query_params, actor)
         except InvalidRequestError as e:
             return JSONResponse({"title": str(e)}, 400)
+        except StorageError as e:  # the page repeats an action with the same key
+            _LOG.warning("The dashboard cannot use the database: %s", e)
+            return JSONResponse({"title": "The database failed or is locked. Try again."}, 503)
 
     async def _get(self, path: str, query: Mapping[str, str], actor: str) -> Response:
         """Handle a GET request for a page, a static file or the dashboard's API."""
@@ -319,13 +345,13 @@ class Dashboard:
                     status, result = 404, {"title": "There is no such action."}
         except PayloadUnreadableError as e:
             status, result = 409, {"title": str(e)}
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
             status, result = 400, {"title": "The request body is invalid."}
         return JSONResponse(result, status)
 
     async def _resolve(self, id: str, resolution: ResolutionRequest) -> tuple[int, Json]:
-        await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
+        await runtime.off_loop(partial(activity.detect_restore, runtime))
 
         def work(conn: Connection) -> Json:
             db = runtime.app_context.on(conn)
@@ -348,6 +374,8 @@ class Dashboard:
 
         If the reason ``why`` is empty, this is a dry run whose changes are rolled back.
         """
+        if 0 < len(why) < WHY_CHARS_MIN:
+            return 422, {"title": REASON_MISSING}
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
         context = RunContext(
@@ -356,7 +384,7 @@ class Dashboard:
         action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
         try:
             if not why:
-                return 200, (await preview_event(context, id)).to_json()
+                return 200, (await preview_event(context, actor, id)).to_json()
             await replay_event(context, action, id)
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
@@ -439,7 +467,7 @@ def _is_same_origin(request: Request) -> bool:
     headers = request.headers
     is_json = headers.get("content-type", "").partition(";")[0].strip() == "application/json"
     origin = headers.get("origin")
-    is_same_host = origin is None or urlsplit(origin).netloc == headers.get("host")
+    is_same_host = origin is None or origin.partition("://")[2] == headers.get("host")
     return (
         is_json and is_same_host and headers.get("sec-fetch-site", "same-origin") == "same-origin"
     )

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from sqlalchemy import Connection, exists, select
 
@@ -201,13 +201,20 @@ def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
 # --- Replay of a single event, which is planned, approved and started in one step
 
 
-async def preview_event(run_context: RunContext, receipt_id: UUID) -> Preview:
+async def preview_event(run_context: RunContext, actor: str, receipt_id: UUID) -> Preview:
     """Run a stored event's handlers with all changes rolled back, and return what they would do.
+
+    The run is audited, because it calls the application's code and its errors may quote the payload.
 
     Raises:
         ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
+    action = Action(action_id=uuid4(), actor=actor, reason="dry run")
+    await asyncio.to_thread(
+        run_context.transact,
+        lambda db: perform(db, action, "event.preview", f"receipt/{receipt_id}", lambda: ({}, {})),
+    )
     return await preview(run_context, plan, source)
 
 

@@ -53,6 +53,7 @@ from landed.worker.runtime import Runtime
 # --- Resolving an incident
 
 WHY_CHARS_MIN: Final = 3
+REASON_MISSING: Final = "Enter a short reason. It is stored in the audit log with your name."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -118,9 +119,7 @@ def decide(
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
     option = next(option for option in entry["actions"] if option["action"] == request.action)
     if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
-        raise ReasonMissingError(
-            "Enter a short reason. It is stored in the audit log with your name."
-        )
+        raise ReasonMissingError(REASON_MISSING)
     _check_approval(request, is_needed=bool(option.get("needs_approver")))
     if request.expected_count not in (None, entry["count"]):
         raise ActionRejectedError(

@@ -12,6 +12,7 @@ from uuid import UUID
 from sqlalchemy import Column, ColumnElement, Connection, select
 
 from landed._internal.task_errors import ActionRejectedError
+from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.db.tables import effects, outbox, queue
 from landed.effects.models import EffectReason, EffectState
@@ -19,7 +20,7 @@ from landed.effects.records import EFFECT, EffectView, view
 from landed.ops import effect_actions
 from landed.ops.activity import Activity, Item
 from landed.ops.audit import Action, Details, find, perform
-from landed.ops.resolution import WHY_CHARS_MIN, ReasonMissingError, effect_target
+from landed.ops.resolution import REASON_MISSING, WHY_CHARS_MIN, ReasonMissingError, effect_target
 from landed.worker import incidents, tasks
 from landed.worker import queue as task_queue
 from landed.worker.registry import Registry
@@ -74,9 +75,7 @@ def apply(db: AppConnection, registry: Registry, verb: Verb, id: UUID, action: A
     effect = view(db.conn, id) if is_effect else None
     is_marked_failed = effect is not None and effect.reason == EffectReason.MARKED_FAILED.value
     if (verb == "cancel" or is_marked_failed) and len(action.reason) < WHY_CHARS_MIN:
-        raise ReasonMissingError(
-            "Enter a short reason. It is stored in the audit log with your name."
-        )
+        raise ReasonMissingError(REASON_MISSING)
     reason = action.reason or "retried in the dashboard"
     action = Action(action_id=action.action_id, actor=action.actor, reason=reason)
     if effect is None:
@@ -101,6 +100,12 @@ def _explain_rejection(item: Item) -> str:
 
 def _change_task(db: AppConnection, verb: Verb, item: Item, action: Action) -> None:
     ids = [item.position.id]
+    if (verb, item.kind) == ("cancel", "publication") and any(
+        item.position.at_us < restore.at for restore in lineage.read_restores(db.conn)
+    ):
+        raise ActionRejectedError(
+            "The database was restored from a backup, so a lost attempt may have delivered it."
+        )
 
     def work() -> tuple[Details, Details]:
         if verb == "retry":

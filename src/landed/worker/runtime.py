@@ -499,9 +499,13 @@ class Runtime:
 
         With an async engine, the function's database I/O still runs on the caller's event loop.
         """
+        self.use_running_loop()
+        return await asyncio.to_thread(function)
+
+    def use_running_loop(self) -> None:
+        """Make other threads run an async engine's I/O on the caller's event loop."""
         if isinstance(engine := self._worker_engine or self.sessions.kw.get("bind"), AsyncEngine):
             use_running_loop(engine)
-        return await asyncio.to_thread(function)
 
     def _begin(self, db: AppConnection, cause: str, session: Session | None = None) -> Tx:
         return Tx(db, cause=local_cause(cause, db.context.new_id()), session=session)

@@ -18,6 +18,7 @@ from landed.cli.app import run
 from landed.db import tables
 from landed.inbox import Batch, Message
 from landed.ops import restores
+from landed.outbox import Delivered
 from landed.testing import invariants
 from tests.both_databases.restore.shop import Shop, command, now
 from tests.support.pages import Page
@@ -419,3 +420,28 @@ async def test_the_dashboard_does_not_cancel_an_effect_that_may_have_run(
             results = (await page.post("/api/activity", json=cancel)).json()["results"]
         assert ["restored" in (result["error"] or "") for result in results] == [True] * 4
         assert shop.rows(select(tables.effects.c.state)) == [("pending",)] * 4
+
+
+async def test_a_web_process_that_outlived_a_restore_does_not_cancel_what_was_sent(
+    database, provider
+):
+    """No worker and no new process has looked at the database yet."""
+
+    class Topic:
+        async def send(self, _message):
+            return Delivered()
+
+    shop = Shop(database.url, provider)
+    topic = shop.landed.outbox("sales", Topic())
+    async with shop:
+        await shop.order("a")
+        await shop.transact(lambda db: topic.publish(db, "sold", {}))
+        backup = database.back_up()
+        await shop.work()
+        database.restore(backup)
+        transport = httpx.ASGITransport(shop.landed.asgi(auth=lambda _: "ann"))
+        async with httpx.AsyncClient(transport=transport, base_url="http://tests") as page:
+            items = (await page.get("/api/activity?state=waiting")).json()["items"]
+            cancel = {"action": "cancel", "ids": [one["id"] for one in items], "reason": "a test"}
+            results = (await page.post("/api/activity", json=cancel)).json()["results"]
+        assert ["restored" in (result["error"] or "") for result in results] == [True] * 5

@@ -302,7 +302,7 @@ async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
         app_context=app.landed.runtime.app_context,
         registry=app.landed.runtime.registry,
     )
-    assert (await preview_event(context, receipt_id)).failures == ()
+    assert (await preview_event(context, "ann", receipt_id)).failures == ()
     await replay_event(context, Action(action_id=uuid4(), actor="ann", reason="again"), receipt_id)
     await settle(app.landed)
     assert app.ran == [("globex", "evt_1")] * 2

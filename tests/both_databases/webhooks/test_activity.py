@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import random
+import sqlite3
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
@@ -13,7 +14,7 @@ from uuid import UUID, uuid4
 
 import httpx
 import pytest
-from sqlalchemy import insert, select, update
+from sqlalchemy import event, insert, select, update
 from sqlalchemy.orm import Session
 
 from landed import Result
@@ -364,6 +365,28 @@ async def test_payloads_and_errors_are_shown_only_on_request(ledger_db: LedgerDb
         assert shop.audited() == [("payload.reveal", "ann", "ticket 7")] * 4
 
 
+@ON_SQLITE
+async def test_a_failing_database_is_tried_once_for_a_whole_bulk_action(
+    ledger_db: LedgerDb, caplog: pytest.LogCaptureFixture
+) -> None:
+    tries = []
+
+    def fail(*_: object) -> None:
+        tries.append(1)
+        raise sqlite3.OperationalError("disk I/O error")
+
+    async with Shop(ledger_db) as shop, shop.page:
+        event.listen(shop.landed.runtime.engine, "do_execute", fail)
+        retry = {"action": "retry", "ids": [str(uuid4()) for _ in range(50)]}
+        responses = [
+            await shop.page.post("/api/activity", json=retry),
+            await shop.page.get("/api/activity"),
+        ]
+        event.remove(shop.landed.runtime.engine, "do_execute", fail)
+    assert [(one.status_code, "disk" in one.text) for one in responses] == [(503, False)] * 2
+    assert (len(tries), "disk I/O error" in caplog.text) == (2, True)
+
+
 async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
     ledger_db: LedgerDb,
 ) -> None:
@@ -380,7 +403,10 @@ async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
             assert (await shop.page.get(path, headers={"x-staff": ""})).status_code == 403
         for path, headers in itertools.product(
             ("/api/activity", f"/api/activity/{id}/payload"),
-            ({"x-staff": ""}, {"origin": "https://evil.example"}, {"content-type": "text/plain"}),
+            (
+                *({"x-staff": ""}, {"content-type": "text/plain"}),
+                *({"origin": "https://evil.example"}, {"origin": "http://["}),
+            ),
         ):
             assert (await shop.page.post(path, json=cancel, headers=headers)).status_code == 403
         for query in (
@@ -420,6 +446,12 @@ async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
             *({"ids": [id] * 101}, {"ids": [id, "x"]}, {"ids": [id, 7]}, {"padding": "x" * 2**20}),
         ):
             assert (await shop.page.post("/api/activity", json=cancel | change)).status_code == 400
+        infinite = await shop.page.post(
+            "/api/incidents/x",
+            content='{"action": "retry", "version": 1e999}',
+            headers={"content-type": "application/json"},
+        )
+        assert infinite.status_code == 400
         assert (await shop.page.get(f"/api/activity/{uuid4()}")).status_code == 404
         assert (await shop.states(), shop.audited()) == (STATES, [])
 

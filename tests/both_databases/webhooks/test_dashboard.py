@@ -268,6 +268,9 @@ async def test_handled_event_is_replayed_after_a_dry_run(
         release = "new"
         foreseen = (await page.post(path, json={})).json()
         assert foreseen == {"events": 1, "effects": ["refund/2"], "failures": []}
+        (found,) = (await page.get("/api/find?q=evt_1")).json()["found"]
+        assert "dry run" in str(found["timeline"]), "it is audited"
+        assert (await page.post(path, json={"reason": "x"})).status_code == 422
         await program.work()
         assert (program.notes(), len(program.asked)) == (["old"], 1), "it was taken back"
         for _ in range(2):
