@@ -31,6 +31,7 @@ from landed.inbox.reader import TOMBSTONE, Message, Reader, ReaderLoop
 from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.source import Intake, OrderBy, Source, check_sync_function, value_at
+from landed.worker.brokers import inbox_queue
 from landed.worker.registry import ReceivedEvent, Registry
 
 FromMessage = str | Callable[[Message], str | int | UUID | None]
@@ -142,6 +143,7 @@ class Inbox(Source):
             sources_of(registry)[self.name], parse=self._parse_again, order_by=self._key_of
         )
         to_receipts = partial(self._to_receipts, registry, config)
+        registry.inbox_queues.add(inbox_queue(self.name))
         registry.agent_factories.append(
             partial(
                 ReaderLoop, self.name, self._get_reader, to_receipts, self._intake.runtime.notify

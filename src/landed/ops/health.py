@@ -11,9 +11,12 @@ from concurrent.futures import Future
 from typing import Final, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
+from sqlalchemy import false, update
+
 from landed._internal.errors import StorageError
 from landed.db import migrations
-from landed.db.connection import AppConnection
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.tables import meta
 from landed.worker.runtime import Runtime
 
 T = TypeVar("T")
@@ -21,6 +24,8 @@ T = TypeVar("T")
 READY_TIMEOUT_S: Final = 2.0
 _ABANDONED_S: Final = 30.0
 """A read that has hung for this long no longer prevents a new one."""
+_STATEMENT_MS: Final = 10_000
+"""PostgreSQL then ends a statement. Otherwise abandoned reads would use up the worker's connections."""
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -68,22 +73,35 @@ class SharedRead(Generic[T]):
             raise StorageError(f"The database did not respond within {timeout_s:g} s.") from None
 
     def _read(self, runtime: Runtime, result: Future[T]) -> None:
+        def work(db: AppConnection) -> T:
+            if is_postgres(db.conn.dialect):
+                db.conn.exec_driver_sql(f"SET LOCAL statement_timeout = {_STATEMENT_MS}")
+            return self._work(db)
+
         try:
-            result.set_result(runtime.call_in_context(runtime.query_sync, self._work))
+            result.set_result(runtime.call_in_context(runtime.query_sync, work))
         except Exception as e:  # noqa: BLE001  # raised in the callers
             result.set_exception(e)
 
 
-_SCHEMA: Final = SharedRead(lambda db: migrations.check_version(db.conn))
+def _check_database(db: AppConnection) -> None:
+    migrations.check_version(db.conn)
+    if is_postgres(db.conn.dialect):
+        # This changes nothing, but a standby rejects it. That error also replaces the pooled
+        # connections, which may lead to a demoted primary.
+        db.conn.execute(update(meta).where(false()).values(value=""))
+
+
+_CHECK: Final = SharedRead(_check_database)
 
 
 def is_ready(runtime: Runtime) -> bool:
-    """Return whether the database responds and has the schema that this release needs.
+    """Return whether the database responds, accepts writes and has the schema that this release needs.
 
     This blocks for at most two seconds. The reason for a failure is logged.
     """
     try:
-        _SCHEMA.run(runtime, timeout_s=READY_TIMEOUT_S)
+        _CHECK.run(runtime, timeout_s=READY_TIMEOUT_S)
     except Exception as e:  # noqa: BLE001  # any failure means that it is not ready
         _LOG.warning("%s is not ready: %s", runtime.name, e)
         return False

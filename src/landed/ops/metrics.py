@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sqlalchemy import func, select
+from sqlalchemy import func, select, union_all
 
 from landed._internal.metrics import Metric
 from landed.db.connection import AppConnection
@@ -92,7 +92,7 @@ DURATION: Final = _add(
 )
 UNKNOWN: Final = _gauge(
     "landed_unknown_effects",
-    "Effects whose outcome is unknown now. Counting stops at 10,000 in total.",
+    "Effects whose outcome is unknown now, also during a resend. Counting stops at 10,000 in total.",
     "api",
 )
 UNKNOWN_AGE: Final = _gauge(
@@ -180,9 +180,14 @@ def _count_incidents(db: AppConnection) -> int:
 
 def _read_unknown(db: AppConnection) -> dict[str, tuple[int, float]]:
     since = func.coalesce(effects.c.key_known_since, effects.c.created_at).label("since")
-    # The first condition is that of the partial index.
+    # The first conditions are those of the partial indexes.
     is_unknown = completion.IS_UNRESOLVED, effects.c.state.in_(sql_literals("unknown"))
-    found = select(effects.c.recipient, since).where(*is_unknown).limit(stats.DEPTH_MAX).subquery()
+    is_resending = (
+        effects.c.state == sql_literals("sending")[0],
+        effects.c.first_unknown_attempt.is_not(None),
+    )
+    both = (select(effects.c.recipient, since).where(*one) for one in (is_unknown, is_resending))
+    found = union_all(*both).limit(stats.DEPTH_MAX).subquery()
     query = select(found.c.recipient, func.count(), db.now - func.min(found.c.since))
     rows = db.conn.execute(query.group_by(found.c.recipient))
     return {api: (count, max(0, age_us) / _US) for api, count, age_us in rows}
@@ -230,6 +235,8 @@ def _gauges(snapshot: _Snapshot, registry: Registry) -> Iterator[_Sample]:
         count, age_s = snapshot.unknown.get(api, (0, 0))
         yield _Sample(UNKNOWN, (api,), count)
         yield _Sample(UNKNOWN_AGE, (api,), age_s)
+    for queue in sorted(registry.inbox_queues - {broker.queue for broker in snapshot.brokers}):
+        yield _Sample(BROKER_DOWN, (queue,), 1)  # it was never read, or not in the last day
     for broker in snapshot.brokers:
         yield _Sample(BROKER_DOWN, (broker.queue,), broker.is_down)
         if broker.lag is not None and not broker.is_down:

@@ -220,6 +220,8 @@ class Registry:
     """The schedules of cron jobs, by job name."""
     agent_factories: list[Callable[[Any], Any]] = field(default_factory=list)
     """Each builds a further worker loop from a ``WorkerContext``."""
+    inbox_queues: set[str] = field(default_factory=set)
+    """The queue names of the inboxes that read from a broker."""
     retention_s: float | None = None
     """How long finished work is retained, in seconds. ``None`` selects the default."""
     subscriptions: list[Subscription] = field(default_factory=list)

@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager
 from datetime import timedelta
+from types import SimpleNamespace
 
 import httpx
 import pytest
@@ -24,7 +25,7 @@ from sqlalchemy import create_engine, event, update
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
-from landed import Landed
+from landed import Api, Landed
 from landed.cli.worker import serve_metrics
 from landed.db import migrations, tables
 from landed.log.server import metrics as server_metrics
@@ -296,6 +297,88 @@ async def test_a_process_is_not_ready_with_the_schema_of_a_newer_release(ledger_
         ledger_db.transact(lambda conn: conn.execute(update(migrations.applied).values(version=0)))
         assert (await probe(client))[:2] == (200, "not ready\n")
     assert "migrate" in caplog.text
+
+
+@on_postgres
+async def test_a_process_is_not_ready_while_its_connections_are_read_only(ledger_db, caplog):
+    """Such as those to a demoted primary. An unready process gets no write that would replace them."""
+    shop = Shop(sessions_for(ledger_db.url))
+    async with serving(shop.landed) as client:
+        assert await probe(client) == (200, "ready\n", 1)
+        engine = shop.landed.runtime.engine
+        with ExitStack() as stack:
+            for _ in range(engine.pool.checkedin()):
+                conn = stack.enter_context(engine.connect())
+                conn.exec_driver_sql("SET default_transaction_read_only = on")
+                conn.commit()
+        assert await probe(client) == (200, "not ready\n", 1)
+        assert await probe(client) == (200, "ready\n", 1)
+    assert "read-only" in caplog.text
+
+
+@on_sqlite
+async def test_probes_do_not_wait_for_the_event_loops_thread_pool(ledger_db):
+    """During an outage, the application's own calls may occupy all of its threads."""
+    shop, released, loop = (
+        Shop(sessions_for(ledger_db.url)),
+        threading.Event(),
+        asyncio.get_running_loop(),
+    )
+    loop.set_default_executor(ThreadPoolExecutor(1))
+    async with serving(shop.landed) as client:
+        await shop.landed.start()
+        occupied = loop.run_in_executor(None, released.wait)
+        try:
+            assert await asyncio.wait_for(probe(client), 10) == (200, "ready\n", 1)
+        finally:
+            released.set()
+            await occupied
+
+
+@on_postgres
+async def test_a_scrape_that_waits_for_a_lock_gives_its_connection_back(ledger_db, monkeypatch):
+    monkeypatch.setattr(health, "_STATEMENT_MS", 50)
+    shop = Shop(sessions_for(ledger_db.url))
+    async with serving(shop.landed) as client:
+        await shop.landed.start()
+        with ledger_db.engine.begin() as conn:
+            conn.exec_driver_sql(f"LOCK TABLE {tables.stats.fullname}")
+            scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
+            assert scraped == {"landed_database_up": {"": 0}}
+            assert shop.landed.runtime.engine.pool.checkedout() == 0
+
+
+async def test_an_outcome_stays_unknown_while_the_effect_is_sent_again(ledger_db):
+    landed, seen = Landed("tests", sessions := sessions_for(ledger_db.url)), []
+
+    def respond(_request: httpx.Request) -> httpx.Response:
+        seen.append(parse(metrics.render(landed.runtime))["landed_unknown_effects"])
+        raise httpx.ReadTimeout("lost")
+
+    bank = Api("bank", "https://bank.example", idempotency_ttl=timedelta(days=1))
+    bank.transport = httpx.MockTransport(respond)
+
+    @landed.effect(bank)
+    def charge(api, order: int):
+        return api.post("/")
+
+    async with serving(landed):
+        await landed.start()
+        with sessions.begin() as db:
+            charge.later(db, 1)
+        for _ in range(2):
+            ledger_db.transact(lambda conn: conn.execute(update(tables.queue).values(ready_at=1)))
+            await landed.worker(queues=["effect", "reconcile"]).run_until_idle()
+    assert seen[:2] == [{"bank": 0}, {"bank": 1}]
+
+
+@on_sqlite
+async def test_an_inbox_that_no_worker_has_ever_read_is_down(ledger_db):
+    landed = Landed("tests", sessions_for(ledger_db.url))
+    landed.inbox("sales", SimpleNamespace(read=lambda _group: None))
+    async with serving(landed) as client:
+        scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
+    assert scraped["landed_broker_down"] == {"inbox:sales": 1}
 
 
 async def test_a_process_without_a_database_is_alive_but_not_ready():
