@@ -425,7 +425,9 @@ class IncidentList:
         """Return how many events arrived in the last 24 hours, and when the latest one arrived."""
         # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         since = UUID(int=(self.now_us - _DAY_US) // 1000 << 80)
-        today = select(receipts.c.receipt_id).where(receipts.c.receipt_id > since)
+        # With one bound and no statistics, PostgreSQL expects a third of the rows and scans the table.
+        is_recent = receipts.c.receipt_id.between(since, UUID(int=2**128 - 1))
+        today = select(receipts.c.receipt_id).where(is_recent)
         counted = select(func.count()).select_from(today.limit(_COUNTED_MAX).subquery())
         count = self.db.conn.execute(counted).scalar_one()
         more = "more than " if count == _COUNTED_MAX else ""
@@ -435,11 +437,17 @@ class IncidentList:
             "last_at": moment(self.db.conn.execute(newest).scalar()),
         }
 
-    def total(self) -> int:
-        """Return the number of open incidents."""
-        causes = select(incidents.c.cause).where(IS_OPEN).group_by(incidents.c.cause).subquery()
-        counted = self.db.conn.execute(select(func.count()).select_from(causes)).scalar_one()
-        return counted + len(self._others)
+    def total(self, *, limit: int | None = None) -> int:
+        """Return the number of open incidents. Counting the stored ones stops at ``limit``.
+
+        Each takes one index lookup, however many failed tasks it groups.
+        """
+        first = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.cause).limit(1)
+        causes = select(first.scalar_subquery().label("cause")).cte("causes", recursive=True)
+        following = first.where(incidents.c.cause > causes.c.cause).scalar_subquery()
+        causes = causes.union_all(select(following).where(causes.c.cause.is_not(None)))
+        count = func.count(select(causes).limit(limit).subquery().c.cause)
+        return self.db.conn.execute(select(count)).scalar_one() + len(self._others)
 
     def page(self, after: str = "", *, limit: int = SHOWN) -> tuple[list[Json], str | None]:
         """Return a page of incidents, oldest first, and the next page's cursor or ``None``."""

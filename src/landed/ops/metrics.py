@@ -17,15 +17,15 @@ from sqlalchemy import func, select, union_all
 from landed._internal.metrics import Metric
 from landed.db.connection import AppConnection
 from landed.db.statements import sql_literals
-from landed.db.tables import effects, incidents
+from landed.db.tables import effects
 from landed.effects import completion
 from landed.effects.records import effect_queue
 from landed.effects.registry import effects_of
 from landed.ops import stats
 from landed.ops.health import SharedRead
-from landed.ops.incidents import derived_incidents
+from landed.ops.incidents import IncidentList
 from landed.worker import brokers, counters, restores, tasks
-from landed.worker.incidents import IS_OPEN, is_open
+from landed.worker.incidents import is_open
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
@@ -159,23 +159,11 @@ def _read(db: AppConnection) -> _Snapshot:
         stats.queues(db),
         stats.totals(db),
         _read_unknown(db),
-        _count_incidents(db),
+        IncidentList(db).total(limit=stats.DEPTH_MAX),
         is_open(db.conn, kind=restores.DATABASE_RESTORED, subject_id=restores.SUBJECT),
         completion.alert_age_us(db) / _US,
         brokers.read_health(db),
     )
-
-
-def _count_incidents(db: AppConnection) -> int:
-    """Count the incidents with one index lookup each, however many failed tasks they group."""
-    first = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.cause).limit(1)
-    causes = select(first.scalar_subquery().label("cause")).cte("causes", recursive=True)
-    following = first.where(incidents.c.cause > causes.c.cause).scalar_subquery()
-    causes = causes.union_all(select(following).where(causes.c.cause.is_not(None)))
-    stored = db.conn.scalar(
-        select(func.count(select(causes).limit(stats.DEPTH_MAX).subquery().c.cause))
-    )
-    return (stored or 0) + len(derived_incidents(db.conn, db.now_us()))
 
 
 def _read_unknown(db: AppConnection) -> dict[str, tuple[int, float]]:
