@@ -30,6 +30,7 @@ from landed._internal.fingerprint import canonical_json
 from landed._internal.task_errors import PayloadMismatchError, ScheduleMismatchError
 from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
+from landed.db.lineage import read_restores
 from landed.worker import incidents, tasks
 from landed.worker.functions import (
     Arguments,
@@ -436,10 +437,15 @@ def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
 
 
 def _cancel(tx: Tx, job: str, key: str) -> bool:
-    """Cancel a job. Return ``False`` if it does not exist or has already completed."""
+    """Cancel a job. Return ``False`` if it does not exist, or has or may have completed."""
     found = tasks.find(tx.db, destination=f"handler:{job}", message_id=key)
     if found is None or found.state == "done":
         return False
+    if found.state == "queued":
+        # A lost run may have sent effects. Only running the job again brings them to light.
+        due_us = max(found.created_at, found.not_before or 0)
+        if any(due_us < restore.at for restore in read_restores(tx.db.conn)):
+            return False
     if found.state != "cancelled":
         ids = [found.outbox_id]
         if not tasks.cancel(tx.db, ids, why="cancelled by the application"):

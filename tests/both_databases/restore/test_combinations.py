@@ -68,6 +68,36 @@ async def test_work_that_a_job_enqueues_in_another_session_is_suspect(database, 
 
 
 @ON_SQLITE
+async def test_a_job_that_may_have_sent_effects_is_not_cancelled(database, provider):
+    def create():
+        shop = Shop(database.url, provider)
+
+        @shop.landed.job
+        def greet(db: Session, sale: str):
+            shop.mail.later(db, sale, sale)
+
+        return shop, greet
+
+    shop, greet = create()
+    async with shop:
+        await shop.transact(lambda db: greet.later(db, "due"))
+        await shop.transact(lambda db: greet.later(db, "future", after=timedelta(days=1)))
+        backup = database.back_up()
+        await shop.work()
+    database.restore(backup)
+    command(database.url, "--yes")
+    shop, greet = create()
+    async with shop:
+        with shop.sessions.begin() as db:
+            assert (greet.cancel(db, "due"), greet.cancel(db, "future")) == (False, True)
+        await shop.work()
+        assert (provider.executed, shop.incidents()) == (
+            {("mail", "due"): 1},
+            {"unknown_outcome": 1},
+        )
+
+
+@ON_SQLITE
 async def test_a_newer_version_does_not_prove_that_a_suspect_one_never_ran(database, provider):
     def create(hours_ago):
         shop = Shop(database.url, provider, hours_ago=hours_ago)
