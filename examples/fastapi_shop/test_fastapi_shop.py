@@ -37,6 +37,16 @@ def test_a_retried_order_is_placed_once(client):
     assert place_order(client).json() == place_order(client).json() == {"id": 1}
 
 
+def test_the_dashboard_asks_for_an_operators_login(client):
+    from store.database import SessionLocal, User
+
+    with SessionLocal.begin() as db:
+        db.add(User(email="bo@example.org", token="bo", is_staff=True))
+    for login in (None, ("ada@example.org", "ada"), ("bo@example.org", "ada")):
+        assert client.get("/landed/", auth=login).headers["WWW-Authenticate"] == "Basic"
+    assert client.get("/landed/", auth=("bo@example.org", "bo")).status_code == 200
+
+
 @pytest.mark.parametrize(("status", "state"), [(200, "captured"), (402, "rejected")])
 def test_a_paid_order_is_captured(client, harness, status, state):
     from store.database import Order, SessionLocal

@@ -3,24 +3,28 @@
 from typing import Annotated
 
 from fastapi import Depends, HTTPException, Request
+from fastapi.concurrency import run_in_threadpool
+from fastapi.security import HTTPBasic
 from sqlalchemy import select
 from sqlalchemy.orm import Session
 
 from store.database import SessionLocal, User, get_db
 
 
-def find_user(request: Request, db: Session) -> User | None:
-    token = request.headers.get("authorization", "").removeprefix("Bearer ")
-    return db.scalar(select(User).where(User.token == token))
-
-
 def current_user(request: Request, db: Annotated[Session, Depends(get_db)]) -> User:
-    if user := find_user(request, db):
+    token = request.headers.get("authorization", "").removeprefix("Bearer ")
+    if user := db.scalar(select(User).where(User.token == token)):
         return user
     raise HTTPException(401)
 
 
-def staff(request: Request) -> str | None:
+def find_operator(email: str, token: str) -> str | None:
     with SessionLocal() as db:
-        user = find_user(request, db)
-        return user.email if user and user.is_staff else None
+        return db.scalar(select(User.email).filter_by(email=email, token=token, is_staff=True))
+
+
+async def staff(request: Request) -> str:
+    login = await HTTPBasic()(request)
+    if name := await run_in_threadpool(find_operator, login.username, login.password):
+        return name
+    raise HTTPException(401, headers={"WWW-Authenticate": "Basic"})
