@@ -116,6 +116,12 @@ def worker(
             "worker keeps running."
         )
     app = load_app(target)
+    if not app._has_runtime:  # not an error, because a worker also expires stored responses
+        typer.echo(
+            f"landed worker: {app.name} has no handlers, jobs, effects or outboxes. If you defined "
+            "some, name a module that imports them, such as the one with your web application.",
+            err=True,
+        )
     app.runtime.load_secrets(os.environ)
     log = log_to(log_format, SystemClock(), is_verbose=verbose)
     app.runtime.on_event = _both(app.runtime.on_event, log)
