@@ -303,12 +303,14 @@ class Landed(Registrations):
 
         Args:
             app: The application, before or after its routes and middleware are added.
-            auth: Returns the name of the operator who made a request, or ``None`` to deny access. Without
-                it, the dashboard is closed.
+            auth: Takes the request, and returns the name of the operator who made it, or ``None`` to
+                deny access. It may be async, or raise ``HTTPException``, but it is not a dependency.
+                Without it, the dashboard is closed.
             worker: Run handlers, jobs and effects in this process. Use ``False`` with a separate worker.
         """
-        from landed.fastapi.setup import install
+        from landed.fastapi.setup import check_auth, install
 
+        check_auth(auth)
         self._has_worker = worker
         install(
             app,

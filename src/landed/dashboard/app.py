@@ -24,6 +24,7 @@ from typing import Any, Final, Literal, TypeVar
 from uuid import UUID, uuid4, uuid5
 
 from sqlalchemy import Connection
+from starlette.concurrency import run_in_threadpool
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response, StreamingResponse
 
@@ -418,7 +419,12 @@ class Dashboard:
     async def _authenticate(self, request: Request) -> str | None:
         if self._runtime.is_dev and is_local(request):
             return "you"
-        found = None if self._auth is None else self._auth(request)
+        if self._auth is None:
+            return None
+        if inspect.iscoroutinefunction(self._auth):
+            return _operator_name(await self._auth(request))
+        # It usually queries the database, which must not block the application's event loop.
+        found = await run_in_threadpool(self._auth, request)
         return _operator_name(await found if inspect.isawaitable(found) else found)
 
 

@@ -79,7 +79,11 @@ def respond(
     body = b""
     while chunk := request.read(BODY_BYTES_MAX - len(body)):
         body += chunk
-    dashboard = Dashboard(intake, auth=lambda _: user, only="dashboard")
+
+    async def auth(_request: object) -> object:
+        return user
+
+    dashboard = Dashboard(intake, auth=auth, only="dashboard")
     return run_coroutine(_call_asgi(dashboard, request, body))
 
 

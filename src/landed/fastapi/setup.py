@@ -4,10 +4,10 @@
 
 import logging
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from typing import Annotated, Any, Final
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from typing import Annotated, Any, Final, get_args, get_type_hints
 
-from fastapi import APIRouter, Depends, FastAPI, Response, routing
+from fastapi import APIRouter, Depends, FastAPI, Response, params, routing
 from fastapi.concurrency import run_in_threadpool
 from fastapi.responses import FileResponse, JSONResponse, StreamingResponse
 from sqlalchemy import event
@@ -16,6 +16,7 @@ from starlette.applications import Starlette
 from starlette.routing import Match, Mount, Router
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from landed._internal.annotations import signature_of
 from landed._internal.errors import ConfigurationError, Rejected
 from landed.fastapi.exchange import (
     ROUTE_ATTRIBUTE,
@@ -77,6 +78,25 @@ def install(
 
     router.lifespan_context = joined
     router.routes.insert(0, _LazyMount(router, build_asgi))  # ahead of any catch-all route
+
+
+def check_auth(auth: Callable[..., object] | None) -> None:
+    """Raise ``ConfigurationError`` if the dashboard's ``auth`` function uses ``Depends``.
+
+    The request would be passed in place of its first dependency.
+    """
+    if auth is None:
+        return
+    markers = [one.default for one in signature_of(auth).parameters.values()]
+    with suppress(NameError, TypeError):  # an annotation that only a type checker can resolve
+        hints = get_type_hints(auth, include_extras=True)
+        markers += [one for hint in hints.values() for one in get_args(hint)]
+    if any(isinstance(one, params.Depends) for one in markers):
+        raise ConfigurationError(
+            f"auth={getattr(auth, '__name__', auth)} uses Depends, but the dashboard calls it with only "
+            "the request. Pass a function such as `def staff(request: Request) -> str | None`, "
+            "which opens its own session. See docs/start/fastapi.md."
+        )
 
 
 class _LazyMount(Mount):

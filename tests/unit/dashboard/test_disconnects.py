@@ -16,7 +16,11 @@ async def test_disconnect_during_a_dashboard_request_is_not_an_error():
     """Guards against a traceback in the log for each connection that breaks."""
     runtime = SimpleNamespace(name="shop", is_dev=False)
     intake = cast("Any", SimpleNamespace(runtime=runtime, sources={}))
-    console = Dashboard(intake, auth=lambda _request: "you", only=None)
+
+    async def auth(_request: object) -> str:
+        return "you"
+
+    console = Dashboard(intake, auth=auth, only=None)
     sent: list[Any] = []
     scope = {
         "type": "http",
