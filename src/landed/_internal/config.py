@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Iterable
 from importlib import import_module
-from typing import Final
+from typing import Any, Final
 from urllib.parse import unquote
 
 from landed._internal.errors import ConfigurationError
@@ -63,6 +63,19 @@ def environment_flag(name: str) -> bool:
     if word not in (*_TRUE, *_FALSE):
         raise ConfigurationError(f"{name} must be true or false, not {value!r}.")
     return word in _TRUE
+
+
+def unwrap_setting(value: Any) -> Any:
+    """Convert pydantic's secret and URL types to strings, also inside a list or a tuple.
+
+    Settings classes contain these types. Formatting a ``SecretStr`` would give a row of asterisks.
+    Any other value is returned unchanged.
+    """
+    if type(value) in (list, tuple):
+        return [unwrap_setting(one) for one in value]
+    if hasattr(type(value), "get_secret_value"):
+        return unwrap_setting(value.get_secret_value())
+    return str(value) if hasattr(type(value), "unicode_string") else value
 
 
 # --- Removal of credentials from URLs and connection strings.

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from landed._internal.config import read_setting
+from landed._internal.config import read_setting, unwrap_setting
 from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
@@ -231,6 +231,7 @@ def set_encryption_keys(keys: Sequence[str] | None) -> None:
     if keys is None:
         get_encryption_keys()
         return
+    keys = unwrap_setting(keys)
     given = PayloadKeys([keys] if isinstance(keys, str) else keys)
     if _HELD and _HELD[0] != given and _HELD[0].newest is not None:
         raise ConfigurationError(

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import httpx
 
+from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed.effects.contracts import Contract, Key, SameKey, StatusMap
 from landed.effects.transport import ConnectionPools
@@ -81,7 +82,7 @@ class Api:
                 f"Api {name}: max_response_bytes must be positive, not {max_response_bytes!r}."
             )
         self.name = name
-        self.url = url or ""
+        self.url: str = unwrap_setting(url) or ""
         self.headers = headers or {}
         self.read_only = (read_only,) if isinstance(read_only, str) else tuple(read_only)
         self.public_only = public_only
@@ -138,14 +139,13 @@ class Api:
 
         :meta private:
         """
-        if not callable(self.headers):
-            return self.headers
         try:
-            return self.headers()
+            headers = self.headers() if callable(self.headers) else self.headers
         except KeyError:
             if self.transport is None:
                 raise
             return {}
+        return {name: unwrap_setting(value) for name, value in headers.items()}
 
     def is_write(self, request: httpx.Request) -> bool:
         """Return whether a request may change something at the provider.

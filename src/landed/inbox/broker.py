@@ -20,6 +20,7 @@ from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
+from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts
 from landed.db.types import is_storable, storable
@@ -92,6 +93,7 @@ class Inbox(Source):
         self._url: str | None = None
         self._reader: Reader | None = None
         self._is_fake = False
+        url_or_reader = unwrap_setting(url_or_reader)
         if isinstance(url_or_reader, str | None):
             self._url = url_or_reader
         elif not _is_reader(url_or_reader):

@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Final, NamedTuple, Self
 from urllib.parse import parse_qsl
 
 from landed._internal.clock import SystemClock
+from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import SigningKey, check_secret
 from landed.db.types import is_storable
@@ -113,6 +114,7 @@ class Provider:
             self.name = _checked_name(name)
         extra = [headers] if isinstance(headers, str) else headers
         self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
+        secret, url = unwrap_setting(secret), unwrap_setting(url)
         self._given = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
         self._subjects = (

@@ -15,6 +15,7 @@ import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
 from landed._internal.keys import SigningKey
@@ -54,6 +55,7 @@ class Topic:
         options: Mapping[str, Any] | None,
         connect: Callable[[str, float], AsyncSink],
     ) -> None:
+        url_or_sink, secret = unwrap_setting(url_or_sink), unwrap_setting(secret)
         if not re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):
             raise ConfigurationError(
                 f"Outbox name {name!r} is invalid. Start with a letter, and use letters, digits, "

@@ -21,7 +21,11 @@ from landed.providers.stripe import StripeApi
 
 
 class Stripe(Provider):
-    """Stripe webhooks. Events are deduplicated by their ``id``."""
+    """Stripe webhooks. Events are deduplicated by their ``id``.
+
+    ``secret`` is the endpoint's signing secret, and defaults to ``STRIPE_WEBHOOK_SECRET``. See
+    ``Provider`` for the other arguments.
+    """
 
     name = "stripe"
     object_path = ("data", "object")
@@ -33,14 +37,19 @@ class Stripe(Provider):
 
     @staticmethod
     def api(
-        key: str | None = None, *, rate_limit: float | None = None, concurrency: int | None = None
+        key: str | None = None,
+        *,
+        url: str | None = None,
+        rate_limit: float | None = None,
+        concurrency: int | None = None,
     ) -> Api:
         """Return the Stripe API definition to pass to ``@landed.effect`` for calls to Stripe.
 
-        ``key`` defaults to the ``STRIPE_API_KEY`` environment variable. See :class:`Api` for
+        ``key`` defaults to the ``STRIPE_API_KEY`` environment variable. ``url`` is the base URL of a
+        local fake, and defaults to ``STRIPE_API_URL`` or else to Stripe's own. See :class:`Api` for
         ``rate_limit`` and ``concurrency``.
         """
-        return StripeApi(key, rate_limit=rate_limit, concurrency=concurrency)
+        return StripeApi(key, url=url, rate_limit=rate_limit, concurrency=concurrency)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(keys=keys, header="stripe-signature")

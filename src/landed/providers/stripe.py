@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import httpx
 
+from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed.effects.api import Api, apply_limits
 from landed.effects.contracts import (
@@ -50,13 +51,14 @@ class StripeApi(Api):
         self,
         key: str | None = None,
         *,
+        url: str | None = None,
         rate_limit: float | None = None,
         concurrency: int | None = None,
     ) -> None:
-        super().__init__("stripe", "https://api.stripe.com")
+        super().__init__("stripe", url or "https://api.stripe.com")
         # A status that Stripe does not document is unknown.
         self.contract = apply_limits(self.name, _CONTRACT, rate_limit, concurrency)
-        self._key = key
+        self._key, self._has_url = unwrap_setting(key), bool(url)
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Read the API key and URL at startup.
@@ -70,7 +72,8 @@ class StripeApi(Api):
                 "stripe: no API key is configured. Set STRIPE_API_KEY, or pass Stripe.api(key)."
             )
         self.headers = {"authorization": f"Bearer {key}"}
-        self.url = environ.get("STRIPE_API_URL") or self.url
+        if not self._has_url:
+            self.url = environ.get("STRIPE_API_URL") or self.url
 
     def serves(self, url: httpx.URL) -> bool:
         """Return whether a URL belongs to Stripe or to the configured API URL."""
