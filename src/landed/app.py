@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
-import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager
@@ -29,7 +28,7 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine
 
 from landed._internal.clock import SystemClock
-from landed._internal.config import is_django_project
+from landed._internal.config import ENVIRON, is_django_project
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
 from landed._internal.process import run_coroutine
@@ -324,7 +323,8 @@ class Landed(Registrations):
         """Add Landed to a Flask application. Call it in your application factory, after ``db.init_app``.
 
         This enables ``@landed.once``, serves the webhook endpoints and the dashboard, and adds the command
-        ``flask landed``. It starts no worker, so run ``flask landed worker``. See docs/guides/flask.md.
+        ``flask landed``. It starts no worker, so run ``flask landed worker``. Secrets and settings
+        are read from ``app.config``, then from the environment. See docs/guides/flask.md.
 
         Args:
             app: The application, before or after its views and blueprints are added.
@@ -649,7 +649,7 @@ class Landed(Registrations):
             ConfigurationError: A secret is missing, or a registered function is misconfigured.
             StorageError: The database failed.
         """
-        self.runtime.load_secrets(os.environ)
+        self.runtime.load_secrets(ENVIRON)
         policy_of(self.runtime.registry)
         await self.runtime.off_loop(self.runtime.prepare)
         if self._feed is not None:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from importlib import import_module
 from typing import Any, Final
 from urllib.parse import unquote
 
 from landed._internal.errors import ConfigurationError
 
-# --- Settings that are read from environment variables or from Django's settings.
+# --- Settings that are read from environment variables or from a framework's configuration.
 
 _TRUE: Final = ("1", "true", "yes", "on")
 _FALSE: Final = ("", "0", "false", "no", "off")
@@ -27,8 +27,43 @@ def is_django_project() -> bool:
     )
 
 
+_FLASK_CONFIG: Final[list[Mapping[str, object]]] = []
+"""The configuration of the Flask application that was initialized last, if any."""
+
+
+def use_flask_config(config: Mapping[str, object]) -> None:
+    """Read settings from a Flask application's ``config``, even outside its application context."""
+    _FLASK_CONFIG[:] = [config]
+
+
+def _get_flask_config() -> Mapping[str, object]:
+    if not _FLASK_CONFIG:
+        return {}
+    flask = sys.modules["flask"]
+    is_current = flask.has_app_context() and "landed" in flask.current_app.extensions
+    return flask.current_app.config if is_current else _FLASK_CONFIG[0]
+
+
+class _Environment(Mapping[str, str]):
+    def __getitem__(self, name: str) -> str:
+        return read_setting(name) if name in _get_flask_config() else os.environ[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter({*_get_flask_config(), *os.environ})
+
+    def __len__(self) -> int:
+        return len({*_get_flask_config(), *os.environ})
+
+
+ENVIRON: Final[Mapping[str, str]] = _Environment()
+"""The source of providers' secrets and URLs: Flask's ``app.config``, then the environment.
+
+Django's settings are left out, because their own names, such as ``MEDIA_URL``, could match.
+"""
+
+
 def read_setting(name: str) -> str:
-    """Return the Django setting ``name``, or else that environment variable, or an empty string.
+    """Return the Flask or Django setting ``name``, or else that variable, or an empty string.
 
     A setting that is ``None`` or empty counts as missing. ``False`` gives an empty string, and a
     list is joined with spaces.
@@ -36,8 +71,8 @@ def read_setting(name: str) -> str:
     Raises:
         ConfigurationError: The setting has an unsupported type.
     """
-    value = None
-    if is_django_project():
+    value = _get_flask_config().get(name)
+    if value is None and is_django_project():
         value = getattr(import_module("django.conf").settings, name, None)
     if isinstance(value, bool):
         return "1" if value else ""
@@ -47,7 +82,7 @@ def read_setting(name: str) -> str:
     # str() of a wrapper such as pydantic's SecretStr is a row of asterisks, which anyone can guess.
     if not all(isinstance(part, str | int | os.PathLike) for part in parts):
         raise ConfigurationError(
-            f"The Django setting {name} is a {type(value).__name__}. Set it to a string."
+            f"The setting {name} is a {type(value).__name__}. Set it to a string."
         )
     return " ".join(map(str, parts))
 

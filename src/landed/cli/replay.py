@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,6 +15,7 @@ from uuid import UUID
 
 import typer
 
+from landed._internal.config import ENVIRON
 from landed._internal.process import run_coroutine
 from landed.cli.operator import (
     ByOption,
@@ -485,7 +485,7 @@ def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
 def _load_secrets(db: OpenedDatabase) -> None:
     """Load the webhook signing secrets from the environment, to verify deliveries read from a file."""
     assert db.app is not None, "the source was found in its registry"
-    db.app.runtime.load_secrets(os.environ, is_sending=False)
+    db.app.runtime.load_secrets(ENVIRON, is_sending=False)
 
 
 def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:

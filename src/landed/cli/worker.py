@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
+from landed._internal.config import ENVIRON
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import on_stop_signal, run_coroutine
 from landed.cli.options import (
@@ -122,7 +123,7 @@ def worker(
             "some, name a module that imports them, such as the one with your web application.",
             err=True,
         )
-    app.runtime.load_secrets(os.environ)
+    app.runtime.load_secrets(ENVIRON)
     log = log_to(log_format, SystemClock(), is_verbose=verbose)
     app.runtime.on_event = _both(app.runtime.on_event, log)
     app.runtime.auto_migrate &= not no_migrate
@@ -338,7 +339,7 @@ async def _receive(
     runtime = app.runtime
     runtime.on_event = on_event
     runtime.auto_migrate &= auto_migrate
-    runtime.load_secrets(os.environ, is_sending=False)
+    runtime.load_secrets(ENVIRON, is_sending=False)
     try:
         await runtime.off_loop(runtime.prepare)
         await _serve(app.intake.open(is_grouping=is_grouping), address)

@@ -14,7 +14,9 @@ import flask
 from markupsafe import Markup
 from werkzeug.exceptions import NotFound
 
+from landed._internal.config import environment_flag, use_flask_config
 from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.keys import ENVIRONMENT, read_secret, set_encryption_keys
 from landed.flask import views
 from landed.flask.database import FlaskDatabase
 from landed.idempotency.key_store import KeyStore
@@ -67,6 +69,7 @@ class Extension:
                 f'Landed("{self._store.name}", db).'
             )
         app.extensions[_EXTENSION] = self
+        self._apply_config(app)
         views.install(app)
         prefix = url_prefix.rstrip("/")
         for rule in (f"{prefix}/", f"{prefix}/<path:path>"):
@@ -75,6 +78,14 @@ class Extension:
         app.teardown_request(_end_request)
         app.add_template_global(idempotency_key)
         app.cli.add_command(command)
+
+    def _apply_config(self, app: flask.Flask) -> None:
+        """Use ``app.config``, also for the settings that were read before the application existed."""
+        use_flask_config(app.config)
+        if app.config.get(ENVIRONMENT) or app.config.get(f"{ENVIRONMENT}_FILE"):
+            set_encryption_keys(read_secret(ENVIRONMENT).split())
+        if (intake := self._intake()) is not None:
+            intake.runtime.is_dev = environment_flag("LANDED_DEV")
 
     def _before_request(self) -> Any:
         """Respond to a webhook or a probe before the application's login and CSRF checks reject it.

@@ -10,7 +10,6 @@ import hmac
 import inspect
 import json
 import logging
-import os
 import re
 import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -20,7 +19,7 @@ from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
-from landed._internal.config import unwrap_setting
+from landed._internal.config import ENVIRON, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts
 from landed.db.types import is_storable, storable
@@ -155,7 +154,7 @@ class Inbox(Source):
     def _get_reader(self) -> Reader | None:
         if self._is_fake or self._intake.runtime.borrowed is not None:
             return None
-        self.load(os.environ)
+        self.load(ENVIRON)
         return self._reader
 
     def _to_receipts(

@@ -9,7 +9,6 @@ from __future__ import annotations
 import copy
 import hashlib
 import json
-import os
 import re
 import secrets
 from collections.abc import Mapping, Sequence
@@ -17,7 +16,7 @@ from typing import Any, ClassVar, Final, NamedTuple, Self
 from urllib.parse import parse_qsl
 
 from landed._internal.clock import SystemClock
-from landed._internal.config import unwrap_setting
+from landed._internal.config import ENVIRON, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import SigningKey, check_secret
 from landed.db.types import is_storable
@@ -210,7 +209,7 @@ class Provider:
         The keys are read from environment variables on first access, unless ``load`` was called.
         """
         if self._authentication is None:
-            self.load(os.environ)
+            self.load(ENVIRON)
         assert self._authentication is not None, "load sets it or raises"
         return self._authentication
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import math
-import os
 import re
 import typing
 from collections.abc import Callable, Iterable, Mapping
@@ -20,6 +19,7 @@ import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed._internal.config import ENVIRON
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
 from landed._internal.instrumentation import EventCallback
@@ -622,7 +622,7 @@ class Intake:
             ConfigurationError: A secret is missing or invalid.
         """
         if self._app is None:
-            self.runtime.load_secrets(os.environ, is_sending=False)
+            self.runtime.load_secrets(ENVIRON, is_sending=False)
 
     def open(self, *, is_grouping: bool = True) -> WebhookApp:
         """Return the ASGI application that receives webhooks, creating it on the first call.

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, quote, unquote
 
 from landed._internal.clock import Clock, SystemClock
-from landed._internal.config import redacted
+from landed._internal.config import ENVIRON, redacted
 from landed._internal.errors import ConfigurationError, install_hint
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.process import require_posix
@@ -199,14 +199,13 @@ def _parse_query(query: str) -> dict[str, object]:
 def _connect_pool(
     scheme: str, address: str, on_event: EventCallback, options: dict[str, object]
 ) -> Log:
-    import os
     from random import Random
 
     from landed.log.client.options import PORT, parse_address, pool_options
     from landed.log.client.pool import Pool
 
     if scheme != "landed":
-        options.setdefault("api_key", os.environ.get("LANDED_API_KEY") or None)
+        options.setdefault("api_key", ENVIRON.get("LANDED_API_KEY") or None)
         options["tls"] = scheme == "landed+tls"
     if scheme == "landed+unix":
         path = unquote(address.removeprefix("//"))

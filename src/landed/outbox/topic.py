@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import json
-import os
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
@@ -15,7 +14,7 @@ import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed._internal.config import unwrap_setting
+from landed._internal.config import ENVIRON, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
 from landed._internal.keys import SigningKey
@@ -247,7 +246,7 @@ class _CurrentSink:
         return getattr(self._topic.sink, "dedup_window_s", None)
 
     async def send(self, message: OutgoingMessage) -> SendResult:
-        self._topic.load(os.environ)
+        self._topic.load(ENVIRON)
         assert self._topic.sink is not None
         return await self._topic.sink.send(message)
 

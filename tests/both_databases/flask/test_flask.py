@@ -1,5 +1,6 @@
 """Landed in a Flask application with Flask-SQLAlchemy: what the differential test does not cover."""
 
+import base64
 import io
 import json
 import re
@@ -25,6 +26,7 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 from landed import Aggregate, ConfigurationError, Landed, Rejected
 from landed import event as aggregate_event
+from landed._internal.keys import PayloadKeys
 from landed.providers import Stripe
 from landed.testing import harness
 
@@ -47,9 +49,9 @@ class Shop:
 
         self.Row = Row
 
-    def create_app(self, url=None):
+    def create_app(self, url=None, **config):
         app = Flask("shop")
-        app.config.update(SQLALCHEMY_DATABASE_URI=url or self.url, SECRET_KEY="test")
+        app.config.update(SQLALCHEMY_DATABASE_URI=url or self.url, SECRET_KEY="test", **config)
         self.db.init_app(app)
         self.landed.init_app(app, auth=lambda: request.headers.get("staff"))
         app.register_blueprint(self.blueprint)
@@ -93,6 +95,7 @@ class Shop:
 @pytest.fixture
 def new_shop(monkeypatch):
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", SECRET)
+    monkeypatch.setattr("landed._internal.config._FLASK_CONFIG", [])
     with ExitStack() as cleanup:
         yield lambda url, **options: Shop(url, cleanup, **options)
 
@@ -190,6 +193,45 @@ def test_an_application_without_its_webhook_secret_is_not_ready(small_shop, monk
     monkeypatch.delenv("STRIPE_WEBHOOK_SECRET")
     assert client.get("/landed/readyz").status_code == 503
     assert "STRIPE_WEBHOOK_SECRET" in caplog.text
+
+
+def test_secrets_and_settings_come_from_the_configuration(small_shop, monkeypatch):
+    monkeypatch.setattr("landed._internal.keys._HELD", [PayloadKeys([])])  # as after Landed()
+    monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "whsec_" + "overridden" * 4)
+    monkeypatch.setenv("STRIPE_API_URL", "http://127.0.0.1:1")
+    shop, seen = small_shop, []
+
+    @shop.landed.effect(Stripe.api())
+    def refund(api, order: int):
+        seen.append((api.headers["authorization"], str(api.base_url)))
+
+    @shop.landed.webhooks(Stripe()).on("invoice.paid")
+    def paid(event):
+        refund.later(shop.db.session, 1)
+
+    client = shop.create_app(
+        STRIPE_WEBHOOK_SECRET=SECRET,
+        STRIPE_API_KEY="sk_test_config",
+        STRIPE_API_URL=None,
+        LANDED_METRICS_TOKEN="token",
+        LANDED_ENCRYPTION_KEYS=[base64.b64encode(bytes(range(32))).decode()],
+    ).test_client()
+    assert client.post("/landed/stripe", **sign()).status_code == 200
+    shop.run("worker --once")
+    assert seen == [("Bearer sk_test_config", "http://127.0.0.1:1")]
+    metrics = client.get("/landed/metrics", headers={"Authorization": "Bearer token"})
+    assert metrics.status_code == 200
+    with shop.app.app_context():
+        stored = repr(shop.db.session.execute(text("SELECT * FROM landed_receipts")).all())
+    assert "invoice.paid" in stored
+    assert '"in_1"' not in stored
+
+
+def test_development_mode_follows_each_applications_configuration(small_shop):
+    small_shop.add_route_with_job()
+    for is_dev, status in ((True, 200), (False, 403)):
+        client = small_shop.create_app(LANDED_DEV=is_dev).test_client()
+        assert client.get("/landed/").status_code == status
 
 
 def test_an_upload_is_hashed_as_a_stream(small_shop, tmp_path):
