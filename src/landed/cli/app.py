@@ -99,10 +99,15 @@ class Commands(TyperGroup):
     def format_commands(self, ctx: Any, formatter: Any) -> None:  # noqa: ARG002
         """Write the list of commands, with the help lines aligned across sections."""
         width = max(map(len, _BY_NAME))
+        unsupported = "dev" if PROGRAM.get() == "flask landed" else None
         for title, commands in COMMANDS.items():
             with formatter.section(title):
                 formatter.write_dl(
-                    [(name.ljust(width), line) for name, (_, line) in commands.items()]
+                    [
+                        (name.ljust(width), line)
+                        for name, (_, line) in commands.items()
+                        if name != unsupported
+                    ]
                 )
 
 

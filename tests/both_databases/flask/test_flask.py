@@ -10,6 +10,7 @@ import tracemalloc
 from contextlib import ExitStack, suppress
 from datetime import timedelta
 from itertools import count
+from pathlib import Path
 from types import SimpleNamespace
 
 import flask
@@ -222,9 +223,10 @@ def test_secrets_and_settings_come_from_the_configuration(small_shop, monkeypatc
     metrics = client.get("/landed/metrics", headers={"Authorization": "Bearer token"})
     assert metrics.status_code == 200
     with shop.app.app_context():
-        stored = repr(shop.db.session.execute(text("SELECT * FROM landed_receipts")).all())
-    assert "invoice.paid" in stored
-    assert '"in_1"' not in stored
+        database = Path(shop.db.engine.url.database)
+    stored = b"".join(file.read_bytes() for file in database.parent.iterdir())
+    assert b"invoice.paid" in stored
+    assert b'"in_1"' not in stored
 
 
 def test_development_mode_follows_each_applications_configuration(small_shop):
@@ -232,6 +234,13 @@ def test_development_mode_follows_each_applications_configuration(small_shop):
     for is_dev, status in ((True, 200), (False, 403)):
         client = small_shop.create_app(LANDED_DEV=is_dev).test_client()
         assert client.get("/landed/").status_code == status
+
+
+def test_the_help_lists_only_supported_commands(small_shop):
+    small_shop.create_app()
+    commands = re.findall(r"^  (\w+) ", small_shop.run("--help"), re.MULTILINE)
+    assert "worker" in commands
+    assert "dev" not in commands
 
 
 def test_an_upload_is_hashed_as_a_stream(small_shop, tmp_path):
