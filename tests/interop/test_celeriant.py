@@ -209,5 +209,5 @@ async def test_a_missing_zstandard_names_the_extra(monkeypatch: pytest.MonkeyPat
         standing_in(b"a dictionary") as (_node, address),
         await connect(f"landed://{address}") as log,
     ):
-        with pytest.raises(NotSentError, match=r"landed\[celeriant\]"):
+        with pytest.raises(NotSentError, match=r"zstandard.*pip install"):
             await log.read(Read(new_key()), timeout_s=0.3)

@@ -580,8 +580,11 @@ def test_a_request_needs_three_more_statements_and_a_retry_two(route, is_atomic)
     connection.settings_dict["ATOMIC_REQUESTS"] = is_atomic
     if connection.settings_dict["OPTIONS"].get("isolation_level"):
         pytest.skip("a snapshot needs a savepoint")
-    plain, send = count(route(view)), route(landed.once(view))
-    assert (count(send) - plain, count(send)) == (3, 2)
+    plain, counts = count(route(view)), []
+    for _ in range(2):  # every 64th request also erases expired responses
+        send = route(landed.once(view))
+        counts.append((count(send) - plain, count(send)))
+    assert (3, 2) in counts
 
 
 def test_a_caught_error_keeps_a_job_and_a_server_error_discards_it(route):
