@@ -100,11 +100,12 @@ SLOW = (
     "tests/integration/test_postgres_writers.py",
     "tests/integration/test_tutorial.py",
     "tests/simulation/test_explorer.py",
+    "tests/simulation/test_mutations.py",
     "tests/simulation/test_planted_bugs.py",
     "tests/simulation/test_small_worlds.py",
     "tests/unit/log/storage/sqlite/test_damage.py",
 )
-"""The event log's expensive suites. CI runs them after ``make test``, which must fit in ten minutes."""
+"""The expensive suites. CI runs them after ``make test``, which must fit in ten minutes."""
 
 
 @pytest.hookimpl(tryfirst=True)
