@@ -12,7 +12,7 @@ import gc
 import inspect
 import math
 import os
-from collections.abc import Coroutine, Iterator
+from collections.abc import Coroutine, Generator, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -53,11 +53,14 @@ _REAL_ROOMS = tuple(
 )
 
 
-@pytest.fixture(autouse=True)
-def _discard_counts() -> Iterator[None]:
-    """An application that was not closed would write its metrics during a later test."""
-    yield
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown() -> Generator[None]:
+    """Keep an application from writing its metrics after a fixture has closed its connections."""
     counters.discard_all()
+    try:
+        return (yield)
+    finally:
+        counters.discard_all()
 
 
 def _needs_real_loop(item: pytest.Function) -> bool:

@@ -227,7 +227,7 @@ async def test_a_role_that_may_only_read_cannot_write(postgres_place: LogDatabas
             assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 1
             refused = expect(NotLoaded, await submit_request(engine, write(key(), 2)))
             assert "lacks a privilege" in refused.detail
-            assert "SELECT, INSERT, UPDATE, DELETE on its tables" in refused.detail
+            assert "landed migrate --database URL --role ROLE" in refused.detail
     async with opened(url) as engine:
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 

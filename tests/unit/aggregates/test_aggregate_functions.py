@@ -200,7 +200,7 @@ def test_the_history_shows_which_events_one_request_wrote(landed):
 
 def test_a_servers_loop_takes_the_log_in(tmp_path):
     """Guards against requests that change threads, and a log that is lost when the server stops."""
-    shop = Landed("shop", f"sqlite:///{tmp_path}/cards.sqlite", caller="anonymous")
+    shop = Landed("hosted", f"sqlite:///{tmp_path}/cards.sqlite", caller="anonymous")
 
     async def add(card: Card, cents: int) -> Card:
         card.added(cents)
@@ -212,7 +212,9 @@ def test_a_servers_loop_takes_the_log_in(tmp_path):
     async def serve() -> None:
         async with shop.lifespan():
             assert (await shop.run(add, key="2", card="x", cents=5)).cents == 10
-            assert "landed shop" not in {thread.name for thread in threading.enumerate()}
+            own_thread.join(30)
+            assert not own_thread.is_alive()
+            assert "landed hosted" not in {thread.name for thread in threading.enumerate()}
             with pytest.raises(ConfigurationError, match="Take the other aggregate"):
                 await shop.run(look, key="3", card="x")
             with pytest.raises(ConfigurationError, match="await"):
@@ -221,6 +223,7 @@ def test_a_servers_loop_takes_the_log_in(tmp_path):
             assert there.cents == 10
 
     assert shop.run_sync(add, key="1", card="x", cents=5).cents == 5
+    [own_thread] = [thread for thread in threading.enumerate() if thread.name == "landed hosted"]
     asyncio.run(serve())
     assert shop.get_sync(Card, "x").cents == 10
     asyncio.run(shop.close())
