@@ -150,6 +150,7 @@ def check(tmp_path, monkeypatch, capsys, caplog):
     """Provide a function that runs a command and returns what is wrong with its error message."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("LANDED_ENCRYPTION_KEYS", "A" * 43 + "=")
+    monkeypatch.setattr("landed._internal.keys._HELD", [])  # a process reads its keys once
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
