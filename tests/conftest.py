@@ -94,18 +94,21 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 SLOW = (
-    "tests/browser/offline/",
+    "tests/both_databases/database/test_engines.py",
+    "tests/both_databases/django_app/test_django.py::test_the_cases_pass[postgres-psycopg2]",
+    "tests/both_databases/django_app/test_django.py::test_the_cases_pass[sqlite]",
+    "tests/both_databases/testing/test_plugin.py",
+    "tests/both_databases/webhooks/test_operations.py",
+    "tests/both_databases/webhooks/test_receive_command.py",
+    "tests/both_databases/webhooks/test_receiving_crashes.py",
+    "tests/both_databases/webhooks/test_receiving_fuzz.py",
+    "tests/both_databases/webhooks/test_worker_crashes.py",
+    "tests/brokers/",
+    "tests/browser/",
     "tests/conformance/test_engines.py",
-    "tests/integration/fleet/",
-    "tests/integration/jetstream/",
-    "tests/integration/test_copying.py",
-    "tests/integration/test_postgres_kill.py",
-    "tests/integration/test_postgres_writers.py",
-    "tests/integration/test_tutorial.py",
-    "tests/simulation/test_explorer.py",
-    "tests/simulation/test_mutations.py",
-    "tests/simulation/test_planted_bugs.py",
-    "tests/simulation/test_small_worlds.py",
+    "tests/integration/",
+    "tests/simulation/",
+    "tests/unit/cli/test_plain_install.py",
     "tests/unit/log/storage/sqlite/test_damage.py",
 )
 """The expensive suites. CI runs them after ``make test``, which must fit in ten minutes."""

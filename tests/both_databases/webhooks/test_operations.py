@@ -239,6 +239,7 @@ def test_a_worker_that_is_stopped_with_twenty_open_sends_sends_none_of_them_agai
         )
         assert door_of_cli.run([*command, "--once", "--queues", queues]) == 0
     capsys.readouterr()
+    app.engine.dispose()
     del sys.modules[name]
     assert states(ledger_db, ids) == {EffectState.CONFIRMED.value}
     assert (bank.effects, set(bank.executions.values())) == (20, {1})
