@@ -151,6 +151,7 @@ def check(tmp_path, monkeypatch, capsys, caplog):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("LANDED_ENCRYPTION_KEYS", "A" * 43 + "=")
     monkeypatch.setattr("landed._internal.keys._HELD", [])  # a process reads its keys once
+    monkeypatch.setattr("landed._internal.config._FLASK_CONFIG", [])  # of an earlier test
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
