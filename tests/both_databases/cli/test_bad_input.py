@@ -152,6 +152,7 @@ def check(tmp_path, monkeypatch, capsys, caplog):
     monkeypatch.setenv("LANDED_ENCRYPTION_KEYS", "A" * 43 + "=")
     monkeypatch.setattr("landed._internal.keys._HELD", [])  # a process reads its keys once
     monkeypatch.setattr("landed._internal.config._FLASK_CONFIG", [])  # of an earlier test
+    monkeypatch.delitem(sys.modules, "shop", raising=False)  # the Flask example has this name too
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
