@@ -65,7 +65,7 @@ async def a_missing_aggregate_beats_a_conflict_and_nothing_is_deleted(
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def a_final_delete_closes_the_key_for_ever(trial: EngineUnderTest) -> None:
+async def a_final_delete_closes_the_key_permanently(trial: EngineUnderTest) -> None:
     await _fill(trial, 1)
     await trial.delete(key(), go_on=True)
     for _ in range(2):

@@ -48,7 +48,7 @@ async def unenforced_writes_are_never_refused_and_never_lower_the_highest_sequen
 
 
 @requirement()
-async def skipped_sequences_are_skipped_for_good(trial: EngineUnderTest) -> None:
+async def skipped_sequences_are_skipped_permanently(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 5))
     await trial.land(write(key(), 9))
     assert await trial.ask(write(key(), 7)) == SequenceTaken(key(), 9, 7)
