@@ -70,6 +70,19 @@ FOUND = {
         App((Function("e1", ONE_SLOT, api="post", lookup="plain"),), {"post": {}}),
         (Fail("e1", "raise", 5), Enqueue("e1", count=5), Wait(700)),
     ),
+    "recovery ends the lease of an effect that has just taken a slot": Scenario(
+        App(
+            (Function("e2", api="bank"),),
+            {"bank": {"idempotency_ttl": 3600, "concurrency": 2}, "post": {}},
+        ),
+        (
+            Fail("bank", "crash"),
+            Deploy("options", "e2", {}, overlaps=True),
+            Enqueue("e2", count=4),
+            Wait(7200, hops=3),
+        ),
+        seed=2998,
+    ),
     "an old version follows one that was discarded with an unknown outcome": Scenario(
         App((Function("e1", VERSIONED, api="post", has_tombstone=True),), {"post": {}}),
         (Fail("post", "lose"), Enqueue("e1", item=8), Operate(choice=1), Enqueue("e1", item=2)),

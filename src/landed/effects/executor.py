@@ -28,6 +28,7 @@ from landed.effects.records import (
     bound_contract,
     claimed_views,
     effect_queue,
+    lock_leased,
     reconcile_queue,
     view,
     views,
@@ -262,6 +263,8 @@ class Executor(ApiLoop[AttemptToSend]):
     ) -> list[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect that is ready to be sent."""
         worker_context = self._worker_context
+        limited = list(filter(self.limits.apply_to, claims)) if self.limits.by_scope else []
+        slotless = {one.task_id for one in limited} - lock_leased(db, limited) if limited else ()
         found = claimed_views(db, claims)
         worker_context.crash_point("crash-13")
         made = {
@@ -276,6 +279,7 @@ class Executor(ApiLoop[AttemptToSend]):
             and one.definition is not None
             and one.mismatch is None
             and not one.is_host_blocked
+            and one.claim.task_id not in slotless
             and not isinstance(one.effect.payload, UnreadablePayload)
             and not ordering.is_overtaken(db.conn, one.effect, one.contract)
         ]

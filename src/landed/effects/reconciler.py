@@ -278,8 +278,9 @@ class Reconciler(ApiLoop[queue.Claim]):
             await self._attempts.confirm(permit, 0)
             return False
         # The row may have changed since it was read. The start's conditions guard against that.
+        lease = claim if self._attempt_limits.apply_to(claim) else None
         return await self._attempts.resend(
-            effect, unresolved.contract, unresolved.definition, permit=permit
+            effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
         )
 
     # --- Tombstone

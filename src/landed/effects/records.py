@@ -187,6 +187,18 @@ def locked_view(db: AppConnection, effect_id: UUID) -> tuple[EffectView, int] | 
     return None if row is None else (_view(row[:-1]), row[-1])
 
 
+def lock_leased(db: AppConnection, claims: Sequence[queue.Claim]) -> set[UUID]:
+    """Lock claimed effects, and return the ids of those whose leases have not ended.
+
+    A slot of a concurrency limit lasts as long as its lease, so an attempt must not start without one.
+    Whatever ends another worker's lease locks the effect first, and leaves an effect that is being sent alone.
+    """
+    ids = [claim.task_id for claim in claims]
+    _LOCKED.execute(db, ids=ids).all()
+    leases = queue.find_leases(db, ids)
+    return {claim.task_id for claim in claims if (claim.task_id, claim.token) in leases}
+
+
 def view_by_key(
     db: AppConnection, api: str, function: str, effect_key: str, tenant: str | None = None
 ) -> EffectView | None:
@@ -278,6 +290,7 @@ _LOCKED: Final = Prepared(
     lambda shape: (
         select(*(effects.c[name] for name in _COLUMNS), shape.at.label("now"))
         .where(shape.among(effects.c.effect_id, "ids"))
+        .order_by(effects.c.effect_id)
         .with_for_update(key_share=True, of=effects)
     )
 )

@@ -49,12 +49,13 @@ from landed.effects.models import (
     NotSent,
     Success,
 )
-from landed.effects.records import EffectView, view
+from landed.effects.records import EffectView, lock_leased, view
 from landed.effects.transport import SendDeadline
 from landed.worker.context import WorkerContext
 from landed.worker.failures import format_traceback
 from landed.worker.limits import Permit, RateLimit
 from landed.worker.loops import GroupWindow, report_failure
+from landed.worker.queue import Claim
 
 if TYPE_CHECKING:
     from landed.effects.effect import Effect
@@ -244,11 +245,12 @@ class Attempts:
         definition: Effect[Any],
         *,
         permit: Permit | None,
+        lease: Claim | None,
     ) -> bool:
         """Record an attempt, call the effect function and store the outcome. Return whether one began.
 
         The caller must have reserved one call with the host limiter. This method releases the
-        reservation.
+        reservation. ``lease`` is the claim that holds a slot of a concurrency limit, if there is one.
 
         Raises:
             StorageError: A transaction failed, or may not have committed. Nothing is sent unless
@@ -258,7 +260,7 @@ class Attempts:
         started_ms, is_permitted = self._worker_context.database.monotonic_ms(), False
         try:
             is_readable = not isinstance(effect.payload, UnreadablePayload)
-            begun = await self._begin(effect, contract) if is_readable else None
+            begun = await self._begin(effect, contract, lease) if is_readable else None
             is_permitted = bool(await self.confirm(permit, isinstance(begun, BegunAttempt)))
         finally:
             self._hosts.release(not is_permitted)
@@ -432,11 +434,13 @@ class Attempts:
     # --- Start
 
     async def _begin(
-        self, effect: EffectView, contract: Contract
+        self, effect: EffectView, contract: Contract, lease: Claim | None
     ) -> BegunAttempt | AttemptNotBegun:
         worker_context = self._worker_context
 
         def _work(db: AppConnection) -> BegunAttempt | AttemptNotBegun:
+            if lease is not None and not lock_leased(db, [lease]):
+                return AttemptNotBegun(effect)
             begun = attempts.begin(db, effect, contract, worker=worker_context.worker)
             if isinstance(begun, BegunAttempt):
                 worker_context.crash_point("crash-14")

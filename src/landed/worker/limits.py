@@ -204,6 +204,10 @@ class ConcurrencyLimits:
         self.by_scope = by_scope
         self._scopes_of = scopes_of
 
+    def apply_to(self, claim: Claim) -> bool:
+        """Return whether a task needs a slot."""
+        return any(scope in self.by_scope for scope in self._scopes_of(claim.function))
+
     def restrict(self, request: ClaimRequest, queue: str, names: Iterable[str]) -> ClaimRequest:
         """Return a request for no more tasks than there are free slots. ``names`` are the task names."""
         rooms = {scope: limit.room() for scope, limit in self.by_scope.items()}

@@ -6,6 +6,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
+from functools import partial
 from typing import Any
 
 import httpx
@@ -14,7 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 
 from landed import Api
 from landed.outbox import Delivered
-from landed.worker import limits
+from landed.worker import limits, queue
 from landed.worker.dispatcher import LEASE_S
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
@@ -95,6 +96,32 @@ def test_the_slot_of_a_killed_worker_is_free_after_its_lease():
 
     first, second = simulate({"concurrency": 1}, steps, items=2).find("sent")
     assert LEASE_S - 0.1 < second.at_s - first.at_s < LEASE_S + 1.1  # and one poll
+
+
+@pytest.mark.parametrize("step", ["admit", "wait_for_slots"])
+def test_a_worker_whose_lease_ends_after_it_took_a_slot_starts_no_attempt(monkeypatch, step: str):
+    take, ended = getattr(limits.ConcurrencyLimits, step), []
+
+    async def take_and_lose(self: Any, claimed: Any, **options: Any) -> Any:
+        taken = await take(self, claimed, **options)
+        if self.by_scope and taken and not ended:
+            ended.append(claim := claimed[0] if step == "admit" else claimed)
+            end_lease = partial(queue.move, effect_id=claim.task_id, queue=claim.queue, delay_us=0)
+            await self.by_scope["effect:bank"]._database.transact(end_lease)
+        return taken
+
+    async def steps(deployment: Deployment) -> None:
+        deployment.world.faults["bank"] += ["drop"] * (step != "admit") + ["slow"] * 2
+        await deployment.flow(4)
+        shop = deployment.live[0].shop
+        enqueue = partial(shop.enqueue, work=Work("e1", None, 1), cause=None)
+        await deployment.call(deployment.live[0], shop.transact(enqueue))
+        await deployment.flow(3)
+
+    monkeypatch.setattr(limits.ConcurrencyLimits, step, take_and_lose)
+    sent = simulate({"concurrency": 1, "idempotency_ttl": 3600}, steps, items=1).find("sent")
+    assert ended
+    assert [fact.fault for fact in sent].count("slow") == 1
 
 
 # --- With transactions that overlap
