@@ -440,6 +440,8 @@ effects: Final = Table(
     string("certainty", nullable=True),
     number("attempt_no", default=0),
     number("first_unknown_attempt", nullable=True),
+    # A keyed hash of the method and URL of the first recorded write whose outcome is unknown.
+    blob("endpoint_digest", nullable=True),
     time("first_started_at", nullable=True),
     time("last_started_at", nullable=True),
     time("key_known_since", nullable=True),

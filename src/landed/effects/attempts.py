@@ -488,6 +488,8 @@ class FinishedAttempt(Struct, frozen=True, gc=False):
     attempt_no: int
     traceback: str | None = None
     """That of the exception that the effect's function raised."""
+    endpoint_digest: bytes | None = None
+    """The digest of the write's endpoint, if its outcome is unknown."""
 
     @property
     def is_newest(self) -> bool:
@@ -697,6 +699,7 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
             "has_late_success": one.effect.has_late_success,
             "to": target.to.value,
             "first_unknown_attempt": target.first_unknown_attempt,
+            "endpoint_digest": one.effect.unknown_endpoint or one.endpoint_digest,
             "reason": target.reason,
             "is_proven_unsent": target.is_proven_unsent,
             "api_ref": target.api_ref,
@@ -736,6 +739,7 @@ def _moving(each: StatementParts) -> Update:
         .values(
             state=each["to"],
             first_unknown_attempt=each["first_unknown_attempt"],
+            endpoint_digest=each["endpoint_digest"],
             reason=each["reason"],
             key_known_since=case((each["is_proven_unsent"], None), else_=effects.c.key_known_since),
             api_ref=func.coalesce(each["api_ref"], effects.c.api_ref),
@@ -755,6 +759,7 @@ _MOVE: Final = Each(
     has_late_success=FLAG,
     to=TEXT,
     first_unknown_attempt=NUMBER,
+    endpoint_digest=BYTES,
     reason=TEXT,
     is_proven_unsent=FLAG,
     api_ref=TEXT,

@@ -20,6 +20,7 @@ import msgspec
 from landed._internal.errors import NotSentError, Rejected
 from landed.effects.api import Api, format_error
 from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.endpoints import EndpointGuard
 from landed.effects.exceptions import (
     body_of,
     find_doubt,
@@ -35,6 +36,7 @@ from landed.effects.hosts import Slot
 from landed.effects.models import (
     Ambiguous,
     AttemptOutcome,
+    EffectReason,
     NotExecuted,
     NotSent,
     RejectedByApi,
@@ -100,6 +102,7 @@ class Recorder:
         headers: The idempotency key, version and deadline headers to add to the write request.
         slot: The attempt's reservation against the per-host concurrency limit.
         via: The SDK clients whose requests are recorded too.
+        endpoint: The check against a write to another endpoint than an earlier attempt's.
     """
 
     def __init__(
@@ -113,8 +116,10 @@ class Recorder:
         headers: Mapping[str, str] | None = None,
         slot: Slot | None = None,
         via: tuple[Observer, ...] = (),
+        endpoint: EndpointGuard | None = None,
     ) -> None:
         self.via = via
+        self._endpoint = endpoint
         self.other_host = ""
         """Another host than the API's, to which such a client wrote after the last recorded write."""
         self.api = api
@@ -129,6 +134,7 @@ class Recorder:
         self.last_read: Exchange | None = None
         """The last request, if it was a read."""
         self.blocked = ""
+        self.blocked_reason = EffectReason.BLOCKED_WRITE
         self.is_key_read = False
         self.is_async_sdk_used = False
         self.coroutines: list[Coroutine[Any, Any, Any]] = []
@@ -216,6 +222,7 @@ class Recorder:
                 return exchange
             write = _identify(request)
             self._check_write(request, is_repeat=write == self._write, is_sdk=is_sdk)
+            self._check_endpoint(request)
             self._write = write
             self.writes.append(exchange)
             self.last_read, self.other_host = None, ""
@@ -289,6 +296,15 @@ class Recorder:
                     f"{request.method} {request.url.path} was not sent to {request.url.host}: an "
                     "earlier write may have been executed, and this one would not be deduplicated"
                 )
+
+    def _check_endpoint(self, request: httpx.Request) -> None:
+        if self._endpoint is not None and not self._endpoint.admit(request, self.api.url):
+            self.blocked_reason = EffectReason.ENDPOINT_CHANGED
+            self.blocked = (
+                f"{request.method} to {request.url.host} was not sent: its method, host or path "
+                "differs from that of an earlier attempt, which may have been executed"
+            )
+            raise BlockedWriteError(self.blocked)
 
     def _check_write(self, request: httpx.Request, *, is_repeat: bool, is_sdk: bool) -> None:
         """Raise ``BlockedWriteError`` for an unsafe write. Only a mistake in the function is an incident."""
@@ -531,6 +547,7 @@ def conclude_attempt(
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,
+            blocked_reason=recorder.blocked_reason,
             is_unawaited=error is None
             and recorder.has_unawaited_request(expects_write=expects_write),
             is_key_read=recorder.is_key_read,

@@ -52,6 +52,7 @@ from landed.effects.contracts import (
     withdrawn_guarantees,
 )
 from landed.effects.declaration import Declaration, ErrorTest
+from landed.effects.endpoints import EndpointGuard
 from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.hosts import CONCURRENCY, Slot
 from landed.effects.models import (
@@ -737,6 +738,7 @@ class Effect(Task[Result], Generic[P]):
         headers: Mapping[str, str],
         deadline: SendDeadline,
         slot: Slot,
+        endpoint: EndpointGuard,
         on_late: Callable[[AttemptOutcome], None],
         on_error: Callable[[BaseException], None],
     ) -> AttemptOutcome:
@@ -758,6 +760,7 @@ class Effect(Task[Result], Generic[P]):
             headers=headers,
             slot=slot,
             via=self._declaration.via,
+            endpoint=endpoint,
         )
         try:
             arguments = self.arguments(effect.payload)

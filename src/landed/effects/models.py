@@ -68,6 +68,7 @@ class EffectReason(StrEnum):
     RETRIES_EXHAUSTED = "retries_exhausted"
     MARKED_FAILED = "marked_failed"
     BLOCKED_WRITE = "blocked_write"
+    ENDPOINT_CHANGED = "endpoint_changed"
     REDIRECTED = "redirected"
     NOT_AWAITED = "not_awaited"
     ERROR_AFTER_WRITE = "error_after_write"
@@ -84,6 +85,7 @@ class EffectReason(StrEnum):
 HALTING: Final = frozenset(
     {
         EffectReason.BLOCKED_WRITE,
+        EffectReason.ENDPOINT_CHANGED,
         EffectReason.REDIRECTED,
         EffectReason.NOT_AWAITED,
         EffectReason.ERROR_AFTER_WRITE,

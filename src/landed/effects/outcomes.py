@@ -47,6 +47,7 @@ class Attempt:
         is_declared: The application set ``on_unknown``, so the write may not be recorded.
         sends: The result of each recorded write request, in order.
         blocked: The reason why the ``api`` client blocked a write, or ``""``.
+        blocked_reason: The kind of incident for that write.
         is_unawaited: The function returned without awaiting a request.
         is_key_read: The function read ``api.key``.
         is_read_outage: The function failed because a read request met an API outage.
@@ -68,6 +69,7 @@ class Attempt:
     is_declared: bool = False
     sends: tuple[Send, ...] = ()
     blocked: str = ""
+    blocked_reason: EffectReason = EffectReason.BLOCKED_WRITE
     is_unawaited: bool = False
     is_key_read: bool = False
     is_read_outage: bool = False
@@ -94,7 +96,7 @@ def classify_attempt(attempt: Attempt) -> AttemptOutcome:
     has its ``halt`` field set if an automatic retry is forbidden.
     """
     if attempt.blocked:  # row 5
-        return Ambiguous(attempt.blocked, halt=EffectReason.BLOCKED_WRITE)
+        return Ambiguous(attempt.blocked, halt=attempt.blocked_reason)
     if attempt.is_unawaited:  # row 5
         return Ambiguous("a request was never awaited", halt=EffectReason.NOT_AWAITED)
     if attempt.other_host and _may_have_written_elsewhere(attempt):  # row 5

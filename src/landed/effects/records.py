@@ -90,6 +90,7 @@ class EffectView(Struct, frozen=True, gc=False):
     certainty: str | None
     attempt_no: int
     first_unknown_attempt: int | None
+    endpoint_digest: bytes | None
     first_started_at: int | None
     last_started_at: int | None
     key_known_since: int | None
@@ -123,6 +124,11 @@ class EffectView(Struct, frozen=True, gc=False):
     def sent_key(self) -> UUID:
         """The idempotency key that the API receives. It is final once an attempt has started."""
         return self.pinned_key or self.idempotency_key
+
+    @property
+    def unknown_endpoint(self) -> bytes | None:
+        """The digest of the endpoint that may have executed the effect, if a write was recorded."""
+        return None if self.first_unknown_attempt is None else self.endpoint_digest
 
     @property
     def has_stable_key(self) -> bool:

@@ -35,6 +35,7 @@ from landed.effects.attempts import (
 )
 from landed.effects.contracts import Ambiguity, Contract
 from landed.effects.delays import delays_of
+from landed.effects.endpoints import EndpointGuard
 from landed.effects.hosts import AdmitToHost, HostLimiter, Slot
 from landed.effects.models import (
     DEFERRED,
@@ -50,6 +51,7 @@ from landed.effects.models import (
     Success,
 )
 from landed.effects.records import EffectView, lock_leased, view
+from landed.effects.transitions import is_unknown_outcome
 from landed.effects.transport import SendDeadline
 from landed.worker.context import WorkerContext
 from landed.worker.failures import format_traceback
@@ -391,7 +393,8 @@ class Attempts:
     ) -> AttemptEnd:
         worker_context, effect = self._worker_context, begun.effect
         errors: list[BaseException] = []
-        call = partial(call, on_error=errors.append)
+        endpoint = EndpointGuard(effect, contract, worker_context.database.context.content_digest)
+        call = partial(call, endpoint=endpoint, on_error=errors.append)
         try:
             with self._ends.window.calling():
                 outcome = await self._sent(begun, contract, call, on_write, started_ms=started_ms)
@@ -412,8 +415,10 @@ class Attempts:
             outcome=label, error=None if is_good else getattr(outcome, "detail", "") or label
         )
         trace = format_traceback(errors.pop()) if errors else None
-        finished = attempts.FinishedAttempt(
-            effect, contract, outcome, delays_of(worker_context, effect), begun.attempt_no, trace
+        digest = endpoint.compute_digest() if is_unknown_outcome(outcome) else None
+        delays = delays_of(worker_context, effect)
+        finished = FinishedAttempt(
+            effect, contract, outcome, delays, begun.attempt_no, trace, digest
         )
         ended = await self._ends.end(finished, is_resend=is_resend)
         worker_context.on_event(

@@ -161,6 +161,13 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "{api}, and change the function so that it makes one write.",
         _RESOLVE,
     ),
+    "endpoint_changed": IncidentText(
+        "changed its endpoint after a lost response",
+        "The retry had another method, host or path, so {api} might not have recognized its key. It "
+        "was not sent. Check there whether the earlier request was executed, and build the URL from "
+        "the effect's arguments only.",
+        _RESOLVE,
+    ),
     "redirected": IncidentText(
         "was redirected",
         "{api} redirected the write, so it may or may not have been executed. Check there, "

@@ -12,7 +12,7 @@ from typing import Any
 import httpx
 import pytest
 import requests
-from sqlalchemy import select
+from sqlalchemy import select, update
 
 from landed import Api, ConfigurationError
 from landed.db.tables import tasks as task_rows
@@ -103,6 +103,49 @@ async def test_a_write_to_another_host_is_blocked_if_the_provider_deduplicates(
         assert await run(program, pay, 1) == ["unknown"]
         (incident,) = (await console.get("/api/incidents")).json()["incidents"]
     assert (incident["kind"], sent) == ("blocked_write", [])
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("error", "base_urls", "retry", "is_sent"),
+    [
+        (httpx.ReadError, ["https://a/v1"] * 2, "POST /pay/ann?signature=2", True),
+        (httpx.ReadError, ["https://a", "https://b/v1"], "POST /pay/ann", True),
+        (httpx.ConnectError, ["https://a/v1"] * 2, "POST /pay/bob", True),
+        (httpx.ReadError, ["https://a/v1"] * 2, "POST /pay/bob", False),
+        (httpx.ReadError, ["https://a/v1"] * 2, "PUT /pay/ann", False),
+        (httpx.ReadError, ["", ""], "POST https://b/pay/ann", False),
+    ],
+)
+async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
+    program: Program, error: Any, base_urls: list[str], retry: str, is_sent: bool
+) -> None:
+    sent: list[httpx.Request] = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        sent.append(request)
+        if len(sent) == 1:
+            bank.url = base_urls[1]
+            raise error("failed")
+        return httpx.Response(200)
+
+    bank = fake_api(respond, idempotency_ttl=DAY)
+    bank.url = base_urls[0]
+    first = "POST /pay/ann" if bank.url else "POST https://a/pay/ann"
+
+    @program.landed.effect(bank)
+    async def pay(api, order: int):
+        await api.request(*(retry if sent else first).split())
+
+    async with program, open_console(program) as console:
+        await run(program, pay, 1)
+        for _ in range(2):
+            with program.sessions.begin() as db:
+                db.execute(update(task_rows).values(ready_at=0))
+            states = await run(program, pay, 1)
+        incidents = (await console.get("/api/incidents")).json()["incidents"]
+    expected = (2, ["confirmed"], []) if is_sent else (1, ["unknown"], ["endpoint_changed"])
+    assert (len(sent), states, [one["kind"] for one in incidents]) == expected
 
 
 async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(

@@ -239,6 +239,7 @@ CREATE TABLE main.landed_effects (
     certainty TEXT,
     attempt_no BIGINT DEFAULT 0 NOT NULL,
     first_unknown_attempt BIGINT,
+    endpoint_digest BLOB,
     first_started_at BIGINT,
     last_started_at BIGINT,
     key_known_since BIGINT,

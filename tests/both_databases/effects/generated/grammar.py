@@ -7,7 +7,7 @@ not generated, because Landed promises nothing for them.
 from __future__ import annotations
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from textwrap import indent
 
 OBSERVED = ("via requests", "via httpx", "via boto3")
@@ -41,6 +41,8 @@ class Case:
     """Empty, ``return response``, ``swallow``, ``wrap``, ``refuse`` or ``try again``."""
     after: str = ""
     """Empty, ``second write``, ``same write``, ``read`` or ``bug``."""
+    varies: str = ""
+    """The part of the write's URL that differs in each attempt: empty, ``path`` or ``query``."""
     returns: str = "result"
     is_cancelled: bool = False
     faults: tuple[str, ...] = ()
@@ -52,12 +54,20 @@ class Case:
     @property
     def is_plain(self) -> bool:
         """Whether the function makes its write and nothing else."""
-        return not (self.before or self.call or self.after)
+        return not (self.before or self.call or self.after or self.varies == "path")
 
 
 def generate(seed: int, count: int, *, kills: int = 0) -> list[Case]:
     rng = random.Random(seed)
-    return [_draw(rng, f"case_{n}", is_killed=n < kills) for n in range(count)]
+    cases = [_draw(rng, f"case_{n}", is_killed=n < kills) for n in range(count)]
+    # A listed limit: the endpoint of an attempt that stores no outcome is not known.
+    return cases if kills else [_vary_url(rng, case) for case in cases]
+
+
+def _vary_url(rng: random.Random, case: Case) -> Case:
+    if not case.is_recorded or case.client not in PLAIN_HTTP or "hang" in case.faults:
+        return case
+    return replace(case, varies=rng.choice(("", "", "path", "query")))
 
 
 def _draw(rng: random.Random, name: str, *, is_killed: bool) -> Case:
@@ -170,7 +180,7 @@ def write_function(case: Case, port: int, *, timeout_s: float) -> str:
     """Return the source code of a case's effect."""
     url = f"http://127.0.0.1:{port}"
     wait = "await " if case.is_async else ""
-    lines = [f"begin({case.name!r})"]
+    lines = [f"attempt = begin({case.name!r})"]
     if case.before == "bug":
         lines.append("{}['tariff']")
     elif case.before:
@@ -245,14 +255,15 @@ def _write_call(case: Case, url: str, port: int) -> str:
     key = ", headers={'Idempotency-Key': api.key}" * case.deduplicates
     is_checked = case.errors != "return response" and case.call != "no await"
     check = "\nresult.raise_for_status()" * is_checked
+    path = "/write" + {"": "", "path": "/{attempt}", "query": "?at={attempt}"}[case.varies]
     match case.client:
         case "api":
             follow = ", follow_redirects=True" * (case.call == "follow redirects")
-            return f"result = {wait}api.post('/write', json={{'order': order}}{follow}){check}"
+            return f"result = {wait}api.post(f'{path}', json={{'order': order}}{follow}){check}"
         case "api.stripe":
             return f"result = {wait}api.stripe.v1.refunds.create{suffix}({{'amount': order}})"
         case "via requests" | "via httpx":
-            return f"result = {wait}sdk_{port}.post('{url}/write', json={{'order': order}}){check}"
+            return f"result = {wait}sdk_{port}.post(f'{url}{path}', json={{'order': order}}){check}"
         case "via boto3":
             return f"result = sdk_{port}.purge_queue(QueueUrl='orders')"
         case "stripe":

@@ -93,6 +93,12 @@ MUTATIONS = {
         "if False:",
         lambda c: c.is_recorded and c.after == "second write",
     ),
+    "row 5: a changed endpoint is sent": Mutation(
+        "            self._check_endpoint(request)\n",
+        "",
+        lambda c: c.deduplicates and c.varies == "path" and c.faults == ("lost",),
+        observation,
+    ),
     "row 5: a missing await is ignored": Mutation(
         "if attempt.is_unawaited:",
         "if False:",

@@ -16,7 +16,7 @@ _EXECUTING = ("", "lost", "truncated", "502 executed", "hang", "303 executed", "
 
 
 class Provider:
-    """One case's provider. Each write consumes the next fault of the case."""
+    """One case's provider. Each write consumes the next fault of the case. Keys are scoped by path."""
 
     def __init__(self, case: Case, kill: Callable[[], None]) -> None:
         self.case = case
@@ -93,7 +93,7 @@ class Provider:
         request, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().strip().split("\r\n")
         headers = {name.lower(): value for name, _, value in (one.partition(": ") for one in lines)}
         await reader.readexactly(int(headers.get("content-length", 0)))
-        path = request.split()[1]
+        path = request.split()[1].partition("?")[0]
         self._seen[path] += 1
         if path in ("/token", "/login", "/status", "/moved", "/second"):
             has_outage = path in ("/status", "/second") or self.case.before == "token outage"
@@ -106,7 +106,7 @@ class Provider:
 
         fault = self._next_fault()
         key = headers.get("idempotency-key") if self.case.deduplicates else None
-        status, body, extra = self._handle_write(fault, key)
+        status, body, extra = self._handle_write(fault, key and f"{path} {key}")
         if await self._withholds_response(fault, reader):
             return False
         if fault == "truncated":

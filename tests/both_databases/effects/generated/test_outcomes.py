@@ -70,6 +70,8 @@ def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
     if case.errors == "return response" and not case.is_recorded:
         return None  # an unchecked error response is unknown
     if case.deduplicates:
+        if case.varies == "path" and not set(history) <= {*TEMPORARY, "ok"}:
+            return None  # the retry is blocked if the provider may have executed a write
         if set(history) & set(REDIRECTS):
             return "unknown" if case.is_recorded and case.call != "loop" else None
         if case.errors == "try again" and "402" in history:

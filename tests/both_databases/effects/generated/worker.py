@@ -13,6 +13,7 @@ import runpy
 import socket
 import sys
 import warnings
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import timedelta
@@ -32,7 +33,7 @@ from tests.both_databases.effects.generated.mutations import apply_mutation
 
 ENDED = ("confirmed", "rejected", "cancelled")
 STALLED_ROUNDS = 150
-called: set[str] = set()
+called: Counter[str] = Counter()
 
 
 def create_landed() -> Landed:
@@ -58,12 +59,13 @@ def provider(kind: str, url: str, timeout_s: float) -> Api:
     return api
 
 
-def begin(name: str) -> None:
-    """Tell the case's provider that its function was called, and wait until it is ready."""
+def begin(name: str) -> int:
+    """Report a call to the case's provider, wait until it is ready, and return the call's number."""
     with socket.create_connection(("127.0.0.1", int(sys.argv[2]))) as control:
         control.sendall(f"{name}\n".encode())
         control.recv(1)
-    called.add(name)
+    called[name] += 1
+    return called[name]
 
 
 def shorten_delays() -> None:

@@ -1,0 +1,54 @@
+"""The check that a retry with the same idempotency key goes to the same endpoint.
+
+Many providers scope keys per endpoint, so they would execute a write to another one again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import httpx
+
+from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.records import EffectView
+from landed.effects.transport import parse_url
+
+
+class EndpointGuard:
+    """The endpoint of one attempt's write, and that of an earlier write whose outcome is unknown.
+
+    Args:
+        effect: The effect's row from when the attempt began.
+        contract: Its contract. Nothing is checked unless the key is what makes a retry safe.
+        digest: A keyed hash function. A path can contain personal data or a secret.
+    """
+
+    def __init__(
+        self, effect: EffectView, contract: Contract, digest: Callable[[bytes], bytes]
+    ) -> None:
+        self._effect = effect
+        self._digest = digest
+        self._is_enabled = (
+            contract.is_same_key_safe and contract.ambiguity is not Ambiguity.DUPLICATES_TOLERATED
+        )
+        self._write: tuple[httpx.Request, str] | None = None
+
+    def admit(self, request: httpx.Request, base_url: str) -> bool:
+        """Record a write, and return ``False`` if an earlier one may have been executed elsewhere."""
+        if not self._is_enabled:
+            return True
+        self._write = request, base_url
+        earlier = self._effect.unknown_endpoint
+        return earlier is None or earlier == self.compute_digest()
+
+    def compute_digest(self) -> bytes | None:
+        """Return the digest of the recorded write's endpoint, or ``None`` if there is none."""
+        if self._write is None:
+            return None
+        request, base_url = self._write
+        # The query is left out, because it often has a timestamp or a signature. So is the base URL,
+        # because an operator may correct it during an outage.
+        host, path = request.url.netloc.decode(), request.url.path
+        if base_url:
+            host, path = "", path.removeprefix(parse_url(base_url).path.rstrip("/"))
+        return self._digest(f"{self._effect.effect_id} {request.method} {host}{path}".encode())
