@@ -3,9 +3,9 @@
     python -m benchmarks.compare                     prints the table of docs/concepts/compared.md; about 15 minutes
     python -m benchmarks.compare order card/dbos     some of it
 
-Every program runs on PostgreSQL behind a proxy that sees when one of its writes is committed, and kills it
+Every application runs on PostgreSQL behind a proxy that sees when one of its writes is committed, and kills it
 (SIGKILL) before it can know. It is started again, and asked again as a client or a vendor would. The last
-program is also killed when the bank has captured, and when the mail server has taken the mail.
+application is also killed when the bank has captured, and when the mail server has taken the mail.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ PATIENCE_S: Final = 120
 """Longer than any of them waits before it takes up what a killed process has left."""
 
 
-class Program(NamedTuple):
-    """One program: where it lies, and what of its tool a reader has to learn."""
+class Application(NamedTuple):
+    """One application: where it lies, and what of its tool a reader has to learn."""
 
     file: str
     words: str
@@ -48,36 +48,36 @@ class Program(NamedTuple):
     """Counts the orders of an item."""
 
 
-PROGRAMS: Final = {
-    "order/Landed": Program("examples/route_once.py", "`Landed`, `install`, `once`"),
-    "order/SQLAlchemy": Program("benchmarks/compared/order_sqlalchemy.py", "nothing"),
-    "order/eventsourcing": Program(
+APPLICATIONS: Final = {
+    "order/Landed": Application("examples/route_once.py", "`Landed`, `install`, `once`"),
+    "order/SQLAlchemy": Application("benchmarks/compared/order_sqlalchemy.py", "nothing"),
+    "order/eventsourcing": Application(
         "benchmarks/compared/order_eventsourcing.py",
         "`Application`, `save`, `repository`, `Aggregate`, `event`, `create_id`, `IntegrityError`",
         rows="SELECT count(*) FROM application_events WHERE position(%s::bytea IN state) > 0",
     ),
-    "order/DBOS": Program(
+    "order/DBOS": Application(
         "benchmarks/compared/order_dbos.py",
         "`DBOS`, `launch`, `workflow`, `SetWorkflowID`, `SQLAlchemyDatasource`, `transaction`, `sql_session`",
     ),
-    "card/Landed": Program(
+    "card/Landed": Application(
         "examples/gift_cards.py",
         "`Landed`, `once`, `Aggregate`, `event`, `Rejected`, `aggregates`, `get`, `install`",
     ),
-    "card/SQLAlchemy": Program("benchmarks/compared/card_sqlalchemy.py", "nothing"),
-    "card/eventsourcing": Program(
+    "card/SQLAlchemy": Application("benchmarks/compared/card_sqlalchemy.py", "nothing"),
+    "card/eventsourcing": Application(
         "benchmarks/compared/card_eventsourcing.py", "as above, and `AggregateNotFoundError`"
     ),
-    "card/DBOS": Program("benchmarks/compared/card_dbos.py", "as above"),
-    "paid/Landed": Program(
+    "card/DBOS": Application("benchmarks/compared/card_dbos.py", "as above"),
+    "paid/Landed": Application(
         "examples/paid_orders.py",
         "`Landed`, `webhooks`, `on`, `effect`, `later`, `done`, `install`, `once`",
     ),
-    "paid/SQLAlchemy": Program("benchmarks/compared/paid_sqlalchemy.py", "nothing"),
-    "paid/DBOS": Program(
+    "paid/SQLAlchemy": Application("benchmarks/compared/paid_sqlalchemy.py", "nothing"),
+    "paid/DBOS": Application(
         "benchmarks/compared/paid_dbos.py", "as above, and `step`, `start_workflow_async`"
     ),
-    "paid/procrastinate": Program(
+    "paid/procrastinate": Application(
         "benchmarks/compared/paid_procrastinate.py",
         "`App`, `PsycopgConnector`, `task`, `retry`, `configure`, `defer_async`, `periodic`,"
         " `queueing_lock`, `get_stalled_jobs`, `retry_job`, `run_worker_async`, `apply_schema_async`",
@@ -87,7 +87,7 @@ PROGRAMS: Final = {
 
 
 class Fate:
-    """Kills the running program at the moment that was chosen."""
+    """Kills the running application at the moment that was chosen."""
 
     def __init__(self) -> None:
         self.process: subprocess.Popen[bytes] | None = None
@@ -95,7 +95,7 @@ class Fate:
         self.commits = 0
 
     def reached(self, point: str) -> bool:
-        """Say whether the program was killed here."""
+        """Say whether the application was killed here."""
         if point != self.at or self.process is None:
             return False
         self.at = ""
@@ -105,11 +105,11 @@ class Fate:
 
 
 class Proxy:
-    """Stands between a program and PostgreSQL, and sees when a write is committed."""
+    """Stands between a application and PostgreSQL, and sees when a write is committed."""
 
     def __init__(self, cluster: postgres.Cluster, folder: Path, fate: Fate) -> None:
         self.folder, self._real, self._fate = folder, cluster.sockets / ".s.PGSQL.5432", fate
-        self._asking = psycopg.connect(cluster.conninfo(), autocommit=True)
+        self._connection = psycopg.connect(cluster.conninfo(), autocommit=True)
         self._lock, self._seen = threading.Lock(), 0
         listening = socket.socket(socket.AF_UNIX)
         listening.bind(str(folder / ".s.PGSQL.5432"))
@@ -123,15 +123,15 @@ class Proxy:
 
     def _writes(self) -> int:
         # It grows with each transaction that wrote something and has ended.
-        asked = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint"
-        row = self._asking.execute(asked).fetchone()
+        query = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint"
+        row = self._connection.execute(query).fetchone()
         assert row is not None
         return int(row[0])
 
     def wait_for_end(self) -> None:
         """Wait until nothing is connected any more."""
-        asked = "SELECT 1 FROM pg_stat_activity WHERE datname <> 'postgres'"
-        while self._asking.execute(asked).fetchone():
+        query = "SELECT 1 FROM pg_stat_activity WHERE datname <> 'postgres'"
+        while self._connection.execute(query).fetchone():
             time.sleep(0.1)
 
     def _accept(self, listening: socket.socket) -> None:
@@ -140,7 +140,9 @@ class Proxy:
             server = socket.socket(socket.AF_UNIX)
             server.connect(str(self._real))
             threading.Thread(target=self._requests, args=(client, server), daemon=True).start()
-            threading.Thread(target=self._answers, args=(client, server), daemon=True).start()
+            threading.Thread(
+                target=self._forward_responses, args=(client, server), daemon=True
+            ).start()
 
     @staticmethod
     def _requests(client: socket.socket, server: socket.socket) -> None:
@@ -149,9 +151,9 @@ class Proxy:
                 server.sendall(data)
         except OSError:
             pass
-        server.shutdown(socket.SHUT_RDWR)  # so that PostgreSQL ends what the program had begun
+        server.shutdown(socket.SHUT_RDWR)  # so that PostgreSQL ends what the application had begun
 
-    def _answers(self, client: socket.socket, server: socket.socket) -> None:
+    def _forward_responses(self, client: socket.socket, server: socket.socket) -> None:
         waiting = b""
         try:
             while data := server.recv(65536):
@@ -194,11 +196,11 @@ class Bank(BaseHTTPRequestHandler):
         self.captured.add(self.headers["idempotency-key"])
         if self.fate.reached("the bank"):
             return
-        answer = b'{"id": "pi_1", "status": "succeeded"}'
+        response = b'{"id": "pi_1", "status": "succeeded"}'
         self.send_response(200)
-        self.send_header("content-length", str(len(answer)))
+        self.send_header("content-length", str(len(response)))
         self.end_headers()
-        self.wfile.write(answer)
+        self.wfile.write(response)
 
     def log_message(self, *_: object) -> None: ...
 
@@ -223,7 +225,7 @@ class MailServer(socketserver.StreamRequestHandler):
 
 
 class Bench:
-    """The servers that every program uses."""
+    """The servers that every application uses."""
 
     def __init__(self, cluster: postgres.Cluster, folder: Path) -> None:
         self.cluster, self.fate = cluster, Fate()
@@ -235,15 +237,15 @@ class Bench:
             threading.Thread(target=server.serve_forever, daemon=True).start()
 
     @contextmanager
-    def running(self, program: Program, database: str) -> Iterator[httpx.Client]:
-        """A program as a process, for as long as the block; gives a client of it."""
+    def running(self, application: Application, database: str) -> Iterator[httpx.Client]:
+        """A application as a process, for as long as the block; gives a client of it."""
         where = f"/{database}?host={self.proxy.folder}"
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
             port = free.getsockname()[1]
-        file = ROOT / program.file
+        file = ROOT / application.file
         settings = {
-            "DATABASE_URL": f"{program.driver}://postgres@{where}",
+            "DATABASE_URL": f"{application.driver}://postgres@{where}",
             "LANDED": f"postgresql://postgres@{where}",
             "PERSISTENCE_MODULE": "eventsourcing.postgres",
             "POSTGRES_DBNAME": database,
@@ -256,21 +258,23 @@ class Bench:
             "SMTP_HOST": f"127.0.0.1:{self.mail.server_address[1]}",
         }
         command = [sys.executable, "-m", "uvicorn", f"{file.stem}:app", "--port", str(port)]
-        with tempfile.TemporaryFile() as said:
+        with tempfile.TemporaryFile() as output:
             process = subprocess.Popen(
                 [*command, "--log-level", "warning"],
                 cwd=file.parent,
                 env={**os.environ, **settings},
-                stdout=said,
-                stderr=said,
+                stdout=output,
+                stderr=output,
             )
             try:
                 http = httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60)
                 until = time.monotonic() + 5 * PATIENCE_S
-                while not _answers(http):
+                while not _is_up(http):
                     if process.poll() is not None or time.monotonic() > until:
-                        said.seek(0)
-                        raise SystemExit(f"{program.file} does not start:\n{said.read().decode()}")
+                        output.seek(0)
+                        raise SystemExit(
+                            f"{application.file} does not start:\n{output.read().decode()}"
+                        )
                     time.sleep(0.1)
                 self.fate.process = process
                 yield http
@@ -279,7 +283,7 @@ class Bench:
                 process.wait()
 
 
-def _answers(http: httpx.Client) -> bool:
+def _is_up(http: httpx.Client) -> bool:
     try:
         return http.get("/openapi.json").status_code == 200
     except httpx.TransportError:
@@ -297,16 +301,14 @@ class Order:
     def prepare(self, http: httpx.Client, name: str) -> None: ...
 
     def act(self, http: httpx.Client, name: str, *, item: str = "") -> httpx.Response:
-        answer = http.post("/orders", json={"item": item or name}, headers=_key(name))
-        assert answer.status_code in (201, 422), answer.text
-        return answer
+        response = http.post("/orders", json={"item": item or name}, headers=_key(name))
+        assert response.status_code in (201, 422), response.text
+        return response
 
     def outcome(self, http: httpx.Client, name: str, rows: Callable[[str], int]) -> str:
-        answers = {self.act(http, name).content for _ in range(2)}
+        responses = {self.act(http, name).content for _ in range(2)}
         other = self.act(http, name, item="another").status_code
-        return (
-            f"orders: {rows(name)}, responses: {len(answers)}, another order under its key: {other}"
-        )
+        return f"orders: {rows(name)}, responses: {len(responses)}, another order under its key: {other}"
 
 
 class GiftCard:
@@ -320,8 +322,8 @@ class GiftCard:
         for action, cents in (("issue", 500), ("redeem", 90)):
             headers = {"idempotency-key": f"{name}-{action}"}
             path, body = f"/cards/{name}/{action}", {"cents": cents}
-            answer = http.post(path, json=body, headers=headers)
-            assert answer.status_code == 200, answer.text
+            response = http.post(path, json=body, headers=headers)
+            assert response.status_code == 200, response.text
 
     def outcome(self, http: httpx.Client, name: str, _rows: Callable[[str], int]) -> str:
         self.act(http, name)
@@ -343,7 +345,7 @@ class PaidOrder:
     def act(self, http: httpx.Client, name: str) -> None:
         self._deliver(http, name)
         until = time.monotonic() + PATIENCE_S
-        while time.monotonic() < until and not MailServer.taken and _answers(http):
+        while time.monotonic() < until and not MailServer.taken and _is_up(http):
             time.sleep(0.2)
 
     def outcome(self, http: httpx.Client, name: str, _rows: Callable[[str], int]) -> str:
@@ -359,8 +361,8 @@ class PaidOrder:
         headers, body = Stripe(secret=SECRET).sign("checkout.session.completed", checkout, name)
         is_ours = "/stripe" not in http.get("/openapi.json").json()["paths"]
         path = "/landed/stripe" if is_ours else "/stripe"
-        answer = http.post(path, content=body, headers=headers)
-        assert answer.status_code == 200, answer.text
+        response = http.post(path, content=body, headers=headers)
+        assert response.status_code == 200, response.text
 
 
 TASKS: Final = {"order": Order(), "card": GiftCard(), "paid": PaidOrder()}
@@ -371,18 +373,18 @@ def _key(name: str) -> dict[str, str]:
 
 
 def outcomes(bench: Bench, name: str) -> list[tuple[str, str]]:
-    """Kill a program at one point after the other, and say what came of each."""
-    program, task = PROGRAMS[name], TASKS[name.partition("/")[0]]
+    """Kill a application at one point after the other, and say what came of each."""
+    application, task = APPLICATIONS[name], TASKS[name.partition("/")[0]]
     database, point, number = bench.cluster.create(), "", 0
     found: list[tuple[str, str]] = []
 
     def rows(item: str) -> int:
         with psycopg.connect(bench.cluster.conninfo(database)) as conn:
-            row = conn.execute(program.rows, (item,)).fetchone()
+            row = conn.execute(application.rows, (item,)).fetchone()
             return int(row[0]) if row else 0
 
     while True:
-        with bench.running(program, database) as http:
+        with bench.running(application, database) as http:
             if point:
                 found.append((point, task.outcome(http, f"k{number}", rows)))
                 print(f"  {name}, killed at {point}: {found[-1][1]}", file=sys.stderr, flush=True)
@@ -400,10 +402,10 @@ def outcomes(bench: Bench, name: str) -> list[tuple[str, str]]:
                 return found if not task.points else [*found, (point, "never reached")]
 
 
-def lines_of(program: Program) -> int:
+def lines_of(application: Application) -> int:
     """Lines of code, without the docstring, comments and empty ones."""
     text = re.sub(
-        r'^""".*?"""', "", (ROOT / program.file).read_text(encoding="utf-8"), flags=re.DOTALL
+        r'^""".*?"""', "", (ROOT / application.file).read_text(encoding="utf-8"), flags=re.DOTALL
     )
     return sum(
         bool(line.strip()) and not line.strip().startswith("#") for line in text.splitlines()
@@ -415,16 +417,21 @@ def _span(points: list[str]) -> str:
 
 
 def main() -> None:
-    chosen = [n for n in PROGRAMS if not sys.argv[1:] or any(n.startswith(a) for a in sys.argv[1:])]
+    chosen = [
+        n for n in APPLICATIONS if not sys.argv[1:] or any(n.startswith(a) for a in sys.argv[1:])
+    ]
     with tempfile.TemporaryDirectory() as folder, postgres.cluster() as cluster:
         bench = Bench(cluster, Path(folder))
         for name in chosen:
             points: dict[str, list[str]] = {}
             for point, what in outcomes(bench, name):
                 points.setdefault(what, []).append(point)
-            told = "; ".join(f"{what} ({_span(where)})" for what, where in points.items())
-            program = PROGRAMS[name]
-            print(f"| {name} | {lines_of(program)} | {program.words} | {told} |", flush=True)
+            reported = "; ".join(f"{what} ({_span(where)})" for what, where in points.items())
+            application = APPLICATIONS[name]
+            print(
+                f"| {name} | {lines_of(application)} | {application.words} | {reported} |",
+                flush=True,
+            )
 
 
 if __name__ == "__main__":

@@ -52,7 +52,7 @@ class Row:
     def ratios(self) -> list[float]:
         """Landed's value divided by the other side's, for each round."""
         rounds = zip(self.samples["Landed"], self.samples[self.against], strict=True)
-        return [ours.value / theirs.value for ours, theirs in rounds]
+        return [own.value / theirs.value for own, theirs in rounds]
 
     @property
     def advantage(self) -> float:

@@ -213,8 +213,8 @@ def idle(bench: Bench) -> Iterator[Row]:
             [Sample((app.deployment.proxy.round_trips - count) / window_s)]
             for app, count in zip(apps, before, strict=True)
         )
-    for title, ours in (("Idle worker, 1 function", one), ("Idle worker, 50 functions", fifty)):
-        samples = {"Landed": ours, "procrastinate": peer}
+    for title, own in (("Idle worker, 1 function", one), ("Idle worker, 50 functions", fifty)):
+        samples = {"Landed": own, "procrastinate": peer}
         yield Row(title, "round trips/s", samples, "procrastinate", limit=3)
 
 

@@ -38,7 +38,7 @@ RECEIVE_TIMEOUT_S: Final = 30.0
 """A client that does not finish its request in this time is dropped."""
 CONNECT_TIMEOUT_S: Final = 2.0
 """A loopback connection succeeds immediately or not at all."""
-ANSWER_TIMEOUT_S: Final = 60.0
+RESPONSE_TIMEOUT_S: Final = 60.0
 """The longest silence from a replica: four times the heartbeat interval of a live stream."""
 CONNECTIONS_MAX: Final = 512
 """Connections beyond this limit are closed immediately."""
@@ -216,7 +216,7 @@ class Balancer:
             await _send(writer, silent)
 
     async def _next_chunk(self, their_reader: asyncio.StreamReader) -> bytes:
-        async with asyncio.timeout(ANSWER_TIMEOUT_S):
+        async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             return await their_reader.read(HEAD_BYTES_MAX)
 
 

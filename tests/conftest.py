@@ -73,8 +73,8 @@ def _needs_real_loop(item: pytest.Function) -> bool:
 
 def _patience_s(config: pytest.Config) -> float:
     """A little less than pytest-timeout has: it ends the whole worker, and this one test."""
-    told = config.getoption("timeout") or config.getini("timeout")
-    return 0.9 * float(told or math.inf)
+    reported = config.getoption("timeout") or config.getini("timeout")
+    return 0.9 * float(reported or math.inf)
 
 
 async def _bounded(test: Coroutine[Any, Any, None], within_s: float) -> None:
@@ -151,7 +151,7 @@ def pytest_collection_finish() -> None:
 @pytest.fixture(scope="session")
 def postgres_cluster() -> Iterator[postgres.Cluster]:
     """A real PostgreSQL, started when the first test of a worker asks for it."""
-    chosen = postgres.chosen_programs()
+    chosen = postgres.configured_binaries()
     if chosen is not None and not (chosen / "initdb").exists():
         pytest.skip(f"no PostgreSQL in {chosen}: apt-get install postgresql")
     with postgres.cluster() as running:
@@ -187,16 +187,16 @@ def nats_cluster() -> Iterator[jetstream.NatsServers]:
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Print the counts that tests tell of themselves: ``request.node.user_properties``, "told"."""
-    told = [
+    reported = [
         (report.nodeid, text)
         for reports in terminalreporter.stats.values()
         for report in reports
         for name, text in getattr(report, "user_properties", ())
-        if name == "told" and report.when == "call"
+        if name == "summary" and report.when == "call"
     ]
-    if told:
+    if reported:
         terminalreporter.section("what was counted")
-    for nodeid, text in told:
+    for nodeid, text in reported:
         terminalreporter.line(f"{nodeid.rpartition('::')[2]}: {text}")
 
 

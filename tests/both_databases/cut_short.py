@@ -33,17 +33,17 @@ from tests.both_databases.declarations import bills, shop
 from tests.both_databases.delivering import SECRET, TYPE
 from tests.support.transactions import transact
 
-Act = Callable[..., object]
+LogChange = Callable[..., object]
 AFTER = "after the commit"
 
 
-def cut_short(act: Act, url: str, *arguments: object, at: int | str) -> bool:
+def cut_short(operation: LogChange, url: str, *arguments: object, at: int | str) -> bool:
     """Run ``act(engine, app_context, *arguments)`` in a new process; says whether it was killed.
 
     ``at``: the number of the statement before which SIGKILL comes, or ``AFTER`` the commit, before
     anybody is told of it. An act with fewer statements comes to its end.
     """
-    process = _processes.Process(target=_main, args=(act, url, arguments, at))
+    process = _processes.Process(target=_main, args=(operation, url, arguments, at))
     with _import_path():
         process.start()
     process.join(60)
@@ -55,7 +55,7 @@ def cut_short(act: Act, url: str, *arguments: object, at: int | str) -> bool:
     return process.exitcode != 0
 
 
-def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> None:
+def _main(operation: LogChange, url: str, arguments: tuple[object, ...], at: int | str) -> None:
     engine = open_engine(url)
     left = at if isinstance(at, int) else -1
 
@@ -71,7 +71,7 @@ def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> N
             _kill()
         left -= 1
 
-    act(engine, AppContext(APP_NAME, DIGEST_KEY), *arguments)
+    operation(engine, AppContext(APP_NAME, DIGEST_KEY), *arguments)
     if at == AFTER:
         _kill()
     engine.dispose()

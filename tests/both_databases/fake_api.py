@@ -34,9 +34,9 @@ class FakeApis:
     """A fault of every request, when the queue is empty."""
     executions: Counter[str] = field(default_factory=Counter)
     """Effects by key: the number that must never exceed one."""
-    answers: dict[str, bytes] = field(default_factory=dict)
+    responses: dict[str, bytes] = field(default_factory=dict)
     fences: dict[tuple[str, str], tuple[int, str]] = field(default_factory=dict)
-    sealed: set[str] = field(default_factory=set)
+    tombstoned: set[str] = field(default_factory=set)
     requests: list[tuple[str, str, bytes]] = field(default_factory=list)
     """(key, fence, body) of each request to act, in order of arrival."""
     lookups: list[str] = field(default_factory=list)
@@ -67,10 +67,10 @@ class FakeApis:
         with self.lock:
             if self.now_us is not None and expires and self.now_us() > parse_expires(expires):
                 return 410, b"expired"
-            if key in self.sealed:
+            if key in self.tombstoned:
                 return 410, b"tombstoned"
-            if self.has_keys and key in self.answers:
-                return 200, self.answers[key]
+            if self.has_keys and key in self.responses:
+                return 200, self.responses[key]
             if self.has_fence and fence:
                 place = parse_fence(fence)
                 taken = self.fences.get((place.domain, place.key))
@@ -82,8 +82,8 @@ class FakeApis:
             self.executions[key] += 1
             document = json.loads(body)
             self.values[str(document.get("id"))] = document
-            self.answers[key] = json.dumps({"acted": key}).encode()
-            return 200, self.answers[key]
+            self.responses[key] = json.dumps({"acted": key}).encode()
+            return 200, self.responses[key]
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -97,7 +97,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._reset()
             return
         if self.path.startswith("/seals/"):
-            self._seal(self.path.removeprefix("/seals/"))
+            self._write_tombstone(self.path.removeprefix("/seals/"))
             return
         far = self.far
         # Without a key of ours it still keeps our reference, and can be asked by it.
@@ -114,39 +114,39 @@ class _Handler(BaseHTTPRequestHandler):
             return
         if fault == "status":
             more = {"429": {"retry-after": "0"}, "307": {"location": "/effects"}}
-            self._answer(int(argument), b"{}", **more.get(argument, {}))
+            self._send_response(int(argument), b"{}", **more.get(argument, {}))
             return
         if fault == "wait":
             far.gate.wait(30)
-        status, answer = far.act(key, fence, self.headers.get("landed-expires", ""), body)
+        status, response = far.act(key, fence, self.headers.get("landed-expires", ""), body)
         if fault == "lose":  # it acted, and the answer is lost
             self._reset()
         elif fault == "half":  # half a status line
             self.wfile.write(b"HTTP/1.1 2")
             self._reset()
         elif fault == "act-status":
-            self._answer(int(argument), answer)
+            self._send_response(int(argument), response)
         else:
-            self._answer(status, answer)
+            self._send_response(status, response)
 
     def do_GET(self) -> None:
         far, key = self.far, self.path.removeprefix("/effects/")
         with far.lock:
             far.lookups.append(key)
-            found = None if far.hides else far.answers.get(key)
+            found = None if far.hides else far.responses.get(key)
         if found is None:
-            self._answer(404, b"")
+            self._send_response(404, b"")
         else:
-            self._answer(200, found)
+            self._send_response(200, found)
 
-    def _seal(self, key: str) -> None:
+    def _write_tombstone(self, key: str) -> None:
         with self.far.lock:
-            found = self.far.answers.get(key)
+            found = self.far.responses.get(key)
             if found is None:
-                self.far.sealed.add(key)
-        self._answer(200 if found is None else 409, found or b"")
+                self.far.tombstoned.add(key)
+        self._send_response(200 if found is None else 409, found or b"")
 
-    def _answer(self, status: int, body: bytes, **headers: str) -> None:
+    def _send_response(self, status: int, body: bytes, **headers: str) -> None:
         self.send_response(status)
         for name, value in headers.items():
             self.send_header(name, value)

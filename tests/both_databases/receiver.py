@@ -73,8 +73,8 @@ class Receivers:
         request = {"url": url, "events": events, "at_once": at_once, "kill": kill}
         self._process.stdin.write(json.dumps([request] * processes) + "\n")
         self._process.stdin.flush()
-        answer: list[dict[str, Any]] = json.loads(next_line(self._process))
-        return answer
+        response: list[dict[str, Any]] = json.loads(next_line(self._process))
+        return response
 
 
 def main() -> None:
@@ -84,9 +84,9 @@ def main() -> None:
         results = []
         for pid, reader in started:
             with os.fdopen(reader) as pipe:
-                answers = [json.loads(told) for told in pipe]
+                responses = [json.loads(reported) for reported in pipe]
             _, status = os.waitpid(pid, 0)
-            results.append({"answers": answers, "signal": os.waitstatus_to_exitcode(status)})
+            results.append({"answers": responses, "signal": os.waitstatus_to_exitcode(status)})
         print(json.dumps(results), flush=True)
 
 
@@ -121,13 +121,13 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
         _arm(at.runtime.engine, kill)
 
         async def deliver(wanted: Mapping[str, Any]) -> None:
-            answer = await at.post(at.cloudevent(**wanted))
-            told = {
-                "status": answer.status_code,
-                "disposition": answer.headers.get("landed-disposition"),
-                "receipt": answer.headers.get("landed-receipt"),
+            response = await at.post(at.cloudevent(**wanted))
+            reported = {
+                "status": response.status_code,
+                "disposition": response.headers.get("landed-disposition"),
+                "receipt": response.headers.get("landed-receipt"),
             }
-            os.write(writer, json.dumps(told).encode() + b"\n")
+            os.write(writer, json.dumps(reported).encode() + b"\n")
 
         if request["at_once"]:
             await asyncio.gather(*map(deliver, request["events"]))

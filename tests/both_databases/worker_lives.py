@@ -117,24 +117,26 @@ def begun(
 def attempted(
     db: AppConnection,
     effect_id: UUID,
-    answer: AttemptOutcome,
+    result: AttemptOutcome,
     contract: Contract = REPLAYS,
     delays: settle.Delays = DELAYS,
 ) -> effect_view.EffectView:
     """One whole attempt that ends with this answer."""
     start = begun(db, effect_id, contract)
-    end_attempt(db, start.effect, contract, answer, delays=delays)
+    end_attempt(db, start.effect, contract, result, delays=delays)
     return seen(db.conn, effect_id)
 
 
 def confirmed(db: AppConnection, key: str) -> effect_view.EffectView:
-    asked = effects.request(db, intent(key))
-    return attempted(db, asked.effect_id, Success(b"ok", "ref-1", "200"))
+    requested = effects.request(db, intent(key))
+    return attempted(db, requested.effect_id, Success(b"ok", "ref-1", "200"))
 
 
-def doubted(db: AppConnection, key: str, contract: Contract = REPLAYS) -> effect_view.EffectView:
-    asked = effects.request(db, intent(key, contract=contract))
-    return attempted(db, asked.effect_id, Ambiguous("reset"), contract)
+def unknown_effect(
+    db: AppConnection, key: str, contract: Contract = REPLAYS
+) -> effect_view.EffectView:
+    requested = effects.request(db, intent(key, contract=contract))
+    return attempted(db, requested.effect_id, Ambiguous("reset"), contract)
 
 
 def arrival(

@@ -110,7 +110,7 @@ class Acme:
             )
         )
 
-    def ask_many(self, keys: Iterable[str]) -> list[UUID]:
+    def enqueue_many(self, keys: Iterable[str]) -> list[UUID]:
         """Request effects in one transaction."""
         intents = [
             worker_lives.intent(key, {"id": key, "key": key}, contract=self.contract)
@@ -229,7 +229,7 @@ class FakeAttempt:
     effect_key: str
     contract: Contract
 
-    def answer(self, code: str, result: bytes = b"") -> AttemptOutcome:
+    def response(self, code: str, result: bytes = b"") -> AttemptOutcome:
         return self.contract.classify_status(code, result=result)
 
 

@@ -174,8 +174,10 @@ async def test_no_message_is_lost_duplicated_or_reordered(
 ):
     chaos = Chaos(broker, crashing_cluster, name, tmp_path)
     assert await chaos.run() == NO_DEFECTS
-    told = f"{len(chaos.sent)} messages, {len(BOUNDARIES)} kills, a database crash, a broker kill"
-    request.node.user_properties.append(("told", told))
+    reported = (
+        f"{len(chaos.sent)} messages, {len(BOUNDARIES)} kills, a database crash, a broker kill"
+    )
+    request.node.user_properties.append(("summary", reported))
 
 
 @pytest.mark.only_on("kafka", "rabbitmq", "nats", slow=True)

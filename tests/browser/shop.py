@@ -35,11 +35,11 @@ class Shop:
 
     Args:
         folder: of its database, which outlives the release.
-        is_mended: the release whose handler knows events without a reference.
+        is_fixed: the release whose handler knows events without a reference.
         options: Further arguments of ``Landed``.
     """
 
-    def __init__(self, folder: Path, *, is_mended: bool = False, **options: Any) -> None:
+    def __init__(self, folder: Path, *, is_fixed: bool = False, **options: Any) -> None:
         self.engine = create_engine(f"sqlite:///{folder}/shop.sqlite")
         self.sessions = sessionmaker(self.engine)
         self.landed = Landed("shop", self.sessions, **options)
@@ -49,7 +49,7 @@ class Shop:
         self.client = httpx.Client(trust_env=False, timeout=30)
         self.charged: list[str] = []
         """What reached the bank."""
-        self.is_answering = False
+        self.is_responding = False
         """The bank answers; before that every answer gets lost."""
         acme = Api("Acme Bank", "https://acme.example")
         acme.transport = httpx.MockTransport(self._bank)
@@ -62,7 +62,7 @@ class Shop:
 
         @self.stripe.on("checkout.session.completed")
         def paid(event: ReceivedEvent[Any], db: Session) -> None:
-            reference = event.object.get if is_mended else event.object.__getitem__
+            reference = event.object.get if is_fixed else event.object.__getitem__
             reference("client_reference_id")
 
         self.app = FastAPI(lifespan=self._lifespan)
@@ -72,7 +72,7 @@ class Shop:
 
     def _bank(self, request: httpx.Request) -> httpx.Response:
         self.charged.append(request.url.path)
-        if not self.is_answering:
+        if not self.is_responding:
             raise httpx.ReadTimeout("no response within 10 s", request=request)
         return httpx.Response(200)
 
@@ -138,10 +138,10 @@ class Till:
         log = await connect(self._log)
         write = log.write
 
-        async def picky(asked: Any, **options: Any) -> Any:
+        async def picky(requested: Any, **options: Any) -> Any:
             if self.is_refused:
                 raise InvalidWriteError("the shift of this sale is closed", code=2020)
-            return await write(asked, **options)
+            return await write(requested, **options)
 
         log.write = picky  # type: ignore[method-assign]
         return log

@@ -59,11 +59,11 @@ def test_a_resolution_whose_response_is_lost_is_applied_once(shop: Shop, visit: 
 
     def lose(route: Route) -> None:
         keys.append(route.request.headers["idempotency-key"])
-        answer = route.fetch()
+        response = route.fetch()
         if len(keys) <= 4:
             route.abort()
         else:
-            route.fulfill(response=answer)
+            route.fulfill(response=response)
 
     page.route("**/api/incidents/*", lose)
     incident = card(page, "order/78")
@@ -135,7 +135,7 @@ def test_one_click_retries_every_event_after_a_fix(tmp_path: Path, visit: Visit)
         ann.mouse.move(0, 0)
         ann.mouse.up()
     expect(ann.get_by_role("alert")).to_contain_text("No connection to the server")
-    with served(Shop(tmp_path, is_mended=True), int(url.split(":")[2].split("/")[0])):
+    with served(Shop(tmp_path, is_fixed=True), int(url.split(":")[2].split("/")[0])):
         expect(ann.get_by_role("alert")).to_have_count(0)
         bob = visit(url, who="bob")
         press(incident, "Retry one first")

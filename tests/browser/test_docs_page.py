@@ -29,18 +29,18 @@ def test_try_it_out_places_an_order_and_its_repeat_is_a_replay(
     app = importlib.import_module("route_once").app
     with served(app) as url, browser.new_page() as page:
         page.set_default_timeout(PATIENCE_MS)
-        page.route(lambda asked: not asked.startswith(url), from_package)
+        page.route(lambda requested: not requested.startswith(url), from_package)
         page.goto(f"{url}/docs#/default/place_orders_post")
         page.get_by_role("button", name="Try it out").click()
         page.get_by_placeholder("Idempotency-Key").fill("cart-7")
         page.get_by_placeholder("x-user").fill("ann")
         page.locator("textarea").fill('{"item": "tea"}')
-        answers = []
+        responses = []
         for replayed in ("false", "true"):
-            with page.expect_response(f"{url}/orders") as asked:
+            with page.expect_response(f"{url}/orders") as requested:
                 page.get_by_role("button", name="Execute").click()
-            answers.append((asked.value.status, asked.value.json()))
+            responses.append((requested.value.status, requested.value.json()))
             shown = page.locator(".live-responses-table")
             expect(shown).to_contain_text(f"idempotent-replayed: {replayed}")
-        placed = answers[0][1]["id"]
-        assert answers == [(201, {"id": placed, "item": "tea"})] * 2
+        placed = responses[0][1]["id"]
+        assert responses == [(201, {"id": placed, "item": "tea"})] * 2

@@ -74,7 +74,7 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_a_group(
         save(bob, "6-resolved")
         assert len(shop.charged) == 3, "the function is paused"
 
-        shop.is_answering = True
+        shop.is_responding = True
         press(card(bob, "function/charge is paused"), "Resume")
         expect(bob.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
         save(bob, "7-done")

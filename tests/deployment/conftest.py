@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.deployment.servers import PGBOUNCER, PROGRAMS, Machine
+from tests.deployment.servers import BINARIES, PGBOUNCER, Machine
 from tests.support.postgres import in_memory
 
 
 @pytest.fixture
 def machine():
-    if PGBOUNCER is None or not (PROGRAMS / "pg_basebackup").exists():
+    if PGBOUNCER is None or not (BINARIES / "pg_basebackup").exists():
         pytest.fail("The rehearsal needs real servers: apt-get install postgresql pgbouncer")
     with ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="shop-", dir=in_memory()))

@@ -18,11 +18,11 @@ from typing import Any, TypeVar
 import psutil
 import psycopg
 
-from tests.support.postgres import NOBODY, distribution_programs
+from tests.support.postgres import NOBODY, distribution_binaries
 
 T = TypeVar("T")
 
-PROGRAMS = distribution_programs()
+BINARIES = distribution_binaries()
 PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin")
 UNPRIVILEGED: dict[str, Any] = (
     {"user": NOBODY, "group": NOBODY, "extra_groups": []} if os.geteuid() == 0 else {}
@@ -120,7 +120,7 @@ class Postgres:
         return f"postgresql://{role}@/{database}?host={self.machine.folder}&port={self.port}"
 
     def tool(self, name: str, *arguments: object, **options: Any) -> str:
-        return self.machine.run(PROGRAMS / name, *arguments, **UNPRIVILEGED, **options)
+        return self.machine.run(BINARIES / name, *arguments, **UNPRIVILEGED, **options)
 
     def create(self) -> Postgres:
         self.tool("initdb", self.data, "-U", "postgres", "-A", "trust", "-E", "UTF8", "-N")
@@ -139,7 +139,7 @@ class Postgres:
     def start(self) -> Postgres:
         settings = ("listen_addresses=", "shared_buffers=16MB", "dynamic_shared_memory_type=mmap")
         command = [
-            PROGRAMS / "postgres",
+            BINARIES / "postgres",
             "-D",
             self.data,
             "-k",

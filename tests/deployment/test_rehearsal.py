@@ -40,7 +40,7 @@ def test_nothing_acknowledged_is_lost_and_no_effect_is_executed_twice(machine, s
         f"{len(shop.clients.acknowledged())} acknowledged, {len(shop.may_be_lost)} after the backup; "
         f"retried {dict(shop.clients.failures)}; resolved {dict(shop.resolved)}"
     )
-    request.node.user_properties.append(("told", summary))
+    request.node.user_properties.append(("summary", summary))
 
 
 def test_the_rehearsal_fails_without_the_restore_command(machine):

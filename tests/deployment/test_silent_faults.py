@@ -98,7 +98,7 @@ def test_the_shop_drains_after_each_silent_fault(machine, stack, route, request)
     summary = (
         f"{len(shop.clients.acknowledged())} acknowledged; retried {dict(shop.clients.failures)}"
     )
-    request.node.user_properties.append(("told", summary))
+    request.node.user_properties.append(("summary", summary))
 
 
 def test_the_shop_does_not_drain_without_the_deadline(machine, monkeypatch):

@@ -74,7 +74,7 @@ def audit(path: Path) -> Audit:
             connection.close()
     for row in entries:
         if row.position > int(until):
-            _tell(heads[row.aggregate], row, sequences)
+            _describe(heads[row.aggregate], row, sequences)
     _check_heads(entries, heads)
     _check_sequences(entries, heads, sequences)
     return Audit(_events(entries, heads), {head["key"]: head for head in heads.values()})
@@ -94,7 +94,7 @@ def _events(entries: list[Entry], heads: dict[int, Head]) -> list[Found]:
     return found
 
 
-def _tell(head: Head, row: Entry, sequences: dict[tuple[int, bytes], int]) -> None:
+def _describe(head: Head, row: Entry, sequences: dict[tuple[int, bytes], int]) -> None:
     """Bring a head forward by an entry that the file owes it."""
     if row.generation < head["generation"]:
         return

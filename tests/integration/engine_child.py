@@ -76,14 +76,14 @@ def tell(*words: object) -> None:
 async def settle(engine: ControlledEngine, writer: int, acknowledged: int, attempted: int) -> int:
     """After a restart: the last acknowledged is taken, and the first that is not taken lands."""
     if acknowledged:
-        answer = await submit_request(engine, write(writer, acknowledged))
-        assert isinstance(answer, SequenceTaken), answer
+        response = await submit_request(engine, write(writer, acknowledged))
+        assert isinstance(response, SequenceTaken), response
     for seq in range(acknowledged + 1, attempted + 2):
         tell("try", writer, seq)
-        answer = await submit_request(engine, write(writer, seq))
-        assert isinstance(answer, Appended | SequenceTaken), answer
+        response = await submit_request(engine, write(writer, seq))
+        assert isinstance(response, Appended | SequenceTaken), response
         tell("ack", writer, seq)
-        if isinstance(answer, Appended):
+        if isinstance(response, Appended):
             return seq
     raise AssertionError("the sequence after the last one attempted did not land")
 
@@ -94,8 +94,8 @@ async def run_writer(
     seq = await settle(engine, writer, acknowledged, attempted)
 
     async def one(seq: int) -> None:
-        answer = await submit_request(engine, write(writer, seq))
-        assert isinstance(answer, Appended), answer
+        response = await submit_request(engine, write(writer, seq))
+        assert isinstance(response, Appended), response
         tell("ack", writer, seq)
 
     while True:

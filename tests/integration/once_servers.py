@@ -49,11 +49,11 @@ def shop(url):
         return {"id": order.id, "item": order.item}
 
     @app.middleware("http")
-    async def lose_the_answer(request, call_next):
-        answer = await call_next(request)
+    async def lose_the_response(request, call_next):
+        response = await call_next(request)
         if request.headers["x-fate"] == "die after the commit":
             die()
-        return answer
+        return response
 
     return app
 

@@ -40,8 +40,11 @@ def write_of(job: dict[str, Any]) -> Write:
     return Write(ClientId(UUID(int=job["client"])), parts)
 
 
-def told(answer: LogResponse) -> list[Any]:
-    return [type(answer).__name__, list(answer.versions) if isinstance(answer, Appended) else []]
+def reported(response: LogResponse) -> list[Any]:
+    return [
+        type(response).__name__,
+        list(response.versions) if isinstance(response, Appended) else [],
+    ]
 
 
 async def main(url: str) -> None:
@@ -49,8 +52,8 @@ async def main(url: str) -> None:
     engine = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
     print("ready", flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        answers = await submit_all(engine, [write_of(job) for job in json.loads(line)])
-        print(json.dumps([told(answer) for answer in answers]), flush=True)
+        responses = await submit_all(engine, [write_of(job) for job in json.loads(line)])
+        print(json.dumps([reported(response) for response in responses]), flush=True)
     await engine.close()
 
 

@@ -60,8 +60,8 @@ class Serving:
         """Ask the operator's port."""
         url = f"http://127.0.0.1:{self.admin}{path}"
         try:
-            with urllib.request.urlopen(url, timeout=READY_S) as answer:
-                return answer.status, answer.read().decode()
+            with urllib.request.urlopen(url, timeout=READY_S) as response:
+                return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 

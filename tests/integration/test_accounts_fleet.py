@@ -63,13 +63,13 @@ async def test_twelve_concurrent_duplicates_on_three_processes_commit_once(fleet
     async with httpx.AsyncClient() as http:
         await deposit(http, fleet.replicas[0], account, 1000, "first")
         copies = [fleet.replicas[number % 3] for number in range(12)]
-        answers = await asyncio.gather(*(deposit(http, on, account, 500, key) for on in copies))
-        for number, answer in enumerate(answers):
-            if answer.status_code != 200:
-                assert answer.json()["retryable"] is True
-                answers[number] = await deposit(http, copies[number], account, 500, key)
-        answers += [await deposit(http, on, account, 500, key) for on in fleet.replicas]
-        assert {answer.text for answer in answers} == {
+        responses = await asyncio.gather(*(deposit(http, on, account, 500, key) for on in copies))
+        for number, response in enumerate(responses):
+            if response.status_code != 200:
+                assert response.json()["retryable"] is True
+                responses[number] = await deposit(http, copies[number], account, 500, key)
+        responses += [await deposit(http, on, account, 500, key) for on in fleet.replicas]
+        assert {response.text for response in responses} == {
             f'{{"accountId":"{account}","balanceCents":1500,"aggregateVersion":2}}'
         }
         for on in fleet.replicas:
@@ -101,8 +101,8 @@ async def test_a_body_far_too_large_is_413_and_the_connection_stays_usable(fleet
     async with httpx.AsyncClient() as http:
         url = f"{fleet.replicas[0].url}/api/accounts/{account}/deposit"
         headers = {"Content-Type": "application/json"}
-        answer = await http.post(url, content=b" " * 1_000_000, headers=headers)
-        assert answer.status_code == 413
+        response = await http.post(url, content=b" " * 1_000_000, headers=headers)
+        assert response.status_code == 413
         assert (await deposit(http, fleet.replicas[0], account, 5, "k")).status_code == 200
 
 
@@ -117,10 +117,10 @@ async def test_a_killed_replica_loses_no_stored_response(fleet):
     account, key = uuid4(), str(uuid4())
     victim, other = fleet.add("victim"), fleet.replicas[0]
     async with httpx.AsyncClient() as http:
-        asked = [asyncio.create_task(deposit(http, victim, account, 50, key)) for _ in range(5)]
-        await asyncio.wait(asked, return_when=asyncio.FIRST_COMPLETED)
+        requested = [asyncio.create_task(deposit(http, victim, account, 50, key)) for _ in range(5)]
+        await asyncio.wait(requested, return_when=asyncio.FIRST_COMPLETED)
         victim.kill()
-        await asyncio.gather(*asked, return_exceptions=True)
+        await asyncio.gather(*requested, return_exceptions=True)
         original = await deposit(http, other, account, 50, key)
         assert original.headers["idempotency-result"] == "original"
         # A new process knows nothing, and finds it by folding.
@@ -147,8 +147,8 @@ async def test_a_replica_reports_a_log_outage_and_recovers(tmp_path):
         async with httpx.AsyncClient(timeout=20) as http:
             assert (await deposit(http, alone, account, 5, "a")).status_code == 200
             running.log.kill()
-            answer = await deposit(http, alone, account, 5, "b")
-            assert (answer.status_code, answer.json()["outcome"]) == (503, "not_applied")
+            response = await deposit(http, alone, account, 5, "b")
+            assert (response.status_code, response.json()["outcome"]) == (503, "not_applied")
             assert (await http.get(f"{alone.url}/readyz")).status_code == 503
             assert (await http.get(f"{alone.url}/healthz")).status_code == 200
 
@@ -174,9 +174,9 @@ async def test_a_replica_reports_a_log_outage_and_recovers(tmp_path):
 def test_an_invalid_configuration_prints_a_one_line_error(flags, word, capsys):
     first = ["accounts", "--log", "memory:", "--client-id", CLIENT_ID, "--listen", "127.0.0.1:0"]
     assert run([*first, *flags]) == 2
-    said = capsys.readouterr().err
-    assert word in said
-    assert said.count("\n") == 1
+    output = capsys.readouterr().err
+    assert word in output
+    assert output.count("\n") == 1
 
 
 def test_a_port_in_use_prints_one_line(capsys):
@@ -186,9 +186,9 @@ def test_a_port_in_use_prints_one_line(capsys):
         listen = f"127.0.0.1:{taken.getsockname()[1]}"
         first = ["accounts", "--log", "memory:", "--client-id", CLIENT_ID]
         assert run([*first, "--listen", listen]) == 1
-    said = capsys.readouterr().err
-    assert "in use" in said
-    assert said.count("\n") == 1
+    output = capsys.readouterr().err
+    assert "in use" in output
+    assert output.count("\n") == 1
 
 
 def test_an_address_beyond_loopback_is_served_once_the_caller_is_known():

@@ -75,9 +75,9 @@ async def test_an_unavailable_projection_reports_not_applied_and_loses_nothing(
         assert first.status_code == 200
         assert (await http.get(f"{a.url}/api/info")).json()["backend"] == "postgres"
         with base.away():
-            answer = await deposit(http, a, account, 7, "meanwhile")
-            assert (answer.status_code, answer.json()["outcome"]) == (503, "not_applied")
-            assert answer.json()["retryable"] is True
+            response = await deposit(http, a, account, 7, "meanwhile")
+            assert (response.status_code, response.json()["outcome"]) == (503, "not_applied")
+            assert response.json()["retryable"] is True
             assert (await http.get(f"{a.url}/readyz")).status_code == 503
             assert (await http.get(f"{a.url}/healthz")).status_code == 200
         again = await deposit(http, b, account, 50, "before")
@@ -93,29 +93,29 @@ async def test_sessions_killed_under_load_neither_lose_nor_duplicate_writes(
 ) -> None:
     accounts = [uuid4() for _ in range(3)]
     wanted = {str(uuid4()): accounts[number % 3] for number in range(60)}
-    answers: dict[str, set[str]] = {key: set() for key in wanted}
-    is_answered = asyncio.Event()
+    responses: dict[str, set[str]] = {key: set() for key in wanted}
+    has_response = asyncio.Event()
     rounds = 0
 
     async def kill() -> None:
         """After an answer, while others are under way: however slow the machine is, some get through."""
         nonlocal rounds
-        while await is_answered.wait():
-            is_answered.clear()
+        while await has_response.wait():
+            has_response.clear()
             await asyncio.to_thread(base.end_sessions)
             rounds += 1
 
-    async def ask(http: httpx.AsyncClient, key: str, first: int) -> None:
+    async def send(http: httpx.AsyncClient, key: str, first: int) -> None:
         for attempt in range(60):
             on = fleet.replicas[(first + attempt) % 2]
-            answer = await deposit(http, on, wanted[key], 1, key)
-            if answer.status_code == 200:
-                answers[key].add(answer.text)
-                is_answered.set()
+            response = await deposit(http, on, wanted[key], 1, key)
+            if response.status_code == 200:
+                responses[key].add(response.text)
+                has_response.set()
                 if attempt:
                     return
             else:
-                assert answer.json()["retryable"] is True, answer.text
+                assert response.json()["retryable"] is True, response.text
         raise AssertionError(f"{key} was never answered twice")
 
     killing = asyncio.create_task(kill())
@@ -123,12 +123,12 @@ async def test_sessions_killed_under_load_neither_lose_nor_duplicate_writes(
     async with httpx.AsyncClient(timeout=30, limits=httpx.Limits(keepalive_expiry=1)) as http:
         for start in range(0, 60, 6):
             keys = list(wanted)[start : start + 6]
-            await asyncio.gather(*[ask(http, key, number) for number, key in enumerate(keys)])
+            await asyncio.gather(*[send(http, key, number) for number, key in enumerate(keys)])
         killing.cancel()
         await asyncio.wait([killing])
         assert rounds > 20
         for key in wanted:
-            assert len(answers[key]) == 1, "every retry got the first answer"
+            assert len(responses[key]) == 1, "every retry got the first answer"
         for account in accounts:
             for on in fleet.replicas:
                 seen = (await http.get(f"{on.url}/api/accounts/{account}/history")).json()

@@ -65,10 +65,10 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
     began = time.monotonic()
     with Serving("memory:", *map(str, flags)) as serving:
         yield Door(serving, client_context(ca=authority.ca), authority.ca)
-        code, said = serving.stop()
-        lines = Counter(line.split(" ")[1] for line in said.splitlines())
+        code, output = serving.stop()
+        lines = Counter(line.split(" ")[1] for line in output.splitlines())
         assert code == 0
-        assert "Traceback" not in said
+        assert "Traceback" not in output
         assert max(lines.values()) <= time.monotonic() - began + 2, "one line a second of a kind"
 
 

@@ -92,7 +92,7 @@ async def filled(url: str) -> None:
     await trial.close()
 
 
-async def told(trial: EngineUnderTest) -> dict[str, Any]:
+async def reported(trial: EngineUnderTest) -> dict[str, Any]:
     """All that a reader, and a writer who retries, can learn of a log."""
     found: dict[str, Any] = {"feed": await trial.entries()}
     for each in KEYS:
@@ -110,14 +110,14 @@ async def decode_sequence(
 ) -> int | None:
     """What a write that repeats the first sequence is told; changes nothing."""
     impossible = part(key(999), 1, at=2**40)
-    answer = await trial.ask(Write(client, (part(each, 1), impossible)))
-    return answer.highest_seq if isinstance(answer, SequenceTaken) else 0
+    response = await trial.ask(Write(client, (part(each, 1), impossible)))
+    return response.highest_seq if isinstance(response, SequenceTaken) else 0
 
 
 async def look(url: str) -> dict[str, Any]:
     trial = await opened(url)
     try:
-        return await told(trial)
+        return await reported(trial)
     finally:
         await trial.close()
 
@@ -357,7 +357,7 @@ def test_a_request_repeated_after_the_move_gets_its_original_response(
 ):
     """One process on each log, and a shared projection that remembers the log as it was."""
     places = [new_log("sqlite"), new_log("postgres")]
-    answers = []
+    responses = []
     for at, url in enumerate(places):
         with Process(
             *("accounts", "--listen", "127.0.0.1:0", "--log", url, "--client-id", CLIENT_ID),
@@ -365,22 +365,22 @@ def test_a_request_repeated_after_the_move_gets_its_original_response(
             ready="accounts: listening on http://127.0.0.1:",
         ) as service:
             if at:
-                answers.append(deposit(service.url, "first"))
-                answers.append(deposit(service.url, "third"))
+                responses.append(deposit(service.url, "first"))
+                responses.append(deposit(service.url, "third"))
             else:
-                answers += [deposit(service.url, "first"), deposit(service.url, "second")]
+                responses += [deposit(service.url, "first"), deposit(service.url, "second")]
             assert service.stop()[0] == 0
         if not at:
             assert copy(capsys, *places)[0] == 0
-    assert answers == [5, 10, 5, 15]
+    assert responses == [5, 10, 5, 15]
 
 
 def deposit(service: str, key: str) -> int:
     """Deposit 5 cents; the balance that is told."""
-    answer = httpx.post(
+    response = httpx.post(
         f"{service}/api/accounts/{UUID(int=1)}/deposit",
         json={"amountCents": 5},
         headers={"Idempotency-Key": key},
     )
-    assert answer.status_code == 200, answer.text
-    return int(answer.json()["balanceCents"])
+    assert response.status_code == 200, response.text
+    return int(response.json()["balanceCents"])

@@ -35,38 +35,38 @@ def family(process: Process) -> list[psutil.Process]:
     return [child for child in children if child.name() != forked.FOR_OTHERS]
 
 
-def ask(process: Process, path: str, body: object = None, **headers: str) -> httpx.Response:
+def send(process: Process, path: str, body: object = None, **headers: str) -> httpx.Response:
     url = process.url + path
     return HTTP.get(url) if body is None else HTTP.post(url, json=body, headers=headers)
 
 
-def answered(process: Process, path: str, body: object, key: str) -> httpx.Response | None:
+def responded(process: Process, path: str, body: object, key: str) -> httpx.Response | None:
     """The answer to a change, if it was answered for good."""
-    answer = ask(process, path, body, **{"Idempotency-Key": key})
-    return answer if answer.status_code < 500 else None
+    response = send(process, path, body, **{"Idempotency-Key": key})
+    return response if response.status_code < 500 else None
 
 
 def processes(process: Process) -> dict[str, dict[str, object]]:
-    return {one["name"]: one for one in ask(process, "/demo/state").json()["processes"]}
+    return {one["name"]: one for one in send(process, "/demo/state").json()["processes"]}
 
 
 def whole(process: Process) -> bool:
     """Whether everything runs and everybody has money."""
     return all(one["state"] == "running" for one in processes(process).values()) and (
-        len(ask(process, "/api/accounts").json().get("accounts", ())) == len(ACCOUNTS)
-        and ask(process, f"/api/accounts/{ADA}/balance").json().get("aggregateVersion", 0) > 0
+        len(send(process, "/api/accounts").json().get("accounts", ())) == len(ACCOUNTS)
+        and send(process, f"/api/accounts/{ADA}/balance").json().get("aggregateVersion", 0) > 0
     )
 
 
 def pay(process: Process, bank: str) -> int:
-    order = until(lambda: answered(process, "/orders", {"bank": bank}, f"order-{bank}"))
-    until(lambda: answered(process, f"/orders/{order.json()['order']}/paid", {}, ""))
+    order = until(lambda: responded(process, "/orders", {"bank": bank}, f"order-{bank}"))
+    until(lambda: responded(process, f"/orders/{order.json()['order']}/paid", {}, ""))
     return order.json()["order"]
 
 
 def charges(process: Process, order: int) -> list[bool]:
     """What the bank made of each request about an order: whether it charged the card."""
-    return [one["isCharge"] for one in ask(process, f"/bank/books?order={order}").json()]
+    return [one["isCharge"] for one in send(process, f"/bank/books?order={order}").json()]
 
 
 def test_the_demo_survives_lost_responses_and_kills_and_cleans_up(
@@ -77,31 +77,31 @@ def test_the_demo_survives_lost_responses_and_kills_and_cleans_up(
     with demo(tmp_path) as running:
         assert running.line == f"{READY}{running.port}"
         # The pages answer before anything else runs, and what they ask for waits for its process.
-        assert "Did the money move?" in ask(running, "/").text
-        assert ask(running, "/balances").json() == {"plain": 10_000, "landed": 10_000}
+        assert "Did the money move?" in send(running, "/").text
+        assert send(running, "/balances").json() == {"plain": 10_000, "landed": 10_000}
         until(lambda: whole(running))
         children = family(running)
         assert len(children) == PROCESSES
         for path, body in ((ada, {"amountCents": 50}), ("/deposits", {"cents": 50})):
             with pytest.raises(httpx.RemoteProtocolError):
-                ask(running, path, body, **{"Idempotency-Key": "K", "Demo-Lose-Response": "1"})
-            first = ask(running, path, body, **{"Idempotency-Key": "K"})
+                send(running, path, body, **{"Idempotency-Key": "K", "Demo-Lose-Response": "1"})
+            first = send(running, path, body, **{"Idempotency-Key": "K"})
             assert first.status_code == 200
 
         order = pay(running, "acme")
         assert until(lambda: len(charges(running, order)) >= 2)
 
         for name in ("shop", "log", "replica-a"):
-            assert ask(running, "/demo/kill", {"name": name}).json()["done"] is True
-        assert until(lambda: answered(running, "/deposits", {"cents": 50}, "K")).text == first.text
-        assert until(lambda: answered(running, ada, {"amountCents": 50}, "K")).status_code == 200
+            assert send(running, "/demo/kill", {"name": name}).json()["done"] is True
+        assert until(lambda: responded(running, "/deposits", {"cents": 50}, "K")).text == first.text
+        assert until(lambda: responded(running, ada, {"amountCents": 50}, "K")).status_code == 200
         assert until(lambda: whole(running))
         assert [one["restarts"] for one in processes(running).values()] == [1, 1, 1, 0]
 
         other_type = HTTP.post(running.url + "/demo/kill", content=b'{"name":"replica-b"}')
         assert other_type.status_code == 415
-        assert ask(running, "/demo/kill", {"name": 5}).json()["done"] is False
-        assert ask(running, "/demo/nothing", {}).status_code == 404
+        assert send(running, "/demo/kill", {"name": 5}).json()["done"] is False
+        assert send(running, "/demo/nothing", {}).status_code == 404
         taken = run_to_end_in(tmp_path, running.port)
         assert (taken.returncode, taken.stderr.count("\n")) == (1, 1)
         assert "in use" in taken.stderr
@@ -113,9 +113,9 @@ def test_the_demo_survives_lost_responses_and_kills_and_cleans_up(
 
     with demo(tmp_path) as restarted:
         until(lambda: whole(restarted))
-        balance = ask(restarted, f"/api/accounts/{ADA}/balance").json()
+        balance = send(restarted, f"/api/accounts/{ADA}/balance").json()
         assert balance["balanceCents"] == ACCOUNTS[ADA][1] + 50
-        assert ask(restarted, "/balances").json() == {"plain": 10_000, "landed": 10_050}
+        assert send(restarted, "/balances").json() == {"plain": 10_000, "landed": 10_050}
         assert pay(restarted, "acme") == order
         assert charges(restarted, order).count(True) == 1
         children = family(restarted)

@@ -150,8 +150,8 @@ async def test_used_sequences_are_still_rejected_after_a_kill(tmp_path: Path) ->
         again: list[Write] = []
         for writer in writers:
             again += [child.write(writer, known.acknowledged[writer]), child.write(writer, 1)]
-        for answer in await submit_all(log, again):
-            assert isinstance(answer, SequenceTaken | SequenceInFlight), answer
+        for response in await submit_all(log, again):
+            assert isinstance(response, SequenceTaken | SequenceInFlight), response
         newcomer = child.write(0, 1)._replace(client_id=child.client(99))
         assert isinstance(await submit_request(log, newcomer), Appended)
     finally:

@@ -29,8 +29,8 @@ from tests.simulation.fleet.bank.domain import account_key
 CALLERS = 6
 ACCOUNTS = [UUID(int=number) for number in (1, 2, 3)]
 CENTS = 10
-ASKED_AGAIN = 40
-ANSWERED_WITHIN_S = 120.0
+REPEATED = 40
+RESPONSE_WITHIN_S = 120.0
 LOST = 0.03
 """How often the proxy loses what it just read, with the connection; either way."""
 POLICY = ("--attempt-timeout", "0.5", "--deadline", "2", "--window", "600", "--margin", "10")
@@ -151,35 +151,35 @@ class Fleet:
         pid = self.server.process.pid
         wal = self.path.with_name(self.path.name + "-wal")
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (wal.stat().st_size, resource.RLIM_INFINITY))
-        ended = asyncio.to_thread(self.server.process.wait, ANSWERED_WITHIN_S)
+        ended = asyncio.to_thread(self.server.process.wait, RESPONSE_WITHIN_S)
         assert await ended == 1, "a server whose commit is in doubt says so and ends"
         self.server.__exit__()
         await self._serve()
 
 
-async def ask_until_answered(
+async def retry_until_success(
     http: httpx.AsyncClient, fleet: Fleet, account: UUID, key: UUID, rng: random.Random
 ) -> dict[str, int]:
     """Ask for one deposit under one key, of any replica, until it is answered with a success."""
-    async with asyncio.timeout(ANSWERED_WITHIN_S):
+    async with asyncio.timeout(RESPONSE_WITHIN_S):
         while True:
             with suppress(httpx.HTTPError):
-                answer = await http.post(
+                response = await http.post(
                     f"{rng.choice(fleet.replicas).url}/api/accounts/{account}/deposit",
                     json={"amountCents": CENTS},
                     headers={"Idempotency-Key": str(key)},
                     timeout=rng.choice((0.2, 3.0)),
                 )
-                if answer.status_code == 200:
-                    return answer.json()
-                assert answer.json()["retryable"] is True, answer.text
+                if response.status_code == 200:
+                    return response.json()
+                assert response.json()["retryable"] is True, response.text
             await asyncio.sleep(0.01)
 
 
 async def live(folder: Path, blows: list[str], seed: int) -> None:
     """Call all the while that the blows come down, then audit the file."""
     rng = random.Random(seed)
-    answers: dict[UUID, tuple[UUID, dict[str, int]]] = {}
+    responses: dict[UUID, tuple[UUID, dict[str, int]]] = {}
     is_over = asyncio.Event()
     async with LossyProxy(rng) as proxy, httpx.AsyncClient() as http:
         fleet = Fleet(folder, proxy)
@@ -188,39 +188,39 @@ async def live(folder: Path, blows: list[str], seed: int) -> None:
         async def call() -> None:
             while not is_over.is_set():
                 account, key = rng.choice(ACCOUNTS), UUID(int=rng.getrandbits(127))
-                answers[key] = account, await ask_until_answered(http, fleet, account, key, rng)
+                responses[key] = account, await retry_until_success(http, fleet, account, key, rng)
 
         try:
             async with asyncio.TaskGroup() as callers:
                 for _ in range(CALLERS):
                     callers.create_task(call())
                 for blow in blows:
-                    seen = len(answers)
-                    async with asyncio.timeout(ANSWERED_WITHIN_S):
-                        while len(answers) < seen + CALLERS:
+                    seen = len(responses)
+                    async with asyncio.timeout(RESPONSE_WITHIN_S):
+                        while len(responses) < seen + CALLERS:
                             await asyncio.sleep(0.01)
                     await fleet.suffer(blow, rng)
                 is_over.set()
             proxy.calm()
-            for key in rng.sample(list(answers), min(len(answers), ASKED_AGAIN)):
-                account, told = answers[key]
-                assert told == await ask_until_answered(http, fleet, account, key, rng)
+            for key in rng.sample(list(responses), min(len(responses), REPEATED)):
+                account, reported = responses[key]
+                assert reported == await retry_until_success(http, fleet, account, key, rng)
         finally:
             fleet.end()
     assert proxy.lost > 0
-    check(fleet.path, answers)
+    check(fleet.path, responses)
 
 
-def check(path: Path, answers: dict[UUID, tuple[UUID, dict[str, int]]]) -> None:
+def check(path: Path, responses: dict[UUID, tuple[UUID, dict[str, int]]]) -> None:
     """Every answered deposit is in the file once, where the answer says, and nothing else is."""
     found = audit(path)
     counts = Counter(event.event_id for event in found)
-    assert counts == {key.bytes: 1 for key in answers}
+    assert counts == {key.bytes: 1 for key in responses}
     places = {(event.key, event.version): event.event_id for event in found}
-    for key, (account, told) in answers.items():
-        version = told["aggregateVersion"]
+    for key, (account, reported) in responses.items():
+        version = reported["aggregateVersion"]
         assert places[account_key(account).packed, version] == key.bytes
-        assert told["balanceCents"] == CENTS * version
+        assert reported["balanceCents"] == CENTS * version
     assert verify(path).is_sound
 
 

@@ -68,7 +68,7 @@ class Door(NamedTuple):
     """How its answer begins."""
     context: ssl.SSLContext | None = None
 
-    def is_answered(self) -> bool:
+    def has_response(self) -> bool:
         with socket.create_connection(("127.0.0.1", self.port), timeout=60) as plain:
             if self.context is None:
                 return self._asks(plain)
@@ -88,7 +88,7 @@ def http(line: str, body: object = None, *headers: str) -> bytes:
 
 def log_requests() -> list[bytes]:
     """Each kind of request in each version, as far as our client writes it."""
-    asked = [
+    requested = [
         write(1, 1),
         write(2, value=b"x" * 300),
         Read(key(1)),
@@ -98,7 +98,7 @@ def log_requests() -> list[bytes]:
         Trim(key(2), 1, CLIENT),
         Delete(CLIENT, (DeletePart(key(2), None, True, True),)),
     ]
-    frames = [ClientConnection(Limits()).request(each, UUID(int=5).bytes) for each in asked]
+    frames = [ClientConnection(Limits()).request(each, UUID(int=5).bytes) for each in requested]
     first = ClientConnection(Limits(), 5).request(Identify(), None)
     in_others = [
         number.to_bytes(4, "little") + frame[4:] for number in VERSIONS for frame in frames
@@ -239,5 +239,5 @@ def test_a_valid_request_succeeds_after_fuzzed_input(
                     )
                     send(door.port, data, is_patient=rng.random() < 0.5)
                     sent += 1
-                assert door.is_answered(), f"{door.name}, with seed {seed}"
-    request.node.user_properties.append(("told", f"{sent} times garbage, seed {seed}"))
+                assert door.has_response(), f"{door.name}, with seed {seed}"
+    request.node.user_properties.append(("summary", f"{sent} times garbage, seed {seed}"))

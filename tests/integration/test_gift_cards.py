@@ -111,13 +111,13 @@ def test_two_processes_share_a_contended_gift_card(
     gift_cards.landed.run_sync(gift_cards.issue, key="hot", card="hot", cents=1_000)
     environment = {**os.environ, "PYTHONPATH": str(Path(test_examples.__file__).parent)}
     a_third = count // 3
-    programs = [
+    processes = [
         forked.Popen(
             [sys.executable, "-c", TILL, str(first), str(end)], env=environment, cwd=tmp_path
         )
         for first, end in ((0, 2 * a_third), (a_third, count))
     ]
-    assert [program.wait() for program in programs] == [0, 0]
+    assert [program.wait() for program in processes] == [0, 0]
     assert gift_cards.landed.aggregates.get_sync(gift_cards.Card, "hot").cents == 1_000 - count
 
 

@@ -26,24 +26,24 @@ AT_ONCE = 8
 FATES = ["ok"] * 14 + ["raise"] * 4 + ["die", "die after the commit"]
 
 
-async def ask(http, ports, key, dice, counted):
+async def send(http, ports, key, dice, counted):
     """Retry a request until it succeeds. A failure that was not injected fails the test instead of looping."""
     for _ in range(ATTEMPTS_MAX):
         fate, port = dice.choice(FATES), dice.choice(ports)
         try:
             url = f"http://127.0.0.1:{port}/orders/{key}"
-            answer = await http.post(url, headers={"idempotency-key": key, "x-fate": fate})
+            response = await http.post(url, headers={"idempotency-key": key, "x-fate": fate})
         except (httpx.NetworkError, httpx.RemoteProtocolError):  # a timeout means a stuck server
             counted["lost"] += 1
             continue
-        counted[answer.status_code] += 1
-        if answer.status_code == 201:
-            return answer.content
-        assert answer.status_code in (409, 503) or (answer.status_code, fate) == (500, "raise")
+        counted[response.status_code] += 1
+        if response.status_code == 201:
+            return response.content
+        assert response.status_code in (409, 503) or (response.status_code, fate) == (500, "raise")
     pytest.fail(f"{key} did not succeed in {ATTEMPTS_MAX} attempts: {dict(counted)}")
 
 
-async def asked(ports, keys):
+async def requested(ports, keys):
     dice, counted, turn = random.Random(7), collections.Counter(), asyncio.Semaphore(AT_ONCE)
     limits = httpx.Limits(max_connections=None, max_keepalive_connections=0)
 
@@ -51,11 +51,11 @@ async def asked(ports, keys):
 
         async def copies(key):
             async with turn:
-                sent = [ask(http, ports, key, dice, counted) for _ in range(COPIES)]
+                sent = [send(http, ports, key, dice, counted) for _ in range(COPIES)]
                 return set(await asyncio.gather(*sent))
 
-        answers = await asyncio.gather(*[copies(f"key-{number}") for number in range(keys)])
-    return answers, counted
+        responses = await asyncio.gather(*[copies(f"key-{number}") for number in range(keys)])
+    return responses, counted
 
 
 @contextmanager
@@ -93,12 +93,12 @@ async def test_each_key_has_one_row_and_one_response_despite_kills(
     async with engine.begin() as conn:
         await conn.run_sync(Base.metadata.create_all)
     with servers(async_url(url, driver)) as ports:
-        answers, counted = await asked(ports, keys)
+        responses, counted = await requested(ports, keys)
     async with engine.connect() as conn:
         per_key = select(func.count()).select_from(Order).group_by(Order.item)
         rows = (await conn.scalars(per_key)).all()
     await engine.dispose()
-    assert [len(each) for each in answers] == [1] * keys
+    assert [len(each) for each in responses] == [1] * keys
     assert rows == [1] * keys
     assert counted["lost"] + counted[500] > 0, "nothing went wrong, so nothing was shown"
-    request.node.user_properties.append(("told", f"{keys} keys, {dict(counted)}"))
+    request.node.user_properties.append(("summary", f"{keys} keys, {dict(counted)}"))

@@ -11,7 +11,7 @@ import httpx
 import pytest
 
 from landed.providers.services import Stripe
-from tests.integration.dying_program import client, dying, outside
+from tests.integration.dying_app import client, dying, outside
 
 SECRET = "whsec_of_a_shop_that_dies"
 PATIENCE_S = 200
@@ -27,11 +27,11 @@ async def test_each_order_has_one_bank_key_and_at_most_one_email_despite_kills(
 ) -> None:
     """Guards against a charge, or a mail, that is made again by the life after."""
     keys: dict[str, set[str]] = collections.defaultdict(set)
-    asked = 0
+    requested = 0
 
     def bank(path: str, headers: Any, _body: str) -> str | None:
-        nonlocal asked
-        asked += 1
+        nonlocal requested
+        requested += 1
         is_first = path not in keys
         keys[path].add(headers["idempotency-key"])
         return None if is_first and int(path[1:]) % 3 == 0 else ""
@@ -52,19 +52,19 @@ async def test_each_order_has_one_bank_key_and_at_most_one_email_despite_kills(
                 every_s = LIFE_S * kills / orders
                 await asyncio.gather(*(deliver(http, n, n * every_s) for n in range(orders)))
                 sent: set[str] = set()
-                doubts: set[str] = set()
-                while len(sent | doubts) < orders:
+                unknown_outcomes: set[str] = set()
+                while len(sent | unknown_outcomes) < orders:
                     await asyncio.sleep(0.5)
                     sent = set(mails.read_text().split()) if mails.exists() else set()
-                    doubts = await in_doubt(http)
+                    unknown_outcomes = await unknown(http)
     print(
-        f"{orders} orders, {kills} kills: {asked} requests, {len(sent)} mails, in doubt: {doubts}"
+        f"{orders} orders, {kills} kills: {requested} requests, {len(sent)} mails, in doubt: {unknown_outcomes}"
     )
     assert [len(found) for found in keys.values()] == [1] * orders
     assert max(collections.Counter(mails.read_text().split()).values()) == 1
 
 
-async def in_doubt(http: httpx.AsyncClient) -> set[str]:
+async def unknown(http: httpx.AsyncClient) -> set[str]:
     """The orders whose mail was under way at a kill: it is not sent again by itself, and the page has it."""
     try:
         todo = (await http.get("/landed/api/incidents")).json()
@@ -82,7 +82,7 @@ async def deliver(http: httpx.AsyncClient, order: int, after_s: float) -> None:
         await asyncio.sleep(0.1)
         headers, body = stripe.sign("order.paid", {"order": order}, f"evt_{order}")
         try:
-            answer = await http.post("/landed/stripe", content=body, headers=headers)
+            response = await http.post("/landed/stripe", content=body, headers=headers)
         except httpx.HTTPError:
             continue
-        taken += answer.status_code == 200
+        taken += response.status_code == 200

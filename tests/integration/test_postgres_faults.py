@@ -62,7 +62,7 @@ async def until(is_so: Callable[[], Awaitable[bool]]) -> None:
             await asyncio.sleep(0.005)
 
 
-def ask_server(url: str, statement: str) -> Any:
+def query_server(url: str, statement: str) -> Any:
     with look_into(url) as connection:
         cursor = connection.execute(statement)  # type: ignore[call-overload]
         row = cursor.fetchone() if cursor.description else None
@@ -72,7 +72,7 @@ def ask_server(url: str, statement: str) -> Any:
 async def waits(url: str, event: str) -> None:
     """Wait until a backend of ours waits for something."""
     counted = f"SELECT count(*) FROM pg_stat_activity WHERE wait_event = '{event}'"
-    await until(lambda: asyncio.to_thread(lambda: ask_server(url, counted) > 0))
+    await until(lambda: asyncio.to_thread(lambda: query_server(url, counted) > 0))
 
 
 @contextmanager
@@ -162,7 +162,7 @@ def failing_with(state: str, *, at_commit: bool = False, then: str = "") -> str:
 
 
 @pytest.mark.parametrize(
-    ("options", "said"),
+    ("options", "output"),
     [
         ({"database": "nowhere"}, 'database "nowhere" does not exist'),
         ({"user": "nobody"}, 'role "nobody" does not exist'),
@@ -170,9 +170,9 @@ def failing_with(state: str, *, at_commit: bool = False, then: str = "") -> str:
     ],
 )
 async def test_an_unusable_database_prints_a_one_line_error(
-    postgres_place: LogDatabase, options: dict[str, str], said: str
+    postgres_place: LogDatabase, options: dict[str, str], output: str
 ) -> None:
-    with pytest.raises(StorageError, match=said) as raised:
+    with pytest.raises(StorageError, match=output) as raised:
         await landed.connect(postgres_place.url(**options))
     assert "\n" not in str(raised.value)
     assert raised.value.is_outcome_known
@@ -186,7 +186,7 @@ async def test_a_wrong_password_is_reported_and_never_shown(
     rules.write_text("local all secretive scram-sha-256\n" + before)
     with role(postgres_place, "secretive", "ALTER ROLE secretive PASSWORD 'right'") as url:
         try:
-            ask_server(postgres_place.url(), "SELECT pg_reload_conf()")
+            query_server(postgres_place.url(), "SELECT pg_reload_conf()")
             monkeypatch.setenv("PGPASSWORD", "hunter2")
 
             async def is_refused() -> bool:
@@ -204,7 +204,7 @@ async def test_a_wrong_password_is_reported_and_never_shown(
         finally:
             rules.write_text(before)
             monkeypatch.delenv("PGPASSWORD")
-            ask_server(postgres_place.url(), "SELECT pg_reload_conf()")
+            query_server(postgres_place.url(), "SELECT pg_reload_conf()")
 
 
 async def test_the_error_names_the_privilege_that_a_role_lacks(postgres_place: LogDatabase) -> None:
@@ -226,9 +226,9 @@ async def test_a_role_that_may_only_read_cannot_write(postgres_place: LogDatabas
     with role(postgres_place, "reader", *allowed, log=url) as limited:
         async with opened(limited) as engine:
             assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 1
-            refused = expect(NotLoaded, await submit_request(engine, write(key(), 2)))
-            assert "lacks a privilege" in refused.detail
-            assert "landed migrate --database URL --role ROLE" in refused.detail
+            rejected = expect(NotLoaded, await submit_request(engine, write(key(), 2)))
+            assert "lacks a privilege" in rejected.detail
+            assert "landed migrate --database URL --role ROLE" in rejected.detail
     async with opened(url) as engine:
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 
@@ -258,7 +258,7 @@ async def test_a_read_only_server_is_rejected(postgres_place: LogDatabase) -> No
 async def test_a_newer_schema_is_rejected(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url):
-        ask_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
+        query_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
     with pytest.raises(IncompatibleStorageError, match="schema 99, from a newer version"):
         await landed.connect(url)
 
@@ -292,8 +292,8 @@ async def test_commits_are_durable_regardless_of_the_roles_settings(
             postgres_place, "lazy", f"ALTER ROLE lazy SET synchronous_commit = {setting}"
         ) as url:
             async with opened(url) as engine:
-                told = f"RAISE EXCEPTION 'it is %', ({used})"
-                ask_server(url, failing_with("", then=told))
+                reported = f"RAISE EXCEPTION 'it is %', ({used})"
+                query_server(url, failing_with("", then=reported))
                 errors: list[str] = []
                 engine._on_event = lambda _, fields, to=errors: to.append(fields["error"])  # type: ignore[assignment,misc]
                 expect(NotLoaded, await submit_request(engine, write(key(), 1)))
@@ -354,7 +354,7 @@ async def test_a_cancelled_wait_for_a_standby_is_no_acknowledgement(
         with absent_standby(postgres_place):
             waiting = submit_request(engine, write(key(), 1))
             await waits(url, "SyncRep")
-            ask_server(
+            query_server(
                 url,
                 "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'",
             )
@@ -409,7 +409,7 @@ async def test_a_group_commit_takes_two_round_trips_regardless_of_its_size(
 
 @pytest.mark.parametrize("at_commit", [False, True])
 @pytest.mark.parametrize(
-    ("state", "told"),
+    ("state", "reported"),
     [
         ("40001", None),
         ("40P01", None),
@@ -419,20 +419,20 @@ async def test_a_group_commit_takes_two_round_trips_regardless_of_its_size(
     ],
 )
 async def test_what_the_server_rejects_is_not_applied_and_the_next_write_commits(
-    postgres_place: LogDatabase, state: str, told: str | None, at_commit: bool
+    postgres_place: LogDatabase, state: str, reported: str | None, at_commit: bool
 ) -> None:
     """Serialization failure, deadlock, statement timeout: busy. Full disk, a constraint of the user's own:
     what never passes by itself is not called busy, since callers would wait for it for ever."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
-        ask_server(url, failing_with(state, at_commit=at_commit))
-        refused = await submit_request(engine, write(key(), 2))
-        if told is None:
-            assert refused == Busy()
+        query_server(url, failing_with(state, at_commit=at_commit))
+        rejected = await submit_request(engine, write(key(), 2))
+        if reported is None:
+            assert rejected == Busy()
         else:
-            assert told in expect(NotLoaded, refused).detail
-        ask_server(url, "DROP FUNCTION landed.fail CASCADE")
+            assert reported in expect(NotLoaded, rejected).detail
+        query_server(url, "DROP FUNCTION landed.fail CASCADE")
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 
 
@@ -446,7 +446,7 @@ async def test_a_roles_own_timeouts_and_isolation_are_not_used(
     )
     with role(postgres_place, "hasty", *settings) as url:
         async with opened(url, lock_wait_s=0.05) as engine:
-            ask_server(url, failing_with("", then="PERFORM pg_sleep(0.2)"))
+            query_server(url, failing_with("", then="PERFORM pg_sleep(0.2)"))
             assert await submit_request(engine, write(key(), 1)) == Appended((1,))
 
 
@@ -458,11 +458,11 @@ async def test_a_stuck_lock_makes_only_its_own_aggregate_busy(postgres_place: Lo
         with look_into(url) as foreign:
             foreign.execute("SELECT pg_advisory_lock(%s)", (lock,))
             joined = Write(A, (part(key(), 2), part(key(3), 1)))
-            answers = await submit_all(engine, [write(key(), 2), write(key(2), 1), joined])
-            assert answers == [Busy(), Appended((1,)), Busy()]
+            responses = await submit_all(engine, [write(key(), 2), write(key(2), 1), joined])
+            assert responses == [Busy(), Appended((1,)), Busy()]
             began = asyncio.get_running_loop().time()
-            answers = await submit_all(engine, [write(key(3), 1), write(key(), 2)])
-            assert answers == [Appended((1,)), Busy()]
+            responses = await submit_all(engine, [write(key(3), 1), write(key(), 2)])
+            assert responses == [Appended((1,)), Busy()]
             assert asyncio.get_running_loop().time() - began < 0.25, "it is not waited for again"
             foreign.execute("SELECT pg_advisory_unlock_all()")
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
@@ -473,7 +473,7 @@ async def test_a_terminated_session_is_replaced_transparently(postgres_place: Lo
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_all(engine, [write(key(), 1), Read(key())])
-        ask_server(
+        query_server(
             url,
             "SELECT count(pg_terminate_backend(pid, 5000)) FROM pg_stat_activity "
             "WHERE datname = current_database() AND pid <> pg_backend_pid()",
@@ -488,16 +488,16 @@ async def test_a_session_that_ends_while_it_commits_leaves_the_outcome_unknown(
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
-        ask_server(url, failing_with("", at_commit=True, then="PERFORM pg_sleep(30)"))
+        query_server(url, failing_with("", at_commit=True, then="PERFORM pg_sleep(30)"))
         committing = submit_request(engine, write(key(), 2, at=1))
         await waits(url, "PgSleep")
-        ask_server(
+        query_server(
             url,
             "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity "
             "WHERE wait_event = 'PgSleep'",
         )
         expect(Unknown, await committing)
-        ask_server(url, "DROP FUNCTION landed.fail CASCADE")
+        query_server(url, "DROP FUNCTION landed.fail CASCADE")
         assert await submit_request(engine, write(key(), 2, at=1)) == Appended((2,))
         assert await submit_request(engine, write(key(), 2, at=1)) == VersionConflict(key(), 1, 2)
 
@@ -508,7 +508,7 @@ async def test_without_a_free_connection_writes_are_not_applied_and_reads_fail(
     with role(postgres_place, "crowded") as url:
         async with opened(url) as engine:
             await submit_request(engine, write(key(), 1))
-            ask_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 1")
+            query_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 1")
             assert (
                 "too many connections"
                 in expect(Unknown, await submit_request(engine, Read(key()))).detail
@@ -516,14 +516,14 @@ async def test_without_a_free_connection_writes_are_not_applied_and_reads_fail(
             assert await submit_request(engine, write(key(), 2)) == Appended((2,)), (
                 "this one has its own"
             )
-            ask_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 0")
-            ask_server(
+            query_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 0")
+            query_server(
                 postgres_place.url(),
                 "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity "
                 "WHERE usename = 'crowded'",
             )
             assert await submit_request(engine, write(key(), 3)) == Busy()
-            ask_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT -1")
+            query_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT -1")
             assert await submit_request(engine, write(key(), 3)) == Appended((3,))
 
 
@@ -538,11 +538,11 @@ async def test_an_unstorable_value_is_rejected_with_a_known_outcome(
 
 def sessions_of(url: str) -> list[int]:
     """The processes of the server that work for the log's engine."""
-    asked = (
+    requested = (
         "SELECT string_agg(pid::text, ' ') FROM pg_stat_activity "
         "WHERE application_name = 'landed' AND pid <> pg_backend_pid()"
     )
-    return [int(pid) for pid in ask_server(url, asked).split()]
+    return [int(pid) for pid in query_server(url, requested).split()]
 
 
 async def test_a_frozen_server_does_not_keep_an_engine_from_closing(
@@ -559,7 +559,7 @@ async def test_a_frozen_server_does_not_keep_an_engine_from_closing(
             await asyncio.sleep(0)
             async with asyncio.timeout(60):
                 await engine.close()
-            assert all(answer.done() for answer in waiting)
+            assert all(response.done() for response in waiting)
             # Nothing was sent to commit, so it was tried again on a session that is not frozen.
             assert waiting[0].result() == Appended((2,))
         finally:
@@ -596,7 +596,7 @@ async def test_altered_bytes_are_never_returned(postgres_place: LogDatabase) -> 
         url = postgres_place.new_log()
         async with opened(url) as engine:
             await submit_all(engine, [write(key(), 1), write(key(), 2), write(key(), 3)])
-            ask_server(url, change)
+            query_server(url, change)
             assert (
                 "could not be read"
                 in expect(Unknown, await submit_request(engine, Read(key()))).detail
@@ -604,7 +604,7 @@ async def test_altered_bytes_are_never_returned(postgres_place: LogDatabase) -> 
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 5))
-        ask_server(url, "UPDATE landed.landed_log_sequences SET highest_seq = highest_seq - 3")
+        query_server(url, "UPDATE landed.landed_log_sequences SET highest_seq = highest_seq - 3")
         assert (
             "is corrupt" in expect(NotLoaded, await submit_request(engine, write(key(), 4))).detail
         )
@@ -630,7 +630,7 @@ async def test_a_write_cancelled_at_any_suspension_leaves_no_transaction_and_no_
             assert await submit_request(engine, write(key(2), seq)) == Appended((seq,))
             again = await submit_request(engine, write(key(), seq))
             assert isinstance(again, Appended | SequenceTaken)
-            assert await asyncio.to_thread(ask_server, url, left) == 0
+            assert await asyncio.to_thread(query_server, url, left) == 0
             assert expect(Details, await submit_request(engine, GetDetails(key()))).version == seq
 
 
@@ -661,7 +661,7 @@ async def test_a_transaction_takes_a_few_hundred_advisory_locks_at_most(
         engine.gate.hold()
         writing = asyncio.ensure_future(submit_all(engine, writes))
         await until(lambda: asyncio.to_thread(lambda: engine._uncommitted is not None))
-        assert 0 < ask_server(url, held) <= 300
+        assert 0 < query_server(url, held) <= 300
         assert await submit_request(other, write(keys[0], 2)) == Busy(), (
             "the aggregates are still locked"
         )

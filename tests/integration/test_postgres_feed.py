@@ -170,14 +170,14 @@ def dump(source: Cluster, url: str, target: Cluster) -> str:
     target.create(name=database)
     at = {**os.environ, "PGUSER": "postgres", "PGDATABASE": database}
     sql = subprocess.run(
-        [source.programs / "pg_dump", "-n", "landed"],
+        [source.binaries / "pg_dump", "-n", "landed"],
         env={**at, "PGHOST": str(source.sockets)},
         check=True,
         timeout=120,
         capture_output=True,
     ).stdout
     subprocess.run(
-        [source.programs / "psql", "-q", "-v", "ON_ERROR_STOP=1"],
+        [source.binaries / "psql", "-q", "-v", "ON_ERROR_STOP=1"],
         env={**at, "PGHOST": str(target.sockets)},
         input=sql,
         check=True,

@@ -84,21 +84,21 @@ async def test_a_log_behind_a_pooler_keeps_its_guarantees(
         one = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
         two = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
         for seq in range(1, 11):
-            answers = [
+            responses = [
                 submit_request(engine, write(key(n), seq)) for engine in (one, two) for n in (1, 2)
             ]
-            told = await asyncio.gather(*answers)
-            if any(isinstance(answer, Busy) for answer in told):
+            reported = await asyncio.gather(*responses)
+            if any(isinstance(response, Busy) for response in reported):
                 assert prepare == "on", "only a statement that got lost may make it busy"
-                told += [await submit_request(one, write(key(n), seq)) for n in (1, 2)]
-            assert sum(isinstance(answer, Appended) for answer in told) == 2, told
+                reported += [await submit_request(one, write(key(n), seq)) for n in (1, 2)]
+            assert sum(isinstance(response, Appended) for response in reported) == 2, reported
         page = await submit_request(one, Read(key(1)))
         assert [batch.version for batch in page.batches] == list(range(1, 11))  # type: ignore[union-attr]
         assert len(expect(FeedPage, await submit_request(two, FeedRead(0))).entries) == 20
         with postgres_place.admin(database) as foreign:
             foreign.execute("SELECT pg_advisory_lock(%s)", (one._committer._lock_of(key(1)),))
-            told = await submit_all(one, [write(key(1), 11), write(key(2), 11)])
-            assert told == [Busy(), Appended((11,))], "timeouts hold behind it as well"
+            reported = await submit_all(one, [write(key(1), 11), write(key(2), 11)])
+            assert reported == [Busy(), Appended((11,))], "timeouts hold behind it as well"
         await one.close()
         await two.close()
 

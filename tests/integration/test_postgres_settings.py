@@ -16,7 +16,7 @@ from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
 from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
 from tests.conformance.suite.trial import expect, key, write
-from tests.integration.test_postgres_faults import ask_server, opened, role
+from tests.integration.test_postgres_faults import opened, query_server, role
 from tests.support.logs_on_postgres import LogDatabase, look_into
 from tests.unit.aggregates.projections.test_port import CLIENT, met, step
 
@@ -28,7 +28,7 @@ async def test_a_commit_never_triggers_jit_compilation(postgres_place: LogDataba
     """Settings of the planner that make a cheap statement look dear to a server that compiles those."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        ask_server(
+        query_server(
             url,
             "CREATE TABLE landed.seen (jit text);"
             "CREATE FUNCTION landed.see() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
@@ -37,7 +37,7 @@ async def test_a_commit_never_triggers_jit_compilation(postgres_place: LogDataba
             " FOR EACH ROW EXECUTE FUNCTION landed.see()",
         )
         assert await submit_request(engine, write(key(), 1)) == Appended((1,))
-    assert ask_server(url, "SELECT jit FROM landed.seen") == "off"
+    assert query_server(url, "SELECT jit FROM landed.seen") == "off"
     with look_into(url) as connection:
         pipeline = StatementPipeline(connection, prepares=False)
         pipeline.run(
@@ -87,7 +87,7 @@ async def test_nothing_that_others_plant_in_the_search_path_is_run_as_the_servic
             await met(projection)
             await projection.record([step(base=0, version=1)])
         for table in ("landed_schema", "landed_log", "landed_projections"):
-            assert ask_server(url, f"SELECT pg_catalog.count(*) FROM public.{table}") == 0
+            assert query_server(url, f"SELECT pg_catalog.count(*) FROM public.{table}") == 0
 
 
 async def test_a_missing_privilege_fails_at_startup_and_names_the_grant(
@@ -103,14 +103,14 @@ async def test_a_missing_privilege_fails_at_startup_and_names_the_grant(
         "REVOKE UPDATE ON landed.landed_log_heads FROM reporter",
     )
     with role(postgres_place, "reporter", *allowed, log=url) as limited:
-        with pytest.raises(ConfigurationError, match=r"lacks privileges\. Run: GRANT") as refused:
+        with pytest.raises(ConfigurationError, match=r"lacks privileges\. Run: GRANT") as rejected:
             await landed.connect(limited)
-        ask_server(url, str(refused.value).partition("Run: ")[2])
+        query_server(url, str(rejected.value).partition("Run: ")[2])
         async with opened(limited) as engine:
             assert await submit_request(engine, write(key(), 2)) == Appended((2,))
-            ask_server(url, "REVOKE UPDATE ON landed.landed_log_heads FROM reporter")
-            told = expect(NotLoaded, await submit_request(engine, write(key(), 3))).detail
-            assert "permission denied for table landed_log_heads" in told
+            query_server(url, "REVOKE UPDATE ON landed.landed_log_heads FROM reporter")
+            reported = expect(NotLoaded, await submit_request(engine, write(key(), 3))).detail
+            assert "permission denied for table landed_log_heads" in reported
 
 
 async def test_a_missing_privilege_on_a_projection_is_named(

@@ -24,7 +24,7 @@ from tests.support.lines import next_line
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 
 PROCESSES = 3
-Answers = list[list[Any]]
+Responses = list[list[Any]]
 
 
 class Writers:
@@ -33,21 +33,21 @@ class Writers:
     def __init__(self, processes: list[subprocess.Popen[str]]) -> None:
         self._processes = processes
 
-    def submit(self, jobs: list[list[dict[str, Any]]]) -> list[Answers]:
+    def submit(self, jobs: list[list[dict[str, Any]]]) -> list[Responses]:
         lines = [json.dumps(each) + "\n" for each in jobs]
         for process, line in zip(self._processes, lines, strict=True):
             assert process.stdin is not None
             process.stdin.write(line)
             process.stdin.flush()
-        return [self._told(process) for process in self._processes]
+        return [self._reported(process) for process in self._processes]
 
     @staticmethod
-    def _told(process: subprocess.Popen[str]) -> Answers:
+    def _reported(process: subprocess.Popen[str]) -> Responses:
         assert process.stdout is not None
         line = next_line(process)
         assert line, f"a writer died: {process.poll()}"
-        answers: Answers = json.loads(line)
-        return answers
+        responses: Responses = json.loads(line)
+        return responses
 
 
 @contextmanager
@@ -111,9 +111,11 @@ async def test_parallel_writes_are_stored_exactly_when_they_are_acknowledged(
                     ]
                     for process in range(PROCESSES)
                 ]
-                answers = [answer for told in processes.submit(jobs) for answer in told]
-                names = Counter(name for name, _ in answers)
-                landed = sorted(versions[0] for name, versions in answers if name == "Appended")
+                responses = [
+                    response for reported in processes.submit(jobs) for response in reported
+                ]
+                names = Counter(name for name, _ in responses)
+                landed = sorted(versions[0] for name, versions in responses if name == "Appended")
                 stored = await versions_of(engine, number)
                 assert stored == landed, kind
                 total = PROCESSES * each
@@ -122,8 +124,8 @@ async def test_parallel_writes_are_stored_exactly_when_they_are_acknowledged(
                 elif kind == "one of them":
                     assert names == {"Appended": 1, "VersionConflict": total - 1}
                 else:
-                    refused = names["SequenceTaken"] + names["SequenceInFlight"]
-                    assert (names["Appended"], refused) == (1, total - 1)
+                    rejected = names["SequenceTaken"] + names["SequenceInFlight"]
+                    assert (names["Appended"], rejected) == (1, total - 1)
     await engine.close()
 
 
@@ -147,18 +149,20 @@ async def test_opposite_transfers_from_several_processes_never_deadlock(
     with writers(url) as processes:
         for _ in range(rounds):
             jobs = [[transfer(p + 1) for _ in range(8)] for p in range(PROCESSES)]
-            answers = [answer for told in processes.submit(jobs) for answer in told]
-            assert {name for name, _ in answers} == {"Appended"}
+            responses = [response for reported in processes.submit(jobs) for response in reported]
+            assert {name for name, _ in responses} == {"Appended"}
     engine = await opened(url)
     for number in range(1, 7):
         assert await versions_of(engine, number) == list(range(1, sent[number] + 1))
     feed = await submit_request(engine, FeedRead(0, limit=2_000))
     assert isinstance(feed, FeedPage)
-    told: Counter[object] = Counter()
+    reported: Counter[object] = Counter()
     for entry in feed.entries:
         assert entry.kind is FeedKind.WRITTEN
-        told[entry.key] += 1
-        assert entry.version == told[entry.key], "the feed agrees with every aggregate's versions"
+        reported[entry.key] += 1
+        assert entry.version == reported[entry.key], (
+            "the feed agrees with every aggregate's versions"
+        )
     await engine.close()
     with look_into(url) as connection:
         row = connection.execute(

@@ -70,9 +70,9 @@ class Writer:
             assert isinstance(await peer.ask(self.write(self.acknowledged)), SequenceTaken)
         for seq in range(self.acknowledged + 1, self.attempted + 2):
             self.attempted = max(self.attempted, seq)  # the kill may come before its answer
-            answer = await peer.ask(self.write(seq))
-            assert not isinstance(answer, SequenceInFlight)
-            if isinstance(answer, Appended):
+            response = await peer.ask(self.write(seq))
+            assert not isinstance(response, SequenceInFlight)
+            if isinstance(response, Appended):
                 self.attempted = self.acknowledged = seq
                 return
             self.acknowledged = seq

@@ -98,7 +98,7 @@ async def test_shutdown_responds_to_received_requests_and_a_restart_continues(tm
             await peer.send(*(write(1, seq) for seq in range(1, 9)))
             await other.ask(Probe())
             serving.process.send_signal(signal.SIGTERM)
-            assert [Appended((v,)) for v in range(1, 9)] == await peer.answers(8)
+            assert [Appended((v,)) for v in range(1, 9)] == await peer.responses(8)
             assert b"" == await peer.rest()
         assert 0 == serving.process.wait(60)
     with Serving(f"sqlite:///{path}") as serving:
@@ -135,7 +135,7 @@ async def test_the_admin_port_reports_server_activity():
     with Serving("memory:", *flags) as serving:
         async with dial(serving.port) as peer:
             await peer.send(write(1), Read(key(1)), write(1, expected=7))
-            await peer.answers(3)
+            await peer.responses(3)
             status, text = await asyncio.to_thread(serving.get, "/metrics")
         assert 200 == status
         assert 'landed_requests_total{operation="write"} 2.0\n' in text

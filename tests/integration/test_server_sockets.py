@@ -86,8 +86,8 @@ async def test_a_server_without_descriptors_tries_a_few_times_and_lets_the_rest_
 
 async def test_fifty_connections_append_without_gap():
     async with running() as scene, dial(scene.port) as peer:
-        answers = await at_once(scene.port, [write(1) for _ in range(50)])
-        assert list(range(1, 51)) == sorted(response.versions[0] for response in answers)
+        responses = await at_once(scene.port, [write(1) for _ in range(50)])
+        assert list(range(1, 51)) == sorted(response.versions[0] for response in responses)
         page = await peer.ask(Read(key(1)))
         assert list(range(1, 51)) == [batch.version for batch in page.batches]
 
@@ -95,8 +95,8 @@ async def test_fifty_connections_append_without_gap():
 async def test_one_of_sixteen_writers_with_the_same_expected_version_wins():
     async with running() as scene, dial(scene.port) as peer:
         for version in (0, 1):
-            answers = await at_once(scene.port, [write(1, expected=version) for _ in range(16)])
-            kinds = Counter(type(response) for response in answers)
+            responses = await at_once(scene.port, [write(1, expected=version) for _ in range(16)])
+            kinds = Counter(type(response) for response in responses)
             assert {Appended: 1, VersionConflict: 15} == kinds
             details = await peer.ask(GetDetails(key(1)))
             assert version + 1 == details.version == details.event_seq
@@ -104,9 +104,9 @@ async def test_one_of_sixteen_writers_with_the_same_expected_version_wins():
 
 async def test_one_of_sixteen_duplicate_sequences_commits():
     async with running() as scene, dial(scene.port) as peer:
-        answers = await at_once(scene.port, [write(1, 1) for _ in range(16)])
-        assert 1 == sum(isinstance(response, Appended) for response in answers)
-        assert all(isinstance(a, Appended | SequenceInFlight | SequenceTaken) for a in answers)
+        responses = await at_once(scene.port, [write(1, 1) for _ in range(16)])
+        assert 1 == sum(isinstance(response, Appended) for response in responses)
+        assert all(isinstance(a, Appended | SequenceInFlight | SequenceTaken) for a in responses)
         page = await peer.ask(Read(key(1)))
         assert 1 == sum(len(batch.events) for batch in page.batches)
 
@@ -135,8 +135,8 @@ async def test_a_write_across_shards_is_rejected_entirely():
         def delete(a, b):
             return Delete(CLIENT, tuple(DeletePart(key(n), None, False, False) for n in (a, b)))
 
-        refused = await peer.ask(pair(1, 2))
-        assert (False, 4) == (refused.is_nothing, refused.num_shards)
+        rejected = await peer.ask(pair(1, 2))
+        assert (False, 4) == (rejected.is_nothing, rejected.num_shards)
         for number in (1, 2):
             response = await peer.ask(GetDetails(key(number)))
             assert not isinstance(response, Details)
@@ -153,9 +153,9 @@ async def test_a_write_across_shards_is_rejected_entirely():
 async def test_a_connection_storm_is_served_without_reconnects(loop):
     with Serving("memory:", "--loop", loop) as serving:
         began = asyncio.get_running_loop().time()
-        answers = await at_once(serving.port, [write(number) for number in range(512)])
+        responses = await at_once(serving.port, [write(number) for number in range(512)])
         took = asyncio.get_running_loop().time() - began
-        assert [Appended((1,))] * 512 == answers
+        assert [Appended((1,))] * 512 == responses
         assert took < 20
         code, errors = serving.stop()
         assert 0 == code, errors
@@ -197,7 +197,7 @@ async def test_half_close_reset_and_garbage_over_real_sockets(loop):
         async with dial(serving.port) as peer:
             await peer.send(write(1), Read(key(1)), write(1))
             peer.writer.write_eof()
-            first, page, second = await peer.answers(3)
+            first, page, second = await peer.responses(3)
             assert [Appended((1,)), Appended((2,))] == [first, second]
             assert 1 == len(page.batches)
             assert b"" == await peer.rest()

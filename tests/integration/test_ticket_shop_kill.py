@@ -19,7 +19,7 @@ from sqlalchemy import create_engine, update
 
 from landed.db.tables import tasks as task_rows
 from landed.providers.services import Stripe
-from tests.integration.dying_program import client, dying, outside
+from tests.integration.dying_app import client, dying, outside
 
 SECRET = "whsec_of_a_shop_that_dies"
 LIFE_S = 0.5
@@ -37,11 +37,11 @@ class Outside:
     def __init__(self) -> None:
         self.done: dict[str, dict[str, str]] = collections.defaultdict(dict)
         """By path: what was asked for, by key."""
-        self.asked = 0
+        self.requested = 0
         self._dice = random.Random(7)
 
     def respond(self, path: str, headers: Any, body: str) -> str | None:
-        self.asked += 1
+        self.requested += 1
         known = self.done[path].setdefault(headers["idempotency-key"], body)
         assert known == body, "a key belongs to one request"
         is_lost = self._dice.random() < 0.2
@@ -54,8 +54,8 @@ class Outside:
         return [parse_qs(body)["payment_intent"][0] for body in self.done["/v1/refunds"].values()]
 
     def checkouts(self) -> list[str]:
-        asked = self.done["/v1/checkout/sessions"].values()
-        return [parse_qs(body)["client_reference_id"][0] for body in asked]
+        requested = self.done["/v1/checkout/sessions"].values()
+        return [parse_qs(body)["client_reference_id"][0] for body in requested]
 
 
 class Buyers:
@@ -77,12 +77,12 @@ class Buyers:
         for turn in itertools.count():
             await asyncio.sleep(min(turn, 10) * random.random() / 2)
             try:
-                answer = await self.http.post(path, json=body, headers=headers)
+                response = await self.http.post(path, json=body, headers=headers)
             except httpx.HTTPError:
                 continue
-            is_busy = answer.status_code == 409 and "idempotency_key_in_use" in answer.text
-            if answer.status_code < 500 and not is_busy:
-                return answer
+            is_busy = response.status_code == 409 and "idempotency_key_in_use" in response.text
+            if response.status_code < 500 and not is_busy:
+                return response
         raise AssertionError("it counts for ever")
 
     async def come(self, number: int, concert: int, seats: set[int], after_s: float) -> None:
@@ -118,18 +118,18 @@ class Buyers:
             await asyncio.sleep(min(turn, 10) * random.random() / 2)
             headers, body = stripe.sign("checkout.session.completed", checkout, event)
             try:
-                answer = await self.http.post("/landed/stripe", content=body, headers=headers)
+                response = await self.http.post("/landed/stripe", content=body, headers=headers)
             except httpx.HTTPError:
                 continue
-            if answer.status_code == 200:
+            if response.status_code == 200:
                 return
 
     async def states(self) -> dict[int, str]:
         """The state of every order."""
         found = {}
         for order, user in self.orders.items():
-            answer = await self.http.get(f"/orders/{order}", headers={"x-user": user})
-            found[order] = answer.json()["state"]
+            response = await self.http.get(f"/orders/{order}", headers={"x-user": user})
+            found[order] = response.json()["state"]
         return found
 
     async def shown(self) -> str:
@@ -213,7 +213,7 @@ async def test_no_seat_ticket_or_refund_is_duplicated_despite_kills(
                     if all(re.search(rf"/{order}\b", shown) for order in left):
                         break
     print(
-        f"{buyers} buyers, {kills} kills, {world.asked} requests outside, {refunds} refunds at once: "
+        f"{buyers} buyers, {kills} kills, {world.requested} requests outside, {refunds} refunds at once: "
         f"{collections.Counter(states.values())}, left to staff: {left}"
     )
     sold = [(t["concert"], seat) for t in world.tickets() for seat in t["seats"]]

@@ -37,7 +37,7 @@ def shows(output: str, expected: list[str]) -> bool:
     return all(any(re.fullmatch(pattern, line) for line in lines) for pattern in patterns)
 
 
-def follow_tutorial(tmp_path: Path, programs: Path) -> None:
+def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
     """Use only the page and the installation whose executables are in ``programs``."""
     page = (ROOT / "docs/tutorial.md").read_text("utf-8")
     for name, code in re.findall(r"### (\w+\.py)\n\n```python\n(.*?)```", page, re.DOTALL):
@@ -46,7 +46,7 @@ def follow_tutorial(tmp_path: Path, programs: Path) -> None:
     steps = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL)).split("$ ")[1:]
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    path = f"{programs}{os.pathsep}{os.environ['PATH']}"
+    path = f"{binaries}{os.pathsep}{os.environ['PATH']}"
     env = {**os.environ, "PATH": path, "PORT": "0", "no_proxy": "localhost,127.0.0.1"}
     with ExitStack() as stack:
         warehouse = start(stack, "python warehouse.py", tmp_path, env)

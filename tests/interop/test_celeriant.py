@@ -118,8 +118,8 @@ async def test_a_pool_uses_a_celeriant_server_for_everything_but_the_feed(server
         ]
         with pytest.raises(VersionConflictError) as conflict:
             await log.write(Write(ME, tuple(stale)))
-        told = conflict.value
-        assert {(told.key, told.expected, told.actual), *told.others} == {
+        reported = conflict.value
+        assert {(reported.key, reported.expected, reported.actual), *reported.others} == {
             (other, 2, 0),
             (key, 3, 7),
         }
@@ -162,7 +162,7 @@ async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> No
     account, other = uuid4(), uuid4()
     identity = ServiceIdentity.from_config(UUID(int=99))
     async with serving(server) as url:
-        answers = []
+        responses = []
         for replica in ("a", "b"):
             service = AccountService(url, Settings(identity=identity, replica=replica))
             transport = httpx.ASGITransport(service.app)
@@ -180,10 +180,10 @@ async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> No
                 moved = await client.post(
                     "/api/transfers", json=move, headers={"Idempotency-Key": "two"}
                 )
-                answers.append((deposit.content, moved.content))
+                responses.append((deposit.content, moved.content))
                 assert deposit.json()["balanceCents"] == 50
                 assert moved.json()["from"]["balanceCents"] == 30
-        assert answers[0] == answers[1]
+        assert responses[0] == responses[1]
 
 
 async def test_responses_that_a_server_compresses_are_read() -> None:

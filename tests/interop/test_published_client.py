@@ -31,21 +31,21 @@ def test_the_published_client_gets_the_expected_responses(tmp_path: Path) -> Non
         check=True,
     )
     with Serving("memory:") as serving:
-        asked = subprocess.run(
+        requested = subprocess.run(
             [f"{target}/debug/interop", f"127.0.0.1:{serving.port}"],
             capture_output=True,
             text=True,
             timeout=60,
             check=False,
         )
-    assert asked.returncode == 0, asked.stderr
-    told = asked.stdout.splitlines()
-    assert told[:4] == [*(f"written Some({n})" for n in (1, 2, 3)), "guarded Some(4)"]
-    assert "OptimisticConcurrencyViolation" in told[4]
-    assert told[5:9] == [
+    assert requested.returncode == 0, requested.stderr
+    reported = requested.stdout.splitlines()
+    assert reported[:4] == [*(f"written Some({n})" for n in (1, 2, 3)), "guarded Some(4)"]
+    assert "OptimisticConcurrencyViolation" in reported[4]
+    assert reported[5:9] == [
         'read ["1", "2", "3", "0"]',
         "listed [4]",
         "watched [Some(3)]",
         "details 3 to 4",
     ]
-    assert "AggregateNotExists" in told[9]
+    assert "AggregateNotExists" in reported[9]

@@ -39,7 +39,7 @@ def break_rules(*, save: Path | None, as_json: bool, jobs: int = 1) -> int:
     began = time.perf_counter()
     jobs = jobs or os.cpu_count() or 1
     caught: list[Caught] = []
-    hunted = hunt_all(jobs=jobs, is_told=save is not None)
+    hunted = hunt_all(jobs=jobs, is_reported=save is not None)
     for number, one in enumerate(_watched(hunted, len(table.MUTATIONS)), start=1):
         caught.append(one)
         if not as_json:
@@ -100,11 +100,11 @@ def _save(folder: Path, caught: Sequence[Caught]) -> None:
 
 def _section(number: int, caught: Caught) -> list[str]:
     mutation = caught.mutation
-    told = caught.story or (f"not noticed in {caught.runs} runs",)
+    reported = caught.timeline or (f"not noticed in {caught.runs} runs",)
     return [
         *(f"## {number}. {mutation.rule}", ""),
         *(f"`{mutation.name}`. Broken: {mutation.patch}.", ""),
-        *("```", *told, "```", ""),
+        *("```", *reported, "```", ""),
     ]
 
 
@@ -134,7 +134,7 @@ def search_small(*, as_json: bool) -> int:
     searched = _last(searching(size))
     took_s = time.perf_counter() - began
     if as_json:
-        told = {
+        reported = {
             "size": size._asdict(),
             "states": searched.states,
             "steps": searched.steps,
@@ -144,7 +144,7 @@ def search_small(*, as_json: bool) -> int:
             "way": searched.way,
             "took_s": round(took_s, 3),
         }
-        typer.echo(json.dumps(told))
+        typer.echo(json.dumps(reported))
         return 1 if searched.broken else 0
     typer.echo(
         f"{size.requests} requests, {size.calls} calls of each, {size.sendings} sendings of a call, "

@@ -28,38 +28,40 @@ class Caught(NamedTuple):
     sentence: str
     """What the checker said."""
     took_s: float
-    story: tuple[str, ...] = ()
+    timeline: tuple[str, ...] = ()
     """The smallest such run, if it was asked for."""
 
 
-def hunt_all(*, jobs: int, is_told: bool) -> Iterator[Caught]:
+def hunt_all(*, jobs: int, is_reported: bool) -> Iterator[Caught]:
     """Break every rule of the table, one after the other, on so many processes.
 
-    ``is_told``: make the run of each small as well, and tell it.
+    ``is_reported``: make the run of each small as well, and tell it.
     """
     if jobs == 1:
         for mutation in table.MUTATIONS:
-            yield _hunted(mutation, is_told)
+            yield _hunted(mutation, is_reported)
         return
     total = len(table.MUTATIONS)
     with worker_processes(jobs) as workers:
         # What breaks a rule is a function that does not travel, so its place in the table does.
-        hunted = workers.map(_hunted_there, range(total), [is_told] * total)
+        hunted = workers.map(_hunted_there, range(total), [is_reported] * total)
         for mutation, rest in zip(table.MUTATIONS, hunted, strict=True):
             yield Caught(mutation, *rest)
 
 
-def _hunted_there(at: int, is_told: bool) -> tuple[int | None, int, str, float, tuple[str, ...]]:
-    caught = _hunted(table.MUTATIONS[at], is_told)
-    return caught.seed, caught.runs, caught.sentence, caught.took_s, caught.story
+def _hunted_there(
+    at: int, is_reported: bool
+) -> tuple[int | None, int, str, float, tuple[str, ...]]:
+    caught = _hunted(table.MUTATIONS[at], is_reported)
+    return caught.seed, caught.runs, caught.sentence, caught.took_s, caught.timeline
 
 
-def _hunted(mutation: Mutation, is_told: bool) -> Caught:
+def _hunted(mutation: Mutation, is_reported: bool) -> Caught:
     with collected_between_runs():
         caught = hunt(mutation)
-        if caught.seed is None or not is_told:
+        if caught.seed is None or not is_reported:
             return caught
-        return caught._replace(story=tuple(story(caught)))
+        return caught._replace(timeline=tuple(timeline(caught)))
 
 
 def hunt(mutation: Mutation, seeds: Iterable[int] = range(SEEDS_MAX)) -> Caught:
@@ -68,10 +70,10 @@ def hunt(mutation: Mutation, seeds: Iterable[int] = range(SEEDS_MAX)) -> Caught:
     runs = 0
     with mutation.broken():
         for runs, seed in enumerate(seeds, start=1):
-            for told in mutation.ground.look(seed):
-                if told.invariant == mutation.caught_by:
+            for reported in mutation.ground.look(seed):
+                if reported.invariant == mutation.caught_by:
                     took_s = time.perf_counter() - began
-                    return Caught(mutation, seed, runs, told.sentence, took_s)
+                    return Caught(mutation, seed, runs, reported.sentence, took_s)
     return Caught(mutation, None, runs, "", time.perf_counter() - began)
 
 
@@ -80,7 +82,7 @@ def hunt_again(mutation: Mutation) -> Caught:
     return hunt(mutation, chain([SEEDS[mutation.name]], range(SEEDS_MAX)))
 
 
-def story(caught: Caught) -> list[str]:
+def timeline(caught: Caught) -> list[str]:
     """The smallest run in which a broken rule shows, in about a dozen lines."""
     assert caught.seed is not None, "an undetected mutation has no timeline"
     mutation = caught.mutation

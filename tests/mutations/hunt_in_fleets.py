@@ -9,12 +9,12 @@ from typing import Any, Final
 
 from landed.log.limits import Limits
 from landed.log.testing.faults import CALM, FaultSettings
-from tests.mutations.mutation import Ground, Told
+from tests.mutations.mutation import Ground, ReportLine
 from tests.simulation.fleet.bank.domain import Deposit, Transfer
 from tests.simulation.fleet.explore import Finding, simulate
 from tests.simulation.fleet.history import TimelineEntry
 from tests.simulation.fleet.plan import RunPlan, draw
-from tests.simulation.fleet.report.story import tell, tell_log
+from tests.simulation.fleet.report.timeline import record_log, tell
 
 _SEEDS_TRIED: Final = 3
 """A run made smaller draws other accidents: so many of them are tried for each step."""
@@ -23,11 +23,11 @@ _RUNS_MAX: Final = 150
 _LAST_PICK: Final = 20
 """Seeds of the smallest run among which the shortest story is picked."""
 _LINES_MAX: Final = 20
-_ACTS_MAX: Final = 6
+_OPERATIONS_MAX: Final = 6
 
 Draw = Callable[[int], RunPlan]
 
-_TOLD: Final = frozenset(
+_REPORTED: Final = frozenset(
     {
         "call.began",
         "call.ended",
@@ -51,19 +51,21 @@ _TOLD: Final = frozenset(
 """What a short story is made of; disturbances as well."""
 
 
-def _look(draw: Draw, seed: int) -> tuple[Told, ...]:
+def _look(draw: Draw, seed: int) -> tuple[ReportLine, ...]:
     """Simulate the run of a seed; what was wrong in it."""
-    return _told(simulate(draw(seed), is_told=False))
+    return _reported(simulate(draw(seed), is_reported=False))
 
 
 def _shorten(draw: Draw, seed: int, invariant: str) -> list[str]:
     """Make the run of a seed as small as it goes while the invariant stays broken, and tell it."""
-    small = _shrink(draw(seed), lambda plan: _is_broken(simulate(plan, is_told=False), invariant))
+    small = _shrink(
+        draw(seed), lambda plan: _is_broken(simulate(plan, is_reported=False), invariant)
+    )
     best: list[str] | None = None
     for other in (small.seed, *range(_LAST_PICK)):
-        finding = simulate(replace(small, seed=other), is_told=False)
+        finding = simulate(replace(small, seed=other), is_reported=False)
         if _is_broken(finding, invariant):
-            lines = _story(finding, invariant)
+            lines = _timeline(finding, invariant)
             if best is None or len(lines) < len(best):
                 best = lines
     assert best is not None, "the smallest run was broken a moment ago"
@@ -110,19 +112,23 @@ def _on_one_slow_aggregate(seed: int) -> RunPlan:
     """Both random writers at one aggregate, while flushes take long: their changes meet in flight."""
     plan = _two_replicas(seed)
     faults = replace(plan.faults, executor_s=(0.05, 0.2))
-    return replace(plan, writer_keys=plan.writer_keys[:1], acts_max=30, pause_s=0.05, faults=faults)
+    return replace(
+        plan, writer_keys=plan.writer_keys[:1], operations_max=30, pause_s=0.05, faults=faults
+    )
 
 
 def _ground(name: str, draw: Draw) -> Ground:
     return Ground(name, partial(_look, draw), partial(_shorten, draw))
 
 
-def _told(finding: Finding) -> tuple[Told, ...]:
-    return tuple(Told(one.invariant.replace(" ", "_"), one.sentence) for one in finding.violations)
+def _reported(finding: Finding) -> tuple[ReportLine, ...]:
+    return tuple(
+        ReportLine(one.invariant.replace(" ", "_"), one.sentence) for one in finding.violations
+    )
 
 
 def _is_broken(finding: Finding, invariant: str) -> bool:
-    return any(told.invariant == invariant for told in _told(finding))
+    return any(reported.invariant == invariant for reported in _reported(finding))
 
 
 def _shrink(plan: RunPlan, is_caught: Callable[[RunPlan], bool]) -> RunPlan:
@@ -170,9 +176,9 @@ def _smaller(plan: RunPlan) -> Iterator[RunPlan]:
             yield replace(plan, faults=replace(plan.faults, **calmer))
     for count in range(len(plan.writer_keys)):
         yield replace(plan, writer_keys=plan.writer_keys[:count])
-    if plan.writer_keys and plan.acts_max > 1:
-        yield replace(plan, acts_max=plan.acts_max // 2)
-        yield replace(plan, acts_max=plan.acts_max - 1)
+    if plan.writer_keys and plan.operations_max > 1:
+        yield replace(plan, operations_max=plan.operations_max // 2)
+        yield replace(plan, operations_max=plan.operations_max - 1)
     if plan.replicas > 1:
         yield replace(plan, replicas=plan.replicas - 1)
     if plan.tries_max > 1:
@@ -199,7 +205,7 @@ _NOTHING: Final[dict[str, object]] = {
 """Parts of a plan, and their value in a run that has nothing of it."""
 
 
-def _story(finding: Finding, invariant: str) -> list[str]:
+def _timeline(finding: Finding, invariant: str) -> list[str]:
     """The smallest run in about a dozen lines: what happened, what the log held, what is wrong."""
     history, plan = finding.history, finding.plan
     numbers = {request.number for requests in plan.callers for request in requests}
@@ -208,14 +214,16 @@ def _story(finding: Finding, invariant: str) -> list[str]:
         entry
         for entry in history.entries
         # What the run asks by itself at its end is not the story.
-        if _is_told(entry) and entry.fields.get("call") not in aside
+        if _is_reported(entry) and entry.fields.get("call") not in aside
     ]
     lines = tell(history)
     if len(lines) > _LINES_MAX:
         half = _LINES_MAX // 2
         lines = [*lines[:half], f"{'…':>10}", *lines[-half:]]
     requests = sum(len(requests) for requests in plan.callers)
-    wrong = next(told.sentence for told in _told(finding) if told.invariant == invariant)
+    wrong = next(
+        reported.sentence for reported in _reported(finding) if reported.invariant == invariant
+    )
     counts = ((plan.replicas, "replica"), (len(plan.callers), "caller"), (requests, "request"))
     return [
         ", ".join(f"{number} {thing}" + "s" * (number != 1) for number, thing in counts),
@@ -231,14 +239,17 @@ def _log_of(finding: Finding) -> list[str]:
     """What the log held of the requests that the story is about."""
     requests = [request for callers in finding.plan.callers for request in callers]
     ids = {str(request.event_id)[:8] for request in requests}
-    lines = [line for line in tell_log(finding.history) if any(one in line for one in ids)]
-    acts, names = finding.history.truth.acts, finding.history.names
-    changes = [f"{names[act.key]} {act.kind.name.lower()} {act.version}" for act in acts]
-    return [*lines, *changes[-_ACTS_MAX:]]
+    lines = [line for line in record_log(finding.history) if any(one in line for one in ids)]
+    operations, names = finding.history.truth.operations, finding.history.names
+    changes = [
+        f"{names[operation.key]} {operation.kind.name.lower()} {operation.version}"
+        for operation in operations
+    ]
+    return [*lines, *changes[-_OPERATIONS_MAX:]]
 
 
-def _is_told(entry: TimelineEntry) -> bool:
-    return entry.what in _TOLD or entry.what.startswith("disturb.")
+def _is_reported(entry: TimelineEntry) -> bool:
+    return entry.what in _REPORTED or entry.what.startswith("disturb.")
 
 
 FLEET: Final = _ground("fleet", _two_replicas)

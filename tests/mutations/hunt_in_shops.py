@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from tests.mutations.mutation import Ground, Told
+from tests.mutations.mutation import Ground, ReportLine
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.explore import explain
 from tests.simulation.shop.generator import generate
@@ -14,9 +14,9 @@ _RUNS_MAX: Final = 24
 """Runs spent on shrinking one scenario."""
 
 
-def _look(seed: int) -> tuple[Told, ...]:
+def _look(seed: int) -> tuple[ReportLine, ...]:
     with open_database("sqlite") as database:
-        return tuple(Told(*one) for one in run(generate(seed), database).violations)
+        return tuple(ReportLine(*one) for one in run(generate(seed), database).violations)
 
 
 def _shorten(seed: int, invariant: str) -> list[str]:

@@ -53,7 +53,7 @@ def guard_after_sequence(swap: Swap) -> None:
     patch="validation accepts every expected version",
     caught_by="every_success_is_in_the_log",
 )
-def guard_not_judged(swap: Swap) -> None:
+def version_not_validated(swap: Swap) -> None:
     judge = swap.sound(writer, "validate_write")
 
     def unguarded(write: Any, uncommitted: Any, **rest: Any) -> Any:
@@ -68,7 +68,7 @@ def guard_not_judged(swap: Swap) -> None:
     patch="a write with its client's next sequence skips the version and sequence checks",
     caught_by="every_success_is_in_the_log",
 )
-def common_write_not_judged(swap: Swap) -> None:
+def common_write_not_validated(swap: Swap) -> None:
     swap(uncommitted, "check_version_and_sequence", lambda *numbers: None)
 
 
@@ -77,7 +77,7 @@ def common_write_not_judged(swap: Swap) -> None:
     patch="validation sees no highest sequence",
     caught_by="an_unguarded_write_commits_once",
 )
-def sequences_not_judged(swap: Swap) -> None:
+def sequences_not_validated(swap: Swap) -> None:
     judge = swap.sound(writer, "validate_write")
 
     def forgetful(write: Any, uncommitted: Any, **rest: Any) -> Any:
@@ -93,7 +93,7 @@ def sequences_not_judged(swap: Swap) -> None:
     patch="validation sees nothing in flight",
     caught_by="an_unguarded_write_commits_once",
 )
-def flight_not_judged(swap: Swap) -> None:
+def in_flight_not_validated(swap: Swap) -> None:
     judge = swap.sound(writer, "validate_write")
 
     def blind(write: Any, uncommitted: Any, **rest: Any) -> Any:
@@ -128,8 +128,8 @@ def acknowledged_before_durable(swap: Swap) -> None:
 
     def claims_success(self: GroupCommitWriter, error: Any) -> None:
         for group in list(self._groups):
-            for done, answer in zip(group.callbacks, group.responses, strict=True):
-                done(answer)
+            for done, response in zip(group.callbacks, group.responses, strict=True):
+                done(response)
             group.callbacks.clear()
         roll_back(self, error)
 
@@ -172,9 +172,9 @@ def conflict_consumes_its_sequence(swap: Swap) -> None:
     refuse = GroupCommitWriter._reject
 
     def consuming(
-        self: GroupCommitWriter, change: Any, refusal: Any, done: Any, *, is_revalidation: bool
+        self: GroupCommitWriter, change: Any, rejection: Any, done: Any, *, is_revalidation: bool
     ) -> None:
-        if isinstance(refusal, VersionConflict):
+        if isinstance(rejection, VersionConflict):
             for part in change.parts:
                 pair = (part.key.packed, change.client_id.int)
                 state = self._uncommitted._states[part.key.packed]
@@ -184,7 +184,7 @@ def conflict_consumes_its_sequence(swap: Swap) -> None:
                 self._uncommitted._cache_sequence(
                     state, part.key, change.client_id, max(known, highest)
                 )
-        refuse(self, change, refusal, done, is_revalidation=is_revalidation)
+        refuse(self, change, rejection, done, is_revalidation=is_revalidation)
 
     swap(GroupCommitWriter, "_reject", consuming)
 
@@ -207,10 +207,10 @@ def feed_steps_over_a_change(swap: Swap) -> None:
 
 LAW: Final[tuple[Mutation, ...]] = (
     guard_after_sequence,
-    guard_not_judged,
-    common_write_not_judged,
-    sequences_not_judged,
-    flight_not_judged,
+    version_not_validated,
+    common_write_not_validated,
+    sequences_not_validated,
+    in_flight_not_validated,
     half_a_transfer,
     acknowledged_before_durable,
     nothing_rolled_back,

@@ -53,7 +53,7 @@ class Swap:
 Break = Callable[[Swap], None]
 
 
-class Told(NamedTuple):
+class ReportLine(NamedTuple):
     """One thing that was wrong in a run."""
 
     invariant: str
@@ -64,7 +64,7 @@ class Ground(NamedTuple):
     """Where broken rules are hunted: a kind of run that a seed makes."""
 
     name: str
-    look: Callable[[int], tuple[Told, ...]]
+    look: Callable[[int], tuple[ReportLine, ...]]
     """Simulate the run of a seed; what was wrong in it."""
     shorten: Callable[[int, str], list[str]]
     """Tell the smallest run in which an invariant is broken, begun from a seed."""

@@ -22,7 +22,7 @@ _ONCE: Final = "a_request_commits_at_most_once"
     patch="the projection never finds a result",
     caught_by=_ONCE,
 )
-def index_not_asked(swap: Swap) -> None:
+def index_not_queried(swap: Swap) -> None:
     view = MemoryProjection._view
 
     def forgetful(self: Any, key: Any, event_id: Any, domain: Any) -> Any:
@@ -128,7 +128,7 @@ def window_cut_short(swap: Swap) -> None:
     patch="a request found while folding is looked up only in the index",
     caught_by=_ONCE,
 )
-def found_but_not_told(swap: Swap) -> None:
+def found_but_not_returned(swap: Swap) -> None:
     fold_page = swap.sound(catching_up, "fold_page")
 
     def untold(view: Any, batches: Any, **rest: Any) -> Any:
@@ -141,11 +141,11 @@ def found_but_not_told(swap: Swap) -> None:
 
 
 INDEX: Final[tuple[Mutation, ...]] = (
-    index_not_asked,
+    index_not_queried,
     write_not_indexed,
     fold_not_indexed,
     half_shared,
     age_by_wall_clock,
     window_cut_short,
-    found_but_not_told,
+    found_but_not_returned,
 )

@@ -10,7 +10,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from landed.log.model import Lifecycle, Trimmed
-from landed.log.model import validation as judge_module
+from landed.log.model import validation as validation_module
 from landed.log.storage.group_commit import writer
 from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
@@ -53,7 +53,7 @@ def floor_moves_down(swap: Swap) -> None:
     caught_by=_AT_ONCE,
     ground=CROWDED,
 )
-def trim_told_in_flight(swap: Swap) -> None:
+def trim_reported_in_flight(swap: Swap) -> None:
     swap(GroupCommitWriter, "_acknowledge_noop_trim", lambda self, trim, done: done(Trimmed()))
 
 
@@ -97,12 +97,12 @@ def delete_forgets_sequences(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def life_begins_anew(swap: Swap) -> None:
-    appended = swap.sound(judge_module, "_appended")
+    appended = swap.sound(validation_module, "_appended")
 
     def anew(head: Any, *rest: Any) -> Any:
         return appended(replace(head, allow_continuation=False), *rest)
 
-    swap(judge_module, "_appended", anew)
+    swap(validation_module, "_appended", anew)
 
 
 @_rule(
@@ -111,12 +111,12 @@ def life_begins_anew(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def closed_is_opened(swap: Swap) -> None:
-    existence = swap.sound(judge_module, "_check_existence")
+    existence = swap.sound(validation_module, "_check_existence")
 
     def opening(part: Any, head: Any) -> Any:
         return existence(part, replace(head, allow_recreate=True))
 
-    swap(judge_module, "_check_existence", opening)
+    swap(validation_module, "_check_existence", opening)
 
 
 @_rule(
@@ -135,9 +135,9 @@ def old_life_is_shown(swap: Swap) -> None:
         if len(lives) > 1 and staged.events is not None and staged.head.version == 1:
             lives[-1].update({v: b for v, b in lives[-2].items() if v > 1})
 
-    def reading(self: MemoryStore, asked: Any, head: Any, budget: int) -> Any:
-        lifecycle = self._generations.get((asked.key, head.generation), {})
-        return read(self, asked, replace(head, version=max([head.version, *lifecycle])), budget)
+    def reading(self: MemoryStore, requested: Any, head: Any, budget: int) -> Any:
+        lifecycle = self._generations.get((requested.key, head.generation), {})
+        return read(self, requested, replace(head, version=max([head.version, *lifecycle])), budget)
 
     swap(MemoryStore, "_take", one_life)
     swap(MemoryStore, "read", reading)
@@ -240,7 +240,7 @@ TRIMS_AND_DELETES: Final[tuple[Mutation, ...]] = (
     batch_cut_short,
     committed_in_two,
     floor_moves_down,
-    trim_told_in_flight,
+    trim_reported_in_flight,
     trimmed_is_shown,
     floor_forgotten,
     delete_forgets_sequences,

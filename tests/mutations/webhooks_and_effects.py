@@ -240,10 +240,10 @@ def cancellation_forgotten(swap: Swap) -> None:
     "outcome_is_true",
 )
 def tombstone_not_requested(swap: Swap) -> None:
-    async def noted(self: Any, case: Any) -> Any:
+    async def recorded(self: Any, case: Any) -> Any:
         return TombstoneWritten()
 
-    swap(Reconciler, "_run_tombstone", noted)
+    swap(Reconciler, "_run_tombstone", recorded)
 
 
 @_rule("A rejection that the application does not receive opens an incident", "it does not", _ENDS)

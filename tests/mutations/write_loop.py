@@ -67,11 +67,11 @@ def fresh_sequence_after_unknown(swap: Swap) -> None:
     def look_only_once(call: Any) -> StepResult:
         return recognise(call) if call.attempts == 1 else StepResult.NO_HIT
 
-    async def judge_nothing(call: Any) -> StepResult:
+    async def validate_nothing(call: Any) -> StepResult:
         return StepResult.DEAD if call.unknown else StepResult.CLEAR
 
     swap(steps, "_recognize", look_only_once)
-    swap.entry(steps.STEPS, Step.EVALUATE, judge_nothing)
+    swap.entry(steps.STEPS, Step.EVALUATE, validate_nothing)
 
 
 @_rule(
@@ -91,7 +91,7 @@ def taken_is_believed(swap: Swap) -> None:
     patch="any event of the fleet at that sequence counts as this request's",
     caught_by="key_reused_is_reported_only_for_reused_keys",
 )
-def other_id_is_ours(swap: Swap) -> None:
+def other_id_counts_as_own(swap: Swap) -> None:
     find_owner = swap.sound(steps, "find_owner")
 
     async def trusting(read_page: Any, key: Any, **rest: Any) -> Any:
@@ -137,7 +137,7 @@ def ownership_of_anyone(swap: Swap) -> None:
     patch="the fold treats every writer's batch as its own",
     caught_by="key_reused_is_reported_only_for_reused_keys",
 )
-def answers_of_anyone(swap: Swap) -> None:
+def responses_of_any_client(swap: Swap) -> None:
     fold_page = swap.sound(catching_up, "fold_page")
 
     def undiscerning(view: Any, batches: Any, *, own_writes: Any, **rest: Any) -> Any:
@@ -169,7 +169,7 @@ def rules_before_recognition(swap: Swap) -> None:
     caught_by="every_success_is_in_the_log",
 )
 def fingerprints_not_compared(swap: Swap) -> None:
-    def same(answer: Any, asked: Any) -> bool:
+    def same(response: Any, requested: Any) -> bool:
         return False
 
     swap(steps, "is_different_command", same)
@@ -220,7 +220,7 @@ def decided_only_once(swap: Swap) -> None:
     patch="a call that gives up always reports 'not applied'",
     caught_by="a_request_reported_not_applied_has_no_event",
 )
-def doubt_not_told(swap: Swap) -> None:
+def unknown_not_reported(swap: Swap) -> None:
     def sure(obstacle: StepResult, *, is_outcome_unknown: bool) -> End:
         return choose_final_state(obstacle, is_outcome_unknown=False)
 
@@ -260,14 +260,14 @@ LOOPS: Final[tuple[Mutation, ...]] = (
     unknown_is_not_sent,
     fresh_sequence_after_unknown,
     taken_is_believed,
-    other_id_is_ours,
+    other_id_counts_as_own,
     ownership_of_anyone,
-    answers_of_anyone,
+    responses_of_any_client,
     rules_before_recognition,
     fingerprints_not_compared,
     writes_without_guard,
     decided_only_once,
-    doubt_not_told,
+    unknown_not_reported,
     client_id_of_a_replica,
     event_id_of_a_call,
 )

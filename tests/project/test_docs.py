@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from benchmarks.compare import PROGRAMS, lines_of
+from benchmarks.compare import APPLICATIONS, lines_of
 
 from tests.support.pages import find_block, python_blocks
 
@@ -33,10 +33,10 @@ def test_the_comparison_page_states_the_length_and_dependencies_of_its_examples(
     """Guards against a table that flatters, because the programs went on without it."""
     table = (ROOT / "docs/concepts/compared.md").read_text()
     shown = re.findall(r"^\| (\w+/\w+) \| (\d+) \| (.+?) \|", table, re.MULTILINE)
-    assert shown == [(name, str(lines_of(one)), one.words) for name, one in PROGRAMS.items()]
-    for program in PROGRAMS.values():
-        code = (ROOT / program.file).read_text()
-        words = re.findall(r"`(\w+)`", program.words)
+    assert shown == [(name, str(lines_of(one)), one.words) for name, one in APPLICATIONS.items()]
+    for application in APPLICATIONS.values():
+        code = (ROOT / application.file).read_text()
+        words = re.findall(r"`(\w+)`", application.words)
         assert [] == [word for word in words if word not in code]
         assert set(re.findall(r"(?<!from )\blanded\.(\w+)", code)) <= {*words}, (
             "none of ours is left out"

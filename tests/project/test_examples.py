@@ -10,7 +10,7 @@ import pytest
 from tests.support import forked
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
-SAYS = {
+EXPECTED_OUTPUT = {
     "append_and_read.py": ["sequence 1 is taken\nversion 0 is out of date\n1 [b'500']\n"],
     "celery_task.py": ["shipments: [1, 1, 2]"],
     "django_task.py": ["shipments: [1, 1, 2]"],
@@ -28,9 +28,9 @@ SAYS = {
 }
 
 
-@pytest.mark.parametrize("name", sorted(SAYS))
+@pytest.mark.parametrize("name", sorted(EXPECTED_OUTPUT))
 def test_an_example_runs_and_prints_the_documented_output(name: str, tmp_path: Path) -> None:
     ran = forked.run([sys.executable, str(EXAMPLES / name)], cwd=tmp_path, timeout=120)
     assert (ran.returncode, ran.stderr) == (0, "")
-    for words in SAYS[name]:
+    for words in EXPECTED_OUTPUT[name]:
         assert words in ran.stdout

@@ -40,13 +40,13 @@ def test_every_public_name_exists_and_is_visible_to_type_checkers() -> None:
 )
 def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> None:
     """Guards against the docstring that a dataclass makes for itself, and against none."""
-    told = inspect.getdoc(getattr(module, name)) or ""
-    assert told
-    assert not told.startswith(f"{name}(")
+    reported = inspect.getdoc(getattr(module, name)) or ""
+    assert reported
+    assert not reported.startswith(f"{name}(")
 
 
 @pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, Enqueued])
 def test_help_documents_every_attribute_of_handler_arguments(kind: type) -> None:
     """Guards against a result whose ``succeeded`` has to be guessed."""
-    told = (inspect.getdoc(kind) or "").partition("Attributes:")[2]
-    assert [] == [f.name for f in dataclasses.fields(kind) if f"\n    {f.name}: " not in told]
+    reported = (inspect.getdoc(kind) or "").partition("Attributes:")[2]
+    assert [] == [f.name for f in dataclasses.fields(kind) if f"\n    {f.name}: " not in reported]

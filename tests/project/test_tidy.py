@@ -13,7 +13,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 SOURCES = sorted((ROOT / "src/landed").rglob("*.py"))
-REFUSED_MODULES = {
+FORBIDDEN_MODULES = {
     "utils", "helpers", "common", "misc", "manager", "processor", "core",
 }  # fmt: skip
 MODULE_LINES_MAX = 900
@@ -22,7 +22,7 @@ Documented = ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def test_modules_have_descriptive_names() -> None:
-    assert [] == [path for path in SOURCES if path.stem in REFUSED_MODULES]
+    assert [] == [path for path in SOURCES if path.stem in FORBIDDEN_MODULES]
 
 
 def test_every_package_has_a_docstring() -> None:

@@ -128,11 +128,11 @@ class Device:
             (rng.choice(keys), UUID(int=rng.getrandbits(127) | 1), f"{number}/{n}".encode())
             for n in range(rng.choice((1, 1, 1, 3)))
         ]
-        is_undone = rng.random() < 0.1
+        is_rolled_back = rng.random() < 0.1
 
         def work(saving):
             saved = [saving.enqueue(key, 1, value, event_id=one) for key, one, value in wanted]
-            if is_undone:
+            if is_rolled_back:
                 raise KeyError("the application changed its mind")
             return saved
 

@@ -13,7 +13,7 @@ from tests.simulation.fleet.checks.coverage import ALL_MARKS
 from tests.simulation.fleet.explore import explore, simulate
 from tests.simulation.fleet.parallel import explore_together
 from tests.simulation.fleet.plan import draw
-from tests.simulation.fleet.report.story import tell, tell_log
+from tests.simulation.fleet.report.timeline import record_log, tell
 
 SEEDS = 30
 RARE = (58, 311, 583)
@@ -59,11 +59,11 @@ def test_thousands_of_simulated_runs_keep_the_invariants(replicas, engine, first
     clean(range(first, first + MANY), replicas=replicas, engine=engine)
 
 
-def story(seed: int, engine: str = "memory") -> list[str]:
+def timeline(seed: int, engine: str = "memory") -> list[str]:
     """Everything that happened in a run, to the microsecond."""
     finding = simulate(draw(seed, engine=engine))
     exact = [f"{entry.at!r} {entry.host} {entry.what}" for entry in finding.history.entries]
-    return exact + tell(finding.history) + tell_log(finding.history)
+    return exact + tell(finding.history) + record_log(finding.history)
 
 
 def test_a_reused_key_is_guaranteed_no_longer_than_its_first_use():
@@ -74,21 +74,21 @@ def test_a_reused_key_is_guaranteed_no_longer_than_its_first_use():
 
 
 def test_the_timeline_is_determined_by_the_seed():
-    stories = [story(seed) for seed in range(6)]
-    assert stories == [story(seed) for seed in range(6)]
-    assert len({tuple(lines) for lines in stories}) == len(stories)
+    timelines = [timeline(seed) for seed in range(6)]
+    assert timelines == [timeline(seed) for seed in range(6)]
+    assert len({tuple(lines) for lines in timelines}) == len(timelines)
 
 
 def test_a_simulation_on_sqlite_is_deterministic():
     # Ids that the file makes up for itself are not told.
-    assert story(3, "sqlite") == story(3, "sqlite")
+    assert timeline(3, "sqlite") == timeline(3, "sqlite")
 
 
 @pytest.mark.real_loop
 def test_a_timeline_does_not_depend_on_the_hash_seed():
     program = (
-        "from test_explorer import story; from hashlib import sha256;"
-        "print(*(sha256(chr(10).join(story(s)).encode()).hexdigest() for s in range(4)))"
+        "from test_explorer import timeline; from hashlib import sha256;"
+        "print(*(sha256(chr(10).join(timeline(s)).encode()).hexdigest() for s in range(4)))"
     )
     here = os.path.dirname(__file__)  # noqa: PTH120
     printed = set()

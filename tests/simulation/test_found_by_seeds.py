@@ -73,19 +73,19 @@ async def versions(engine):
 async def test_a_call_that_waited_for_the_log_id_searches_for_its_request_again():
     engine = await opened()
     log = Wrapped(engine)
-    ours, theirs = replica(log), replica(EmbeddedLog(engine))
-    asked, go_on = asyncio.Event(), asyncio.Event()
+    own, theirs = replica(log), replica(EmbeddedLog(engine))
+    requested, go_on = asyncio.Event(), asyncio.Event()
 
     async def hold_the_first():
-        if not asked.is_set():
-            asked.set()
+        if not requested.is_set():
+            requested.set()
             await go_on.wait()
 
     log.before_info = hold_the_first
-    retry = asyncio.create_task(ours.execute(deposit(50, ID)))
-    await asked.wait()
+    retry = asyncio.create_task(own.execute(deposit(50, ID)))
+    await requested.wait()
     assert isinstance(await theirs.execute(deposit(50, ID)), Done)
-    await ours.read_state(KEY)  # another request folds the event on this replica meanwhile
+    await own.read_state(KEY)  # another request folds the event on this replica meanwhile
     assert isinstance(await theirs.execute(deposit(1, OTHER)), Done)
     go_on.set()
     outcome = await retry
@@ -98,7 +98,7 @@ async def test_a_call_that_waited_for_the_log_id_searches_for_its_request_again(
 async def test_a_scan_that_finds_a_newer_commit_does_not_respond_from_stale_state():
     engine = await opened()
     log = Wrapped(engine)
-    ours, theirs = replica(log, SCANNING), replica(EmbeddedLog(engine))
+    own, theirs = replica(log, SCANNING), replica(EmbeddedLog(engine))
     await theirs.execute(deposit(7, OTHER))
 
     async def let_it_land(read):
@@ -106,7 +106,7 @@ async def test_a_scan_that_finds_a_newer_commit_does_not_respond_from_stale_stat
             await theirs.execute(deposit(50, ID))
 
     log.before_read = let_it_land
-    outcome = await ours.execute(deposit(50, ID))
+    outcome = await own.execute(deposit(50, ID))
     assert isinstance(outcome, Done)
     assert (57, 2) == (outcome.result.balance_cents, outcome.result.aggregate_version)
     assert await versions(engine) == 2
@@ -115,10 +115,10 @@ async def test_a_scan_that_finds_a_newer_commit_does_not_respond_from_stale_stat
 
 async def test_a_replica_that_only_ever_wrote_still_scans_for_a_request():
     engine = await opened()
-    ours = replica(EmbeddedLog(engine), SCANNING)
-    assert isinstance(await ours.execute(deposit(50, ID)), Done)
+    own = replica(EmbeddedLog(engine), SCANNING)
+    assert isinstance(await own.execute(deposit(50, ID)), Done)
     await asyncio.sleep(60)  # its answer has expired
-    outcome = await ours.execute(deposit(50, ID))
+    outcome = await own.execute(deposit(50, ID))
     assert isinstance(outcome, Done)
     assert outcome.source is ResponseSource.REBUILT
     assert await versions(engine) == 1
@@ -147,7 +147,7 @@ def test_a_late_lookup_does_not_revert_a_change():
         testing.run(read_beside_the_first_write(), seed=seed, faults=stalling)
 
 
-async def asked_again_after_a_restart(step_ms):
+async def retried_after_a_restart(step_ms):
     """What a replica that folded afresh answers to a request of the server's life before."""
     clock = testing.HostClock(testing.sim_loop().time)
     store = MemoryStore(Limits(), log_id=UUID(int=1))
@@ -168,12 +168,12 @@ async def asked_again_after_a_restart(step_ms):
 
 async def test_the_window_ends_early_if_a_server_restarts_with_its_clock_advanced():
     """The stated limit of the window: it is counted in the server's time, from life to life."""
-    assert ResponseSource.ORIGINAL is await asked_again_after_a_restart(0)
-    assert ResponseSource.ORIGINAL is await asked_again_after_a_restart(-86_400_000)
-    assert ResponseSource.FRESH is await asked_again_after_a_restart(+86_400_000)
+    assert ResponseSource.ORIGINAL is await retried_after_a_restart(0)
+    assert ResponseSource.ORIGINAL is await retried_after_a_restart(-86_400_000)
+    assert ResponseSource.FRESH is await retried_after_a_restart(+86_400_000)
 
 
-async def asked_again_on_a_host_that_stands_still(span_s):
+async def retried_on_a_paused_host(span_s):
     """What a replica makes of a copy that it was given before its host stood still for so long."""
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock("server")))
     with testing.on_host("replica"):
@@ -189,8 +189,8 @@ async def asked_again_on_a_host_that_stands_still(span_s):
 async def test_a_request_paused_until_its_key_expires_executes_again():
     """The stated limit of the window (seed 6667): to lie there unread is to be sent that much later."""
     window_s = RetryPolicy().window_s
-    assert ResponseSource.ORIGINAL is await asked_again_on_a_host_that_stands_still(window_s / 2)
-    assert ResponseSource.FRESH is await asked_again_on_a_host_that_stands_still(window_s * 2)
+    assert ResponseSource.ORIGINAL is await retried_on_a_paused_host(window_s / 2)
+    assert ResponseSource.FRESH is await retried_on_a_paused_host(window_s * 2)
 
 
 async def test_a_scan_finds_a_request_written_under_the_previous_client_id():

@@ -16,7 +16,7 @@ import pytest
 from tests.mutations import hunt_in_fleets, table
 from tests.mutations.command import break_rules
 from tests.mutations.hunt import hunt, hunt_again, hunt_all
-from tests.mutations.mutation import Ground, Half, Mutation, Swap, Told
+from tests.mutations.mutation import Ground, Half, Mutation, ReportLine, Swap
 from tests.mutations.recorded_seeds import SEEDS
 from tests.mutations.table import MUTATIONS
 from tests.mutations.write_loop import pool_sends_again
@@ -37,7 +37,7 @@ def test_a_mutations_seed_passes_without_the_mutation(mutation: Mutation):
 
 
 @functools.cache
-def _sound(ground: Ground, seed: int) -> tuple[Told, ...]:
+def _sound(ground: Ground, seed: int) -> tuple[ReportLine, ...]:
     return ground.look(seed)
 
 
@@ -71,8 +71,8 @@ def test_a_mutation_is_reverted_after_its_run():
 
 
 def test_an_undetected_mutation_is_reported(monkeypatch, capsys):
-    told = Told("other", "something else is wrong")
-    monkeypatch.setattr(table, "MUTATIONS", (_made("nothing", lambda swap: None, (told,)),))
+    reported = ReportLine("other", "something else is wrong")
+    monkeypatch.setattr(table, "MUTATIONS", (_made("nothing", lambda swap: None, (reported,)),))
     assert break_rules(save=None, as_json=False) == 1
     assert "UNCAUGHT in 1000 runs" in capsys.readouterr().out
 
@@ -80,8 +80,8 @@ def test_an_undetected_mutation_is_reported(monkeypatch, capsys):
 def test_the_mutation_table_and_timelines_are_printed_and_saved(
     monkeypatch, capsys, tmp_path: Path
 ):
-    told = Told("that", "this is wrong")
-    monkeypatch.setattr(table, "MUTATIONS", (_made("that", lambda swap: None, (told,)),))
+    reported = ReportLine("that", "this is wrong")
+    monkeypatch.setattr(table, "MUTATIONS", (_made("that", lambda swap: None, (reported,)),))
     assert break_rules(save=tmp_path, as_json=True) == 0
     (row,) = json.loads(capsys.readouterr().out)
     assert (row["caught_by"], row["seed"], row["sentence"]) == ("that", 0, "this is wrong")
@@ -99,8 +99,8 @@ def test_the_mutation_table_and_timelines_are_printed_and_saved(
 
 def test_parallel_and_serial_runs_detect_the_same_mutations(monkeypatch):
     monkeypatch.setattr(table, "MUTATIONS", MUTATIONS[:1])
-    alone = [one._replace(took_s=0) for one in hunt_all(jobs=1, is_told=False)]
-    together = [one._replace(took_s=0) for one in hunt_all(jobs=2, is_told=False)]
+    alone = [one._replace(took_s=0) for one in hunt_all(jobs=1, is_reported=False)]
+    together = [one._replace(took_s=0) for one in hunt_all(jobs=2, is_reported=False)]
     assert alone == together
 
 
@@ -114,8 +114,8 @@ def test_a_failure_timeline_is_short_and_names_the_violation(monkeypatch):
     assert f"wrong: {name.replace('_', ' ')}" in lines
 
 
-def _made(name: str, breaks, told: tuple[Told, ...]) -> Mutation:
-    ground = Ground("made up", lambda seed: told, lambda seed, name: [f"a story of {name}"])
+def _made(name: str, breaks, reported: tuple[ReportLine, ...]) -> Mutation:
+    ground = Ground("made up", lambda seed: reported, lambda seed, name: [f"a story of {name}"])
     return Mutation(
         name=name,
         half=Half.LOG,

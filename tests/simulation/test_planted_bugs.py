@@ -44,11 +44,11 @@ def test_using_a_new_sequence_after_an_unknown_outcome_is_detected(monkeypatch):
     def look_only_once(call):
         return recognise(call) if call.attempts == 1 else StepResult.NO_HIT
 
-    async def judge_nothing(call):
+    async def validate_nothing(call):
         return StepResult.DEAD if call.unknown else StepResult.CLEAR
 
     monkeypatch.setattr(steps, "_recognize", look_only_once)
-    monkeypatch.setitem(steps.STEPS, Step.EVALUATE, judge_nothing)
+    monkeypatch.setitem(steps.STEPS, Step.EVALUATE, validate_nothing)
     assert is_found("a_request_commits_at_most_once", start=10)
 
 
@@ -113,8 +113,8 @@ def test_a_writer_that_responds_before_the_flush_is_detected(monkeypatch):
 
     def claims_success(self, error):
         for group in list(self._groups):
-            for done, answer in zip(group.callbacks, group.responses, strict=True):
-                done(answer)
+            for done, response in zip(group.callbacks, group.responses, strict=True):
+                done(response)
             group.callbacks.clear()
         roll_back(self, error)
 
@@ -143,7 +143,7 @@ def test_a_store_that_splits_a_group_commit_is_detected(monkeypatch):
     monkeypatch.setattr(Disk, "prefers_large", lambda self: True)
     torn = {"disturbances": ("crash_torn",), "disturb_every_s": 0.02, "is_mortal": True}
     plans = (replace(draw(seed, engine="sqlite"), **torn) for seed in range(SEEDS))
-    assert any(simulate(plan, is_told=False).violations for plan in plans)
+    assert any(simulate(plan, is_reported=False).violations for plan in plans)
 
 
 def test_treating_an_unknown_commit_as_rolled_back_is_detected(monkeypatch):

@@ -17,16 +17,16 @@ from landed.log.commands.transitions import (
     Transition,
 )
 from landed.log.model import ANY
-from landed.log.model import validation as judge_module
+from landed.log.model import validation as validation_module
 from tests.mutations.command import search_small
 from tests.mutations.mutation import Break, Swap
-from tests.mutations.response_index import fold_not_indexed, index_not_asked, write_not_indexed
+from tests.mutations.response_index import fold_not_indexed, index_not_queried, write_not_indexed
 from tests.mutations.write_loop import (
     decided_only_once,
-    doubt_not_told,
-    other_id_is_ours,
+    other_id_counts_as_own,
     taken_is_believed,
     unknown_is_not_sent,
+    unknown_not_reported,
 )
 from tests.small_worlds import state
 from tests.small_worlds.search import search, searching
@@ -80,40 +80,40 @@ def test_the_model_checker_prints_the_path_to_a_violation(monkeypatch, capsys):
     with ExitStack() as stack:
         conflict_is_done(Swap(stack))
         assert search_small(as_json=True) == 1
-    told = json.loads(capsys.readouterr().out)
-    assert told["broken"] == "a_success_matches_the_log"
-    assert len(told["way"]) > 3
+    reported = json.loads(capsys.readouterr().out)
+    assert reported["broken"] == "a_success_matches_the_log"
+    assert len(reported["way"]) > 3
 
 
 # --- and it notices
 
 
-def guard_not_judged(swap: Swap) -> None:
-    judge = judge_module.validate_write
+def version_not_validated(swap: Swap) -> None:
+    judge = validation_module.validate_write
 
     def unguarded(write, uncommitted, **rest):
         parts = tuple(part._replace(expected_version=ANY) for part in write.parts)
         return judge(write._replace(parts=parts), uncommitted, **rest)
 
-    swap(judge_module, "validate_write", unguarded)
+    swap(validation_module, "validate_write", unguarded)
 
 
-def sequence_not_judged(swap: Swap) -> None:
-    judge = judge_module.validate_write
+def sequence_not_validated(swap: Swap) -> None:
+    judge = validation_module.validate_write
 
     def unnumbered(write, uncommitted, **rest):
         parts = tuple(part._replace(enforce_sequence=False) for part in write.parts)
         return judge(write._replace(parts=parts), uncommitted, **rest)
 
-    swap(judge_module, "validate_write", unnumbered)
+    swap(validation_module, "validate_write", unnumbered)
 
 
-def neither_is_judged(swap: Swap) -> None:
-    guard_not_judged(swap)
-    sequence_not_judged(swap)
+def neither_is_validated(swap: Swap) -> None:
+    version_not_validated(swap)
+    sequence_not_validated(swap)
 
 
-@pytest.mark.parametrize("breaks", [guard_not_judged, sequence_not_judged])
+@pytest.mark.parametrize("breaks", [version_not_validated, sequence_not_validated])
 def test_expected_version_and_sequence_each_protect_one_service_on_their_own(breaks: Break):
     """With one client id for all replicas, either of them alone prevents a doubled event."""
     with ExitStack() as stack:
@@ -129,7 +129,7 @@ def conflict_is_done(swap: Swap) -> None:
 
 def other_request_settles(swap: Swap) -> None:
     """Behind the guard a sequence is never contested: so both have to go for it to be seen."""
-    guard_not_judged(swap)
+    version_not_validated(swap)
     swap.entry(
         TRANSITIONS,
         (Step.VERIFY, StepResult.OTHER_REQUEST),
@@ -139,7 +139,7 @@ def other_request_settles(swap: Swap) -> None:
 
 def in_flight_is_landed(swap: Swap) -> None:
     """Behind the guard nothing is ever in flight: so both have to go for it to be seen."""
-    guard_not_judged(swap)
+    version_not_validated(swap)
     swap.entry(
         TRANSITIONS, (Step.SEND, StepResult.IN_FLIGHT), Transition(NextSequence.KEEP, Step.RECORD)
     )
@@ -152,12 +152,12 @@ def unknown_is_decided_anew(swap: Swap) -> None:
     def overlooking(call):
         return StepResult.NO_HIT if call.last_sent is StepResult.UNKNOWN else recognise(call)
 
-    async def judge_nothing(call):
+    async def validate_nothing(call):
         call.unknown = ()
         return StepResult.DEAD
 
     swap(steps, "_recognize", overlooking)
-    swap.entry(steps.STEPS, Step.EVALUATE, judge_nothing)
+    swap.entry(steps.STEPS, Step.EVALUATE, validate_nothing)
 
 
 def busy_gives_up(swap: Swap) -> None:
@@ -168,11 +168,11 @@ def busy_gives_up(swap: Swap) -> None:
 
 BROKEN = {
     "a_request_commits_at_most_once": [
-        index_not_asked.breaks,
+        index_not_queried.breaks,
         write_not_indexed.breaks,
         fold_not_indexed.breaks,
         unknown_is_decided_anew,
-        neither_is_judged,
+        neither_is_validated,
     ],
     "a_success_matches_the_log": [
         taken_is_believed.breaks,
@@ -183,11 +183,11 @@ BROKEN = {
     ],
     "a_request_reported_not_applied_never_commits": [
         unknown_is_not_sent.breaks,
-        doubt_not_told.breaks,
+        unknown_not_reported.breaks,
         busy_gives_up,
     ],
     "no_request_needs_an_operator": [
-        other_id_is_ours.breaks,
+        other_id_counts_as_own.breaks,
     ],
 }
 

@@ -9,7 +9,7 @@ from landed.log.aggregates import Applied, CommandOutcome
 from landed.log.commands.transitions import Step
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import NEVER, Appended, Head, Lifecycle, Rejection, Unknown, VersionConflict
-from landed.log.model import validation as judge_module
+from landed.log.model import validation as validation_module
 from tests.small_worlds.state import (
     NOBODY,
     SERVICE,
@@ -29,7 +29,7 @@ T = TypeVar("T")
 class Move(NamedTuple):
     """One thing that happens, told in a few words, and the world after it."""
 
-    told: str
+    reported: str
     world: World
     call: Calling | None = None
     """A call that ended by it, as it was before."""
@@ -66,9 +66,9 @@ class Moves:
     def __init__(self, size: Size) -> None:
         self._size = size
         self._steps = Steps(sendings=size.sendings)
-        self._judged: dict[tuple[object, ...], int | None] = {}
+        self._validated: dict[tuple[object, ...], int | None] = {}
         self._nothing = self._steps.known.number(Known(answered=(None,) * size.requests))
-        self._unknown = self._steps.answers.number(Unknown("no answer"))
+        self._unknown = self._steps.responses.number(Unknown("no answer"))
 
     def beginning(self) -> World:
         """Nothing has happened yet."""
@@ -86,8 +86,8 @@ class Moves:
             if writing not in world.wire[:at]:
                 yield self._arrived(world._replace(wire=_without(world.wire, at)), writing)
         for reply in world.replies:
-            answer = type(self._steps.answers[reply.answer]).__name__
-            yield from self._answered(world, reply.call, reply.answer, f"receives {answer}")
+            response = type(self._steps.responses[reply.response]).__name__
+            yield from self._responded(world, reply.call, reply.response, f"receives {response}")
         if world.ahead:
             yield self._flushed(world)
         if world.faults:
@@ -111,28 +111,32 @@ class Moves:
                     continue  # replicas that know the same and do nothing are alike
                 calling = Calling(request, replica, Step.CATCH_UP, 0)
                 for went in self._steps.begin(request, known, world.visible):
-                    told = f"{_name(calling)} begins"
-                    yield self._went(counted, calling, None, went, told)
+                    reported = f"{_name(calling)} begins"
+                    yield self._went(counted, calling, None, went, reported)
             if not begun:
                 return
 
-    def _stepped(self, world: World, at: int, answer: int | None, told: str) -> Iterator[Move]:
+    def _stepped(
+        self, world: World, at: int, response: int | None, reported: str
+    ) -> Iterator[Move]:
         calling = world.calls[at]
         known = world.replicas[calling.replica]
-        for went in self._steps.go_on(calling, known, world.visible, answer):
-            yield self._went(world, calling, at, went, f"{_name(calling)} {told}")
+        for went in self._steps.go_on(calling, known, world.visible, response):
+            yield self._went(world, calling, at, went, f"{_name(calling)} {reported}")
 
-    def _went(self, world: World, calling: Calling, at: int | None, went: Went, told: str) -> Move:
+    def _went(
+        self, world: World, calling: Calling, at: int | None, went: Went, reported: str
+    ) -> Move:
         replicas = _put(world.replicas, calling.replica, went.known)
         world = world._replace(replicas=replicas)
         if went.at is None:
-            told += f", and ends: {went.outcome}"
+            reported += f", and ends: {went.outcome}"
             if at is not None:
                 is_denied = went.outcome is not None and (
                     went.outcome.applied is Applied.NOT_APPLIED
                 )
                 world = _over(world, at, is_denied=is_denied)
-            return Move(told, _sorted(world), calling, went.outcome)
+            return Move(reported, _sorted(world), calling, went.outcome)
         is_sending = went.write is not None
         then = calling._replace(at=went.at, memory=went.memory, sent=calling.sent + is_sending)
         if at is None:
@@ -142,50 +146,50 @@ class Moves:
             world = world._replace(calls=_put(world.calls, at, then))
         if went.write is not None:
             part = self._steps.writes[went.write].parts[0]
-            told += (
+            reported += (
                 f", and writes sequence {part.events[0].client_seq} "
                 f"expecting version {part.expected_version}"
             )
             writing = Writing(calling.request, went.write, at, then.sent)
             world = world._replace(wire=(*world.wire, writing))
-        return Move(told, _sorted(world))
+        return Move(reported, _sorted(world))
 
-    def _answered(self, world: World, at: int, answer: int, told: str) -> Iterator[Move]:
+    def _responded(self, world: World, at: int, response: int, reported: str) -> Iterator[Move]:
         """A call hears one answer; what else comes for that sending reaches nobody."""
         replies = tuple(reply for reply in world.replies if reply.call != at)
-        yield from self._stepped(world._replace(replies=replies), at, answer, told)
+        yield from self._stepped(world._replace(replies=replies), at, response, reported)
 
     # --- what the log does
 
     def _arrived(self, world: World, writing: Writing) -> Move:
         """The rules judge a write against the uncommitted state; an admitted one waits for its flush."""
-        refusal = self._refusal(writing.write, world.visible, world.ahead)
-        told = f"the log takes a write of request {writing.request}"
-        if refusal is None:
+        rejection = self._rejection(writing.write, world.visible, world.ahead)
+        reported = f"the log takes a write of request {writing.request}"
+        if rejection is None:
             world = world._replace(ahead=(*world.ahead, writing))
-            return Move(f"{told}: accepted", _sorted(world))
-        told += f": {type(self._steps.answers[refusal]).__name__}"
-        return Move(told, _sorted(_replied(world, writing, refusal)))
+            return Move(f"{reported}: accepted", _sorted(world))
+        reported += f": {type(self._steps.responses[rejection]).__name__}"
+        return Move(reported, _sorted(_replied(world, writing, rejection)))
 
-    def _refusal(
+    def _rejection(
         self, write: int, visible: tuple[Landing, ...], ahead: tuple[Writing, ...]
     ) -> int | None:
         """What the judge says to a write; None if it is admitted."""
-        asked = (write, visible, ahead)
-        if asked not in self._judged:
+        requested = (write, visible, ahead)
+        if requested not in self._validated:
             seqs = [landing.client_seq for landing in visible]
             tail = _Uncommitted(seqs, [self._seq(writing) for writing in ahead])
             version = len(visible) + len(ahead) + 1
-            result = judge_module.validate_write(
+            result = validation_module.validate_write(
                 self._steps.writes[write], tail, now_ms=BEGAN_MS + version, seq_jump_max=0
             )
-            if isinstance(result[0], judge_module.AggregateChange):
+            if isinstance(result[0], validation_module.AggregateChange):
                 assert result[0].head.version == version, "validation counts versions"
-                self._judged[asked] = None
+                self._validated[requested] = None
             else:
-                refusal = cast("Rejection", result)
-                self._judged[asked] = self._steps.answers.number(refusal)
-        return self._judged[asked]
+                rejection = cast("Rejection", result)
+                self._validated[requested] = self._steps.responses.number(rejection)
+        return self._validated[requested]
 
     def _seq(self, writing: Writing) -> int:
         return self._steps.writes[writing.write].parts[0].events[0].client_seq
@@ -201,8 +205,8 @@ class Moves:
             visible=(*world.visible, landing), ahead=world.ahead[1:], calls=calls
         )
         version = len(world.visible)
-        told = f"request {writing.request} is durable at version {version}"
-        world = _replied(world, writing, self._steps.answers.number(Appended((version,))))
+        reported = f"request {writing.request} is durable at version {version}"
+        world = _replied(world, writing, self._steps.responses.number(Appended((version,))))
         # A write that nobody waits for and that can never be admitted any more changes nothing.
         wire = tuple(
             left
@@ -210,11 +214,13 @@ class Moves:
             if _is_awaited(world, left) or not self._is_dead(left, world)
         )
         is_denied = writing.is_disowned and not writing.is_repeated
-        return Move(told, _sorted(world._replace(wire=wire)), is_denied=is_denied)
+        return Move(reported, _sorted(world._replace(wire=wire)), is_denied=is_denied)
 
     def _is_dead(self, writing: Writing, world: World) -> bool:
-        refusal = self._refusal(writing.write, world.visible, ())
-        return refusal is not None and isinstance(self._steps.answers[refusal], VersionConflict)
+        rejection = self._rejection(writing.write, world.visible, ())
+        return rejection is not None and isinstance(
+            self._steps.responses[rejection], VersionConflict
+        )
 
     # --- what goes wrong
 
@@ -223,15 +229,15 @@ class Moves:
             if calling.at is Step.SEND:
                 # Its write is lost on the way, or late, or the answer is: it may still arrive, and
                 # a write that is lost is one that has not arrived yet.
-                told = "gets no response in time: FAULT"
-                yield from self._answered(world, at, self._unknown, told)
+                reported = "gets no response in time: FAULT"
+                yield from self._responded(world, at, self._unknown, reported)
         for at, writing in enumerate(world.wire):
             if writing.is_repeated or writing in world.wire[:at]:
                 continue
             twice = writing._replace(is_repeated=True)
             both = (*_without(world.wire, at), twice, twice)
-            told = f"a write of request {writing.request} is delivered twice: FAULT"
-            yield Move(told, _sorted(world._replace(wire=both)))
+            reported = f"a write of request {writing.request} is delivered twice: FAULT"
+            yield Move(reported, _sorted(world._replace(wire=both)))
         if world.ahead:
             yield self._flush_failed(world)
         for replica, known in enumerate(world.replicas):
@@ -262,12 +268,12 @@ def _is_awaited(world: World, writing: Writing) -> bool:
     return calling.at is Step.SEND and calling.sent == writing.number
 
 
-def _replied(world: World, writing: Writing, answer: int) -> World:
+def _replied(world: World, writing: Writing, response: int) -> World:
     """Send an answer back, if anybody still waits for one."""
-    is_answered = any(reply.call == writing.call for reply in world.replies)
-    if is_answered or not _is_awaited(world, writing):
+    has_response = any(reply.call == writing.call for reply in world.replies)
+    if has_response or not _is_awaited(world, writing):
         return world
-    return world._replace(replies=(*world.replies, Reply(writing.call, answer)))
+    return world._replace(replies=(*world.replies, Reply(writing.call, response)))
 
 
 def _over(world: World, at: int, *, is_denied: bool) -> World:
@@ -319,7 +325,7 @@ def _sorted(world: World) -> World:
         tuple([replicas[replica] for replica in order]),
         tuple([moved[at] for at in order_of_calls]),
         tuple(sorted([_renamed(writing, new[writing.call]) for writing in world.wire])),
-        tuple(sorted([Reply(new[reply.call], reply.answer) for reply in world.replies])),
+        tuple(sorted([Reply(new[reply.call], reply.response) for reply in world.replies])),
         world.begun,
         world.faults,
     )

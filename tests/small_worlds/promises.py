@@ -33,7 +33,7 @@ def a_success_matches_the_log(move: Move) -> Iterator[str]:
     """Acknowledged is there, once; and every call of a request gets its one original answer."""
     if move.call is None or not isinstance(move.outcome, Done):
         return
-    told = move.outcome.versions[0], move.outcome.results[0]
+    reported = move.outcome.versions[0], move.outcome.results[0]
     there = None
     total = 0
     visible = move.world.visible
@@ -42,9 +42,9 @@ def a_success_matches_the_log(move: Move) -> Iterator[str]:
         if landing.request == move.call.request and there is None:
             there = batch.version, total
     if there is None:
-        yield f"request {move.call.request} returned {told}, and is not in the log"
-    elif told != there:
-        yield f"request {move.call.request} returned {told}, and the log says {there}"
+        yield f"request {move.call.request} returned {reported}, and is not in the log"
+    elif reported != there:
+        yield f"request {move.call.request} returned {reported}, and the log says {there}"
 
 
 def a_request_reported_not_applied_never_commits(move: Move) -> Iterator[str]:

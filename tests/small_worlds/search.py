@@ -58,11 +58,11 @@ def searching(size: Size, *, every: int = 10_000) -> Iterator[Searched]:
                 searched.steps += 1
                 is_end = False
                 if _is_broken(move, searched):
-                    searched.way = [*_way(came_from, world), move.told]
+                    searched.way = [*_way(came_from, world), move.reported]
                     yield searched
                     return
                 if move.world not in came_from:
-                    came_from[move.world] = (world, move.told)
+                    came_from[move.world] = (world, move.reported)
                     following.append(move.world)
             searched.ends += is_end
         layer = following
@@ -81,7 +81,7 @@ def _way(came_from: dict[World, tuple[World, str] | None], world: World) -> list
     way: list[str] = []
     step = came_from[world]
     while step is not None:
-        before, told = step
-        way.append(told)
+        before, reported = step
+        way.append(reported)
         step = came_from[before]
     return way[::-1]

@@ -72,7 +72,7 @@ class Reply(NamedTuple):
     """The answer to a write on its way back."""
 
     call: int
-    answer: int
+    response: int
     """Its number in the search's table of answers."""
 
 

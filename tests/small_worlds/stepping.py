@@ -82,16 +82,16 @@ class _Sums:
 class _PresentLog:
     """A log that answers at once with what is visible now. Implements what steps need of ``Log``."""
 
-    def __init__(self, batches: list[Batch], answer: LogResponse | None) -> None:
+    def __init__(self, batches: list[Batch], response: LogResponse | None) -> None:
         self._batches = batches
-        self._answer = answer
+        self._response = response
 
     async def write(self, _write: Write, *, timeout_s: float | None = None) -> Appended:
         assert timeout_s is not None
-        assert self._answer is not None
-        if isinstance(self._answer, Appended):
-            return self._answer
-        raise error_of(Operation.WRITE, self._answer)
+        assert self._response is not None
+        if isinstance(self._response, Appended):
+            return self._response
+        raise error_of(Operation.WRITE, self._response)
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
         assert timeout_s is not None
@@ -178,7 +178,7 @@ class Steps:
         self._memories: Table[Memory] = Table()
         self.known: Table[Known] = Table()
         self.writes: Table[Write] = Table()
-        self.answers: Table[LogResponse] = Table()
+        self.responses: Table[LogResponse] = Table()
         self._taken: dict[tuple[object, ...], list[Went]] = {}
 
     def begin(self, request: int, known: int, visible: tuple[Landing, ...]) -> list[Went]:
@@ -193,7 +193,7 @@ class Steps:
         calling: Calling,
         known: int,
         visible: tuple[Landing, ...],
-        answer: int | None,
+        response: int | None,
     ) -> list[Went]:
         """Go on as the product's table says, up to the next message: every way it may go.
 
@@ -203,11 +203,21 @@ class Steps:
             visible: what the log shows.
             answer: of the log to its write, if it is at SEND.
         """
-        asked = (calling.request, calling.at, calling.memory, calling.sent, known, visible, answer)
-        ways = self._taken.get(asked)
+        requested = (
+            calling.request,
+            calling.at,
+            calling.memory,
+            calling.sent,
+            known,
+            visible,
+            response,
+        )
+        ways = self._taken.get(requested)
         if ways is None:
-            told = None if answer is None else self.answers[answer]
-            ways = self._taken[asked] = self._go_on(calling, self.known[known], visible, told)
+            reported = None if response is None else self.responses[response]
+            ways = self._taken[requested] = self._go_on(
+                calling, self.known[known], visible, reported
+            )
         return ways
 
     def _go_on(
@@ -215,10 +225,10 @@ class Steps:
         calling: Calling,
         known: Known,
         visible: tuple[Landing, ...],
-        answer: LogResponse | None,
+        response: LogResponse | None,
     ) -> list[Went]:
         projection = _projection(known)
-        call = _call(calling.request, projection, batches_of(visible), answer)
+        call = _call(calling.request, projection, batches_of(visible), response)
         for name, value in self._memories[calling.memory]:
             setattr(call, name, _USED[name](value) if name in _USED else value)
         at = calling.at
@@ -288,9 +298,9 @@ def _projection(known: Known) -> MemoryProjection[int]:
     projection: MemoryProjection[int] = MemoryProjection(clock=_STILL)
     if known.version:
         entries = tuple(
-            ResultEntry(EVENT_IDS[request], answered, _POLICY.life_ms)
-            for request, answered in enumerate(known.answered)
-            if answered is not None
+            ResultEntry(EVENT_IDS[request], responded, _POLICY.life_ms)
+            for request, responded in enumerate(known.answered)
+            if responded is not None
         )
         moved = Advance(
             KEY, 0, known.state, known.version, known.client_seq, known.newest_ms, entries
@@ -304,17 +314,17 @@ def _known(projection: MemoryProjection[int], requests: int) -> Known:
         _now(projection.load((KEY,), EVENT_IDS[request], _Sums()))[0] for request in range(requests)
     ]
     view = views[0]
-    answered = tuple(view.recorded for view in views)
-    return Known(view.state, view.version, view.client_seq, view.newest_ms, answered)
+    responded = tuple(view.recorded for view in views)
+    return Known(view.state, view.version, view.client_seq, view.newest_ms, responded)
 
 
 def _call(
     request: int,
     projection: MemoryProjection[int],
     batches: list[Batch],
-    answer: LogResponse | None,
+    response: LogResponse | None,
 ) -> Execution[int, int]:
-    log: Any = _PresentLog(batches, answer)
+    log: Any = _PresentLog(batches, response)
     reader = CatchUpReader(
         log, projection, _Sums(), _OURS, lambda: 0.0, 1e9, _POLICY.attempt_timeout_s
     )

@@ -54,11 +54,11 @@ def run(*command, cwd, **environ):
 
 def install(extra, folder):
     """Install the wheel with one extra into a new environment, and return its bin directory."""
-    uv, programs = (sys.executable, "-m", "uv"), folder / "venv/bin"
-    run(*uv, "venv", "--python", sys.executable, programs.parent, cwd=folder)
+    uv, binaries = (sys.executable, "-m", "uv"), folder / "venv/bin"
+    run(*uv, "venv", "--python", sys.executable, binaries.parent, cwd=folder)
     requirement = f"{WHEEL}[{extra}]" if extra else WHEEL
-    run(*uv, "pip", "install", "--python", programs / "python", requirement, cwd=folder)
-    return programs
+    run(*uv, "pip", "install", "--python", binaries / "python", requirement, cwd=folder)
+    return binaries
 
 
 def list_sources():
@@ -91,10 +91,10 @@ def test_every_extra_has_a_smoke_test():
 
 @pytest.mark.parametrize("extra", SCRIPTS, ids=lambda extra: extra or "plain")
 def test_an_extra_works_alone(extra, tmp_path):
-    programs = install(extra, tmp_path)
-    assert run(programs / "landed", "--version", cwd=tmp_path) == f"{__version__}\n"
+    binaries = install(extra, tmp_path)
+    assert run(binaries / "landed", "--version", cwd=tmp_path) == f"{__version__}\n"
     for script in SCRIPTS[extra]:
-        run(programs / "python", *script, cwd=tmp_path)
+        run(binaries / "python", *script, cwd=tmp_path)
 
 
 def test_the_tutorial_works_from_the_wheel_alone(tmp_path):
@@ -103,10 +103,10 @@ def test_the_tutorial_works_from_the_wheel_alone(tmp_path):
 
 
 def test_the_postgres_extra_works_alone(tmp_path, postgres_url):
-    programs = install("postgres", tmp_path)
+    binaries = install("postgres", tmp_path)
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
-    run(programs / "python", HERE / "core.py", cwd=tmp_path, DATABASE_URL=url)
-    run(programs / "landed", "doctor", "--database", url, cwd=tmp_path)
+    run(binaries / "python", HERE / "core.py", cwd=tmp_path, DATABASE_URL=url)
+    run(binaries / "landed", "doctor", "--database", url, cwd=tmp_path)
 
 
 @pytest.mark.real_loop
@@ -114,7 +114,7 @@ def test_the_postgres_extra_works_alone(tmp_path, postgres_url):
 async def test_a_broker_extra_works_alone(extra, tmp_path):
     if extra not in os.environ.get("LANDED_TEST_BROKERS", "nats").split(","):
         pytest.skip(f"{extra} is not in LANDED_TEST_BROKERS")
-    programs = install(extra, tmp_path)
+    binaries = install(extra, tmp_path)
     with brokers.running(extra) as broker:
         async with peer_of(broker) as peer:
             await peer.create("orders")
@@ -123,7 +123,7 @@ async def test_a_broker_extra_works_alone(extra, tmp_path):
             await peer.send("orders", order, order)
             await asyncio.to_thread(
                 run,
-                *(programs / "landed", "worker", "relay:landed", "--once"),
+                *(binaries / "landed", "worker", "relay:landed", "--once"),
                 cwd=tmp_path,
                 PYTHONPATH=str(HERE),
                 ORDERS_URL=broker.url("orders"),

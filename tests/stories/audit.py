@@ -16,7 +16,7 @@ from tests.simulation.fleet.bank.domain import BankOrder, Transfer, account_key,
 
 
 @dataclass(frozen=True)
-class Answered:
+class CompletedCall:
     """One finished call: what was asked under which key, and how it ended."""
 
     order: BankOrder
@@ -43,7 +43,7 @@ async def batches_of(log: Log, account: UUID) -> list[Batch]:
 
 
 def check(
-    calls: list[Answered],
+    calls: list[CompletedCall],
     histories: dict[UUID, list[Batch]],
     *,
     own: frozenset[ClientId],
@@ -66,16 +66,16 @@ def check(
         if key not in expired:
             assert len(set(accounts)) == len(accounts), f"{key} is written twice: {accounts}"
     results: dict[UUID, Any] = {}
-    told: dict[UUID, list[Answered]] = defaultdict(list)
+    reported: dict[UUID, list[CompletedCall]] = defaultdict(list)
     for call in calls:
-        told[call.key].append(call)
+        reported[call.key].append(call)
         if isinstance(call.outcome, Done):
             for account in set(accounts_of(call.order)) - unreadable:
                 assert account in where[call.key], f"{call} is not in the log"
             if call.outcome.source is not ResponseSource.REBUILT and call.key not in expired:
                 first = results.setdefault(call.key, call.outcome.results)
                 assert first == call.outcome.results, f"{call.key} got two responses"
-    for key, of_key in told.items():
+    for key, of_key in reported.items():
         if all(call.outcome.applied is Applied.NOT_APPLIED for call in of_key):
             assert not where[key], f"{key} returned 'not applied' and is in {where[key]}"
     _check_parts(histories, unreadable)

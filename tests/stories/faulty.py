@@ -29,7 +29,7 @@ from landed.log.model import (
 
 
 @dataclass(frozen=True)
-class LoseAnswer:
+class LoseResponse:
     """The write arrives and is judged; nobody hears how."""
 
 
@@ -46,7 +46,7 @@ class DelayApply:
 
 
 @dataclass(frozen=True)
-class Answer:
+class Respond:
     """The log answers with this error, and has done nothing."""
 
     error: LandedError
@@ -64,7 +64,7 @@ class Pass:
     """Nothing special."""
 
 
-Fault = LoseAnswer | LoseRequest | DelayApply | Answer | LandAt | Pass
+Fault = LoseResponse | LoseRequest | DelayApply | Respond | LandAt | Pass
 
 
 class Pause:
@@ -90,7 +90,7 @@ class FaultyLog:
         self.writes: list[Write] = []
         """What was handed over for sending, in order, faults included."""
         self.reads: list[Read] = []
-        self.details_asked = 0
+        self.details_requested = 0
         self.write_script: deque[Fault] = deque()
         self.read_script: deque[Fault] = deque()
         self.details_script: deque[LandedError] = deque()
@@ -132,7 +132,7 @@ class FaultyLog:
 
     async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
         await self._at("before_send")
-        self._refuse_if_down()
+        self._fail_if_down()
         self.writes.append(write)
         if self.is_stuck:
             await asyncio.sleep(timeout_s or 5.0)
@@ -141,20 +141,20 @@ class FaultyLog:
         match fault:
             case LoseRequest():
                 raise OutcomeUnknownError("timeout")
-            case Answer(error):
+            case Respond(error):
                 raise error
             case DelayApply(delay_s):
                 self._late.append(asyncio.ensure_future(self._arrive_late(write, delay_s)))
                 raise OutcomeUnknownError("timeout")
-            case LoseAnswer() | LandAt() | Pass():
+            case LoseResponse() | LandAt() | Pass():
                 pass
         try:
             landed = await self._log.write(write, timeout_s=timeout_s)
         except LandedError as error:
-            if isinstance(fault, LoseAnswer):
+            if isinstance(fault, LoseResponse):
                 raise OutcomeUnknownError("eof") from error
             raise
-        if isinstance(fault, LoseAnswer):
+        if isinstance(fault, LoseResponse):
             raise OutcomeUnknownError("eof")
         await self._at("after_send")
         if isinstance(fault, LandAt):
@@ -163,10 +163,10 @@ class FaultyLog:
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
         await self._at("before_read")
-        self._refuse_if_down()
+        self._fail_if_down()
         self.reads.append(read)
         fault = self.read_script.popleft() if self.read_script else Pass()
-        if isinstance(fault, Answer):
+        if isinstance(fault, Respond):
             raise fault.error
         page = await self._log.read(read, timeout_s=timeout_s)
         await self._at("after_read")
@@ -176,8 +176,8 @@ class FaultyLog:
         return batches_of(read, self.read)
 
     async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
-        self._refuse_if_down()
-        self.details_asked += 1
+        self._fail_if_down()
+        self.details_requested += 1
         if self.details_script:
             raise self.details_script.popleft()
         return await self._log.details(key, timeout_s=timeout_s)
@@ -193,7 +193,7 @@ class FaultyLog:
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
         await self._at("before_info")
-        self._refuse_if_down()
+        self._fail_if_down()
         return await self._log.info(timeout_s=timeout_s)
 
     async def close(self) -> None:
@@ -210,7 +210,7 @@ class FaultyLog:
     ) -> None:
         await self.close()
 
-    def _refuse_if_down(self) -> None:
+    def _fail_if_down(self) -> None:
         if self.is_down:
             raise ConnectFailedError("nobody listens there")
 

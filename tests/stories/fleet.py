@@ -49,7 +49,7 @@ from tests.stories.faulty import FaultyLog, Pause
 SERVICE = "0d9e9cd1-0000-4000-8000-000000000001"
 REPLICAS_MAX = 5
 """Every story ends on a fleet of so many."""
-ASKED_AGAIN_MAX = 12
+REPEATED_MAX = 12
 """Of the answers that newcomers give again, the newest."""
 FOREIGNER = ClientId(UUID("0d9e9cd1-0000-4000-8000-00000000000f"))
 """Another service that writes to the same accounts."""
@@ -193,9 +193,9 @@ class Replica:
         except asyncio.CancelledError:
             # Nobody was told anything, so it may be in the log.
             unknown = Unresolved(Applied.UNKNOWN, "cancelled")
-            self.fleet.calls.append(audit.Answered(order, key, unknown, began_at))
+            self.fleet.calls.append(audit.CompletedCall(order, key, unknown, began_at))
             raise
-        self.fleet.calls.append(audit.Answered(order, key, outcome, began_at))
+        self.fleet.calls.append(audit.CompletedCall(order, key, outcome, began_at))
         return outcome
 
     async def deposit(self, account: UUID, cents: int, key: UUID) -> Result:
@@ -226,7 +226,7 @@ class Replica:
         """The lowest sequence of each write that was sent, first part."""
         return [write.parts[0].events[0].client_seq for write in self.log.writes]
 
-    def owners_asked(self) -> list[object]:
+    def owner_queries(self) -> list[object]:
         return [fields["owner"] for name, fields in self.facts if name == "loop.owner_checked"]
 
     def reads_of_owner(self) -> int:
@@ -255,7 +255,7 @@ class Fleet:
         self.domain = domain
         self.identity = identity
         self.aggregates_max = aggregates_max
-        self.calls: list[audit.Answered] = []
+        self.calls: list[audit.CompletedCall] = []
         self.accounts: set[UUID] = {X}
         self.expired: set[UUID] = set()
         self.unreadable: set[UUID] = set()
@@ -264,11 +264,11 @@ class Fleet:
         """Names of projections that are shared, by what replicas share."""
         self.replicas = [Replica(self, "ABCDE"[i], seed=i) for i in range(size)]
 
-    async def ask_newcomers(self) -> None:
+    async def retry_on_new_replicas(self) -> None:
         """Replicas that join until there are five give every answer of this window once more."""
         now = asyncio.get_running_loop().time()
         first_at = {call.key: call.began_at for call in reversed(self.calls)}
-        answered = [
+        responded = [
             call
             for call in self.calls
             if isinstance(call.outcome, Done)
@@ -280,12 +280,12 @@ class Fleet:
             Replica(self, "ABCDE"[i], seed=i) for i in range(len(self.replicas), REPLICAS_MAX)
         ]
         if newcomers:
-            for call, replica in zip(answered[-ASKED_AGAIN_MAX:], cycle(newcomers), strict=False):
-                again, told = done(await replica.do(call.order, call.key)), done(call.outcome)
+            for call, replica in zip(responded[-REPEATED_MAX:], cycle(newcomers), strict=False):
+                again, reported = done(await replica.do(call.order, call.key)), done(call.outcome)
                 assert again.source is not ResponseSource.FRESH, f"{replica.name} did it again"
                 assert (
-                    ResponseSource.REBUILT in {again.source, told.source}
-                    or again.results == told.results
+                    ResponseSource.REBUILT in {again.source, reported.source}
+                    or again.results == reported.results
                 )
         self.replicas += newcomers
 
@@ -394,7 +394,7 @@ async def fleet(
             await it.give(X, holding)
         yield it
         await it.check()
-        await it.ask_newcomers()
+        await it.retry_on_new_replicas()
         await it.check()
     finally:
         await it.log.close()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from landed._internal.errors import OutcomeUnknownError, StorageError
 from landed.log.aggregates import Applied, ResponseSource, RetryPolicy, Unavailable, Unresolved
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError
-from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest
+from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Respond
 from tests.stories.fleet import X, done, fleet, key, until
 
 PATIENT = RetryPolicy(attempts_max=9)
@@ -14,7 +14,7 @@ PATIENT = RetryPolicy(attempts_max=9)
 async def test_a_write_whose_response_is_lost_is_found_and_not_written_again() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(LoseAnswer())
+        a.log.on_write(LoseResponse())
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.result.balance_cents == 150
         assert outcome.source is ResponseSource.ORIGINAL
@@ -73,7 +73,7 @@ async def test_three_lost_writes_are_reported_as_unknown_and_never_as_a_conflict
 async def test_a_command_checks_the_log_once_more_after_its_last_attempt() -> None:
     async with fleet(1, policy=RetryPolicy(attempts_max=1)) as it:
         (a,) = it.replicas
-        a.log.on_write(LoseAnswer())
+        a.log.on_write(LoseResponse())
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.source is ResponseSource.ORIGINAL
 
@@ -105,7 +105,7 @@ async def test_a_write_of_unknown_outcome_that_is_rolled_back_is_written_once() 
 async def test_an_unreachable_log_is_reported_as_not_applied() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(*[Answer(ConnectFailedError("refused"))] * 5)
+        a.log.on_write(*[Respond(ConnectFailedError("refused"))] * 5)
         for replica in (a, b):
             b.log.is_down = True
             outcome = await replica.deposit(X, 50, key(f"K {replica.name}"))
@@ -117,7 +117,7 @@ async def test_an_unreachable_log_is_reported_as_not_applied() -> None:
 async def test_a_command_waits_for_the_delay_that_a_busy_log_requests() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(Answer(BusyError(retry_after_s=2.0)))
+        a.log.on_write(Respond(BusyError(retry_after_s=2.0)))
         started = it.clock.monotonic_ms()
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.source is ResponseSource.FRESH
@@ -128,9 +128,9 @@ async def test_after_one_unknown_write_an_unreachable_log_is_reported_as_unknown
     async with fleet(2) as it:
         a, b = it.replicas
         done(await b.deposit(X, 1, key("so that both know the account")))
-        a.log.on_write(LoseRequest(), *[Answer(ConnectFailedError("refused"))] * 4)
+        a.log.on_write(LoseRequest(), *[Respond(ConnectFailedError("refused"))] * 4)
         b.log.on_write(LoseRequest())
-        b.log.on_read(*[Answer(ReadTimeoutError())] * 5)
+        b.log.on_read(*[Respond(ReadTimeoutError())] * 5)
         for replica in (a, b):
             outcome = await replica.deposit(X, 50, key(f"K {replica.name}"))
             assert isinstance(outcome, Unresolved), outcome
@@ -164,7 +164,7 @@ async def test_nothing_is_sent_once_the_deadline_has_passed() -> None:
 async def test_an_unrecognized_write_error_is_an_unknown_outcome() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(Answer(OutcomeUnknownError("server", code=2029)))
+        a.log.on_write(Respond(OutcomeUnknownError("server", code=2029)))
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert a.sent_seqs() == [2, 2]
         assert outcome.result.balance_cents == 150

@@ -98,16 +98,16 @@ async def test_twelve_duplicates_on_three_replicas_create_one_event() -> None:
         twelve = await asyncio.gather(
             *[it.replicas[n % 3].deposit(X, 500, key("K1")) for n in range(12)]
         )
-        answers = [outcome for outcome in twelve if isinstance(outcome, Done)]
-        assert answers
+        responses = [outcome for outcome in twelve if isinstance(outcome, Done)]
+        assert responses
         for number, outcome in enumerate(twelve):
             if not isinstance(outcome, Done):
                 assert outcome.is_retryable
-                answers.append(done(await it.replicas[number % 3].deposit(X, 500, key("K1"))))
+                responses.append(done(await it.replicas[number % 3].deposit(X, 500, key("K1"))))
         await it.pass_time(60.0)
         later = [await it.replicas[(n + 1) % 3].deposit(X, 500, key("K1")) for n in range(12)]
-        answers.extend(done(outcome) for outcome in later)
-        assert {(one.result.balance_cents, one.result.aggregate_version) for one in answers} == {
+        responses.extend(done(outcome) for outcome in later)
+        assert {(one.result.balance_cents, one.result.aggregate_version) for one in responses} == {
             (1500, 2)
         }
         assert await it.count(key("K1")) == 1

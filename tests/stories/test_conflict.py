@@ -22,7 +22,7 @@ from landed.log.aggregates import (
 from landed.log.errors import BusyError, VersionConflictError
 from landed.log.ids import EventId
 from tests.simulation.fleet.bank.domain import Deposit, account_key, fingerprint_of
-from tests.stories.faulty import Answer, DelayApply, LoseRequest
+from tests.stories.faulty import DelayApply, LoseRequest, Respond
 from tests.stories.fleet import X, done, fleet, key, until
 
 PATIENT = RetryPolicy(attempts_max=9)
@@ -70,7 +70,7 @@ async def test_a_conflict_with_another_replica_uses_a_new_sequence_immediately()
         pause.go_on()
         assert done(await request).result.balance_cents == 157
         assert a.sent_seqs() == [2, 3], "the held one would only ever bounce"
-        assert a.owners_asked() == []
+        assert a.owner_queries() == []
 
 
 async def test_a_conflict_after_a_timeout_does_not_deposit_twice() -> None:
@@ -102,7 +102,7 @@ async def test_an_unknown_attempt_that_lost_to_another_replica_is_run_again() ->
         outcome = done(await request)
         assert outcome.result.balance_cents == 157
         assert a.sent_seqs() == [2, 2, 3]
-        assert a.owners_asked() == ["held by another request"]
+        assert a.owner_queries() == ["held by another request"]
         assert await it.count(key("K1")) == 1
 
 
@@ -173,7 +173,7 @@ async def test_a_delete_reported_as_version_0_is_a_closed_account(
     async with fleet(1) as it:
         (a,) = it.replicas
         done(await a.deposit(X, 50, key("K1")))
-        a.log.on_write(Answer(VersionConflictError(expected=1, actual=0)))
+        a.log.on_write(Respond(VersionConflictError(expected=1, actual=0)))
         pause = a.log.pause("before_send")
         request = a.start_deposit(X, 50, key("K2"))
         await pause.reached.wait()
@@ -181,7 +181,7 @@ async def test_a_delete_reported_as_version_0_is_a_closed_account(
             await it.delete(X, allow_recreate=False)
         pause.go_on()
         if not is_visible:  # accepted, and shown to nobody before the next look
-            await until(lambda: a.log.details_asked)
+            await until(lambda: a.log.details_requested)
             await it.delete(X, allow_recreate=False)
         outcome = await request
         assert isinstance(outcome, Fault), outcome
@@ -206,7 +206,7 @@ async def test_a_conflict_is_unresolved_until_a_read_shows_a_newer_version(then)
     """The winner was not durable and its flush failed, so a delayed duplicate can still land."""
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(Answer(VersionConflictError(expected=1, actual=2)), *[Answer(then)] * 4)
+        a.log.on_write(Respond(VersionConflictError(expected=1, actual=2)), *[Respond(then)] * 4)
         outcome = await a.deposit(X, 50, key("K1"))
         assert (type(outcome), outcome.applied) == (Unresolved, Applied.UNKNOWN)
         await it.log.write(a.log.writes[0])

@@ -36,10 +36,10 @@ async def test_a_retry_gets_the_first_response_and_not_the_present_balance() -> 
 async def test_a_rejected_withdrawal_is_evaluated_again_on_retry() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        refused = await a.withdraw(X, 150, key("K1"))
-        assert isinstance(refused, CommandRejected)
-        assert refused.reason.fields == {"balanceCents": 100}
-        assert refused.states == (100,)
+        rejected = await a.withdraw(X, 150, key("K1"))
+        assert isinstance(rejected, CommandRejected)
+        assert rejected.reason.fields == {"balanceCents": 100}
+        assert rejected.states == (100,)
         assert await it.count(key("K1")) == 0
         await b.deposit(X, 60, key("K2"))
         done = await a.withdraw(X, 150, key("K1"))
@@ -67,7 +67,7 @@ async def test_a_command_on_a_cached_aggregate_costs_one_write_and_no_read() -> 
         done = await a.deposit(X, 1, key("K1"))
         assert isinstance(done, Done)
         assert (len(a.log.reads) - reads, len(a.log.writes) - writes) == (0, 1)
-        assert a.log.details_asked == 0
+        assert a.log.details_requested == 0
 
 
 async def test_a_replica_with_stale_state_does_not_reject_a_command() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from landed.log.aggregates import Applied, ResponseSource, Unresolved
 from landed.log.errors import SequenceInFlightError, SequenceTakenError
-from tests.stories.faulty import Answer
+from tests.stories.faulty import Respond
 from tests.stories.fleet import X, done, fleet, key
 
 IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
@@ -14,7 +14,7 @@ TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
 async def test_an_in_flight_write_that_commits_is_a_success() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(Answer(IN_FLIGHT), Answer(IN_FLIGHT), Answer(TAKEN))
+        a.log.on_write(Respond(IN_FLIGHT), Respond(IN_FLIGHT), Respond(TAKEN))
         first, second, third = [a.log.pause("after_read") for _ in range(3)]
         first.go_on()
         second.go_on()
@@ -31,7 +31,7 @@ async def test_an_in_flight_write_that_commits_is_a_success() -> None:
 async def test_an_in_flight_write_that_rolls_back_is_written_again() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(Answer(IN_FLIGHT))
+        a.log.on_write(Respond(IN_FLIGHT))
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.source is ResponseSource.FRESH
         assert a.sent_seqs() == [2, 2]
@@ -41,7 +41,7 @@ async def test_an_in_flight_write_that_rolls_back_is_written_again() -> None:
 async def test_a_write_that_stays_in_flight_is_reported_as_unknown() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(*[Answer(IN_FLIGHT)] * 5)
+        a.log.on_write(*[Respond(IN_FLIGHT)] * 5)
         outcome = await a.deposit(X, 50, key("K1"))
         assert isinstance(outcome, Unresolved), outcome
         assert outcome.applied is Applied.UNKNOWN

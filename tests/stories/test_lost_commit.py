@@ -50,7 +50,7 @@ async def test_a_commit_whose_response_is_lost_is_resolved_by_a_retry(
     commits = []
     commit = SqliteStore.commit
 
-    def lose_the_answer(store, group):
+    def lose_the_response(store, group):
         commits.append(len(group))
         if is_written:
             commit(store, group)
@@ -59,7 +59,7 @@ async def test_a_commit_whose_response_is_lost_is_resolved_by_a_retry(
     engine = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     assert isinstance(await deposit(engine, 100_000, OPENING), Done)
     with monkeypatch.context() as broken:
-        broken.setattr(SqliteStore, "commit", lose_the_answer)
+        broken.setattr(SqliteStore, "commit", lose_the_response)
         outcome = await deposit(engine, 50_000, KEY)
         assert isinstance(outcome, Unresolved), "neither a success nor a failure"
         assert [1] == commits, "nothing was run again behind the caller's back"

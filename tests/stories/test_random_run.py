@@ -18,7 +18,7 @@ from landed.log.aggregates import Done, RetryPolicy
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError, SequenceInFlightError
 from landed.log.projections import MemoryProjection
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
-from tests.stories.faulty import Answer, DelayApply, Fault, LoseAnswer, LoseRequest
+from tests.stories.faulty import DelayApply, Fault, LoseRequest, LoseResponse, Respond
 from tests.stories.fleet import Fleet, Replica, X, Y, fleet, key
 
 ACCOUNTS = (X, Y, key("account Z"))
@@ -32,7 +32,7 @@ class Play:
 
     it: Fleet
     rng: Random
-    asked: list[tuple[BankOrder, UUID, float]] = field(default_factory=list)
+    requested: list[tuple[BankOrder, UUID, float]] = field(default_factory=list)
     running: set[asyncio.Task[object]] = field(default_factory=set)
 
     async def step(self, number: int) -> None:
@@ -44,7 +44,7 @@ class Play:
         )[0]:
             case "ask":
                 self.ask(replica, self.new_order(), key(f"step {number}"))
-            case "retry" if self.asked:
+            case "retry" if self.requested:
                 self.retry(replica)
             case "break":
                 self.break_something(replica)
@@ -69,14 +69,14 @@ class Play:
         )
 
     def ask(self, replica: Replica, order: BankOrder, key: UUID) -> None:
-        self.asked.append((order, key, asyncio.get_running_loop().time()))
+        self.requested.append((order, key, asyncio.get_running_loop().time()))
         self.start(replica, order, key)
 
     def retry(self, replica: Replica) -> None:
         """The same key within its window; what is older is not asked again here."""
         now = asyncio.get_running_loop().time()
-        order, key, asked_at = self.rng.choice(self.asked[-12:])
-        if now - asked_at < POLICY.window_s - 2 * POLICY.deadline_s:
+        order, key, requested_at = self.rng.choice(self.requested[-12:])
+        if now - requested_at < POLICY.window_s - 2 * POLICY.deadline_s:
             self.start(replica, order, key)
 
     def start(self, replica: Replica, order: BankOrder, key: UUID) -> None:
@@ -89,20 +89,20 @@ class Play:
     def break_something(self, replica: Replica) -> None:
         rng = self.rng
         write_faults: list[Fault] = [
-            LoseAnswer(),
+            LoseResponse(),
             LoseRequest(),
             DelayApply(rng.expovariate(1.0)),
             DelayApply(0.0),
-            Answer(OutcomeUnknownError("server", code=2007)),
-            Answer(ConnectFailedError("refused")),
-            Answer(BusyError()),
-            Answer(SequenceInFlightError(highest_seq=None, attempted_seq=None)),
+            Respond(OutcomeUnknownError("server", code=2007)),
+            Respond(ConnectFailedError("refused")),
+            Respond(BusyError()),
+            Respond(SequenceInFlightError(highest_seq=None, attempted_seq=None)),
         ]
         match rng.randrange(5):
             case 0 | 1:
                 replica.log.on_write(*rng.choices(write_faults, k=rng.randint(1, 3)))
             case 2:
-                replica.log.on_read(Answer(ReadTimeoutError()))
+                replica.log.on_read(Respond(ReadTimeoutError()))
             case 3:
                 replica.projection.record_script.append(StorageError("not now"))
             case _:

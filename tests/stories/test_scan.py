@@ -89,5 +89,5 @@ async def test_a_scan_costs_one_read_for_each_new_request_and_none_for_a_new_acc
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))
         await a.deposit(Y, 50, key("K2"))
-        asked = [read.key.id for read in a.log.reads if read.filters.min_server_ms is not None]
-        assert asked == [X]
+        requested = [read.key.id for read in a.log.reads if read.filters.min_server_ms is not None]
+        assert requested == [X]

@@ -10,7 +10,7 @@ from landed.log.errors import (
     SequenceTakenError,
 )
 from tests.simulation.fleet.bank.domain import account_key
-from tests.stories.faulty import Answer, LoseAnswer, Pass
+from tests.stories.faulty import LoseResponse, Pass, Respond
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key
 
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
@@ -20,7 +20,7 @@ IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
 async def test_a_lost_conflict_with_another_replica_is_not_mistaken_for_success() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(LoseAnswer())
+        a.log.on_write(LoseResponse())
         pause = a.log.pause("before_send")
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
@@ -29,14 +29,14 @@ async def test_a_lost_conflict_with_another_replica_is_not_mistaken_for_success(
         outcome = done(await request)
         assert outcome.result.balance_cents == 157
         assert a.sent_seqs() == [2, 3]
-        assert a.owners_asked() == ["held by another request"]
+        assert a.owner_queries() == ["held by another request"]
         assert await it.count(key("K1")) == await it.count(key("K2")) == 1
 
 
 async def test_a_pending_sequence_that_another_replica_used_is_replaced() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(Answer(IN_FLIGHT))
+        a.log.on_write(Respond(IN_FLIGHT))
         first, second = a.log.pause("before_read"), a.log.pause("before_read")
         first.go_on()
         request = a.start_deposit(X, 50, key("K1"))
@@ -45,14 +45,14 @@ async def test_a_pending_sequence_that_another_replica_used_is_replaced() -> Non
         second.go_on()
         outcome = done(await request)
         assert a.sent_seqs() == [2, 2, 3], "held after 2013, refused with 2002, then derived"
-        assert a.owners_asked() == ["held by another request"]
+        assert a.owner_queries() == ["held by another request"]
         assert outcome.result.balance_cents == 157
         assert await it.count(key("K1")) == 1
 
 
 async def _land_behind_its_back(it: Fleet, a: Replica, b: Replica, *, name: str = "K1") -> None:
     """B lands A's request while A, which has caught up already, is about to hear 2002."""
-    a.log.on_write(Answer(TAKEN))
+    a.log.on_write(Respond(TAKEN))
     pause = a.log.pause("after_read")
     request = a.start_deposit(X, 50, key("K1"))
     await pause.reached.wait()
@@ -68,7 +68,7 @@ async def test_a_sequence_taken_by_the_same_request_is_a_success() -> None:
         outcome = done(it.last)
         assert outcome.source is ResponseSource.ORIGINAL
         assert outcome.result.balance_cents == 150
-        assert a.owners_asked() == ["held by this request"]
+        assert a.owner_queries() == ["held by this request"]
         assert len(a.log.writes) == 1
 
 
@@ -78,14 +78,14 @@ async def test_the_ownership_check_ignores_another_writers_event_with_the_same_s
         await it.write_foreign(X, 3, client_seq=2)
         await _land_behind_its_back(it, a, b)
         assert done(it.last).source is ResponseSource.ORIGINAL
-        assert a.owners_asked() == ["held by this request"]
+        assert a.owner_queries() == ["held by this request"]
 
 
 async def test_another_writers_event_does_not_prove_that_a_write_failed() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         await it.write_foreign(X, 3, client_seq=2)
-        a.log.on_write(Answer(TAKEN))
+        a.log.on_write(Respond(TAKEN))
         outcome = await a.deposit(X, 50, key("K1"))
         assert isinstance(outcome, Unresolved), outcome
         assert len(a.log.writes) == 1, "it must not go round again under a fresh number"
@@ -97,7 +97,7 @@ async def test_another_writers_event_does_not_prove_that_a_write_failed() -> Non
 async def test_the_same_event_id_with_another_fingerprint_is_a_reused_key() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(Answer(TAKEN))
+        a.log.on_write(Respond(TAKEN))
         pause = a.log.pause("after_read")
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
@@ -109,7 +109,7 @@ async def test_the_same_event_id_with_another_fingerprint_is_a_reused_key() -> N
 async def test_an_invisible_event_leaves_the_outcome_unknown_until_a_retry() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_read(Pass(), Answer(AggregateMissingError(code=1001)))
+        a.log.on_read(Pass(), Respond(AggregateMissingError(code=1001)))
         await _land_behind_its_back(it, a, b)
         outcome = it.last
         assert isinstance(outcome, Unresolved), outcome
@@ -123,7 +123,7 @@ async def test_an_invisible_event_leaves_the_outcome_unknown_until_a_retry() -> 
 async def test_a_failed_ownership_read_is_retried_without_resending_the_write() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_read(Pass(), Answer(ReadTimeoutError()), Answer(ReadTimeoutError()))
+        a.log.on_read(Pass(), Respond(ReadTimeoutError()), Respond(ReadTimeoutError()))
         await _land_behind_its_back(it, a, b)
         assert done(it.last).source is ResponseSource.ORIGINAL
         assert a.reads_of_owner() == 3
@@ -133,7 +133,7 @@ async def test_a_failed_ownership_read_is_retried_without_resending_the_write() 
 async def test_an_ownership_read_that_keeps_failing_leaves_the_outcome_unknown() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_read(Pass(), *[Answer(ReadTimeoutError())] * 5)
+        a.log.on_read(Pass(), *[Respond(ReadTimeoutError())] * 5)
         await _land_behind_its_back(it, a, b)
         assert isinstance(it.last, Unresolved), it.last
 
@@ -142,7 +142,7 @@ async def test_a_committed_write_that_cannot_be_read_back_is_reported_as_applied
     async with fleet(2) as it:
         a, b = it.replicas
         a.forget()
-        a.log.on_read(Pass(), Pass(), *[Answer(ReadTimeoutError())] * 5)
+        a.log.on_read(Pass(), Pass(), *[Respond(ReadTimeoutError())] * 5)
         await _land_behind_its_back(it, a, b)
         assert isinstance(it.last, Unresolved), it.last
         assert it.last.applied is Applied.APPLIED
@@ -152,7 +152,7 @@ async def test_a_committed_write_that_cannot_be_read_back_is_reported_as_applied
 async def test_the_owner_of_a_sequence_on_a_deleted_aggregate_is_not_known() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(Answer(TAKEN))
+        a.log.on_write(Respond(TAKEN))
         pause = a.log.pause("before_send")
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
@@ -160,6 +160,6 @@ async def test_the_owner_of_a_sequence_on_a_deleted_aggregate_is_not_known() -> 
         pause.go_on()
         outcome = await request
         assert isinstance(outcome, Unresolved), outcome
-        assert a.owners_asked() == ["unwritten on every part"]
+        assert a.owner_queries() == ["unwritten on every part"]
         assert len(a.log.writes) == 1
         assert a.log.reads[-1].key == account_key(X)

@@ -20,7 +20,7 @@ from landed.log.aggregates import (
 from landed.log.errors import AggregateMissingError, SequenceTakenError
 from landed.log.limits import Limits
 from landed.log.projections import Advance
-from tests.stories.faulty import Answer, LoseAnswer, Pass
+from tests.stories.faulty import LoseResponse, Pass, Respond
 from tests.stories.fleet import StoryProjection, X, Y, done, fleet, key
 
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
@@ -46,7 +46,7 @@ async def test_a_transfer_commits_once_and_both_replicas_replay_both_parts() -> 
 async def test_a_transfer_whose_response_is_lost_is_not_sent_again() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(LoseAnswer())
+        a.log.on_write(LoseResponse())
         assert _balances(await a.transfer(X, Y, 30, key("K1"))) == (70, 30)
         assert len(a.log.writes) == 1
 
@@ -85,9 +85,9 @@ async def test_a_transfer_part_that_was_read_before_the_commit_is_read_again() -
 async def test_one_committed_part_proves_the_whole_transfer() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(Answer(TAKEN))
+        a.log.on_write(Respond(TAKEN))
         # Catch-up of X and of Y, then the owner of X's sequence, which is hidden.
-        a.log.on_read(Pass(), Pass(), Answer(HIDDEN))
+        a.log.on_read(Pass(), Pass(), Respond(HIDDEN))
         first, second = a.log.pause("after_read"), a.log.pause("after_read")
         first.go_on()
         await it.give(Y, 5)
@@ -97,28 +97,28 @@ async def test_one_committed_part_proves_the_whole_transfer() -> None:
         second.go_on()
         outcome = done(await request)
         assert (outcome.source, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 35))
-        assert a.owners_asked() == ["held by this request"]
+        assert a.owner_queries() == ["held by this request"]
         assert len(a.log.writes) == 1
 
 
 async def test_one_part_written_by_another_replica_disproves_the_transfer() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        a.log.on_write(Answer(TAKEN))
+        a.log.on_write(Respond(TAKEN))
         pause = a.log.pause("before_send")
         request = a.start_transfer(X, Y, 30, key("K1"))
         await pause.reached.wait()
         await b.deposit(X, 1, key("K2"))
         pause.go_on()
         assert _balances(await request) == (71, 30)
-        assert a.owners_asked() == ["held by another request"]
+        assert a.owner_queries() == ["held by another request"]
         assert [part.events[0].client_seq for part in a.log.writes[-1].parts] == [3, 1]
 
 
 async def test_a_transfer_with_no_visible_part_stays_unresolved() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        a.log.on_write(Answer(TAKEN))
+        a.log.on_write(Respond(TAKEN))
         outcome = await a.transfer(X, Y, 30, key("K1"))
         assert isinstance(outcome, Unresolved), outcome
         assert outcome.applied is Applied.UNKNOWN
@@ -214,7 +214,7 @@ async def test_an_invisible_transfer_part_never_gets_an_invented_balance() -> No
         await it.give(Y, 500)
         await a.transfer(X, Y, 30, key("K1"))
         a.forget()
-        a.log.on_read(Pass(), *[Answer(HIDDEN)] * 5)
+        a.log.on_read(Pass(), *[Respond(HIDDEN)] * 5)
         a.log.on_details(*[HIDDEN] * 5)
         outcome = await a.transfer(X, Y, 30, key("K1"))
         assert isinstance(outcome, Unresolved), outcome

@@ -6,7 +6,7 @@ import pytest
 
 from landed.log.aggregates import Applied, Fault, FaultKind, ResponseSource, StateAt, Unresolved
 from landed.log.errors import SequenceTakenError
-from tests.stories.faulty import Answer, LandAt
+from tests.stories.faulty import LandAt, Respond
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key
 from tests.stories.snapshots import SnapshotAccounts, take_snapshot
 
@@ -24,7 +24,7 @@ async def test_the_ownership_check_on_a_trimmed_account_rereads_the_remaining_ev
         await _six_versions(it, a, b)
         await it.trim(X, 5)
         # The first attempt rests on what the replica holds, and the second on what it has read.
-        a.log.on_write(*[Answer(SequenceTakenError(highest_seq=7, attempted_seq=7))] * 2)
+        a.log.on_write(*[Respond(SequenceTakenError(highest_seq=7, attempted_seq=7))] * 2)
         pause = a.log.pause("after_read")
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
@@ -32,9 +32,9 @@ async def test_the_ownership_check_on_a_trimmed_account_rereads_the_remaining_ev
         pause.go_on()
         outcome = done(await request)
         assert outcome.source is ResponseSource.ORIGINAL
-        asked = [r.filters.from_version for r in a.log.reads if r.filters.min_client_seq == 7]
-        assert asked == [1, 5]
-        assert a.owners_asked() == ["held by this request"]
+        requested = [r.filters.from_version for r in a.log.reads if r.filters.min_client_seq == 7]
+        assert requested == [1, 5]
+        assert a.owner_queries() == ["held by this request"]
 
 
 async def test_a_contested_sequence_that_was_trimmed_away_is_unknown_and_a_retry_continues() -> (
@@ -122,11 +122,11 @@ async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow
         outcome = await a.deposit(X, 1, key("K2"))
         assert isinstance(outcome, Fault), outcome
         assert outcome.kind is FaultKind.CLOSED
-        assert a.log.details_asked == 1
+        assert a.log.details_requested == 1
         cold = await b.deposit(X, 1, key("K3"))
         assert isinstance(cold, Fault), cold
         assert cold.kind is FaultKind.CLOSED, "a conflict that reports a version was looked into"
-        assert b.log.details_asked == 1
+        assert b.log.details_requested == 1
         assert await it.history(X) == []
 
 

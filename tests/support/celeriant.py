@@ -22,7 +22,7 @@ Key = tuple[bytes, bytes, bytes]
 HEADER = struct.Struct("<IIIIB")
 VERSION = 5
 IDENTIFY, IDENTIFIED, PROTOCOL_ERROR, ERROR = 14, 16, 6, 7
-ANSWERS = {9: 11}
+OUTCOMES = {9: 11}
 CONFLICTS = {3: 13, 5: 14}
 COMPRESSED_FROM = 1024
 PAGE_BATCHES = 3
@@ -60,7 +60,7 @@ class Celeriant:
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer one connection, one request after the other."""
         try:
-            while (why := await self._answer_one(reader, writer)) is None:
+            while (why := await self._handle_request(reader, writer)) is None:
                 await writer.drain()
             self.hung_up_on.append(why)
         except (asyncio.IncompleteReadError, ConnectionError):
@@ -68,7 +68,7 @@ class Celeriant:
         finally:
             writer.close()
 
-    async def _answer_one(
+    async def _handle_request(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> str | None:
         """Say why the connection ends now, if it does."""
@@ -97,19 +97,19 @@ class Celeriant:
         }.get(type)
         if handle is None:
             return f"type {type}"
-        correlation, *asked = msgspec.msgpack.decode(body, type=_SHAPES[type])
+        correlation, *requested = msgspec.msgpack.decode(body, type=_SHAPES[type])
         try:
-            answered = handle(*asked)
-            self._send(writer, ANSWERS.get(type, type), [correlation, *answered])
+            responded = handle(*requested)
+            self._send(writer, OUTCOMES.get(type, type), [correlation, *responded])
         except ConflictsError as failed:
             self._send(writer, CONFLICTS[type], [correlation, *failed.args])
-        except LogRejectedError as refused:
-            text = json.dumps(refused.fields, separators=(",", ":"))
-            self._send(writer, ERROR, [correlation, refused.code, text])
+        except LogRejectedError as rejected:
+            text = json.dumps(rejected.fields, separators=(",", ":"))
+            self._send(writer, ERROR, [correlation, rejected.code, text])
         return None
 
-    def _send(self, writer: asyncio.StreamWriter, type: int, answer: list[Any]) -> None:
-        body = msgspec.msgpack.encode(answer)
+    def _send(self, writer: asyncio.StreamWriter, type: int, response: list[Any]) -> None:
+        body = msgspec.msgpack.encode(response)
         if type == 2 and self.dictionary and len(body) >= COMPRESSED_FROM:
             import zstandard
 

@@ -92,26 +92,31 @@ class Popen(subprocess.Popen[Any]):
 
     def _execute_child(self, *given: Any) -> None:
         ordinarily = super()._execute_child  # type: ignore[misc]
-        asked = inspect.signature(ordinarily).bind(*given).arguments
-        environment = dict(os.environ if asked["env"] is None else asked["env"])
-        is_ordinary = all(asked.get(name, value) == value for name, value in _ORDINARY.items())
-        if not (_IS_USED and is_ordinary and _is_program(asked["args"], environment)):
+        requested = inspect.signature(ordinarily).bind(*given).arguments
+        environment = dict(os.environ if requested["env"] is None else requested["env"])
+        is_ordinary = all(requested.get(name, value) == value for name, value in _ORDINARY.items())
+        if not (_IS_USED and is_ordinary and _is_script(requested["args"], environment)):
             ordinarily(*given)
             return
-        ends = (asked["p2cread"], asked["c2pwrite"], asked["errwrite"])
+        ends = (requested["p2cread"], requested["c2pwrite"], requested["errwrite"])
         files = {number: number if end == -1 else end for number, end in enumerate(ends)}
-        files |= {number: number for number in asked["pass_fds"]}
-        command = [os.fspath(one) for one in asked["args"][1:]]
-        cwd = os.path.join(os.getcwd(), os.fspath(asked["cwd"] or ""))  # noqa: PTH109, PTH118
+        files |= {number: number for number in requested["pass_fds"]}
+        command = [os.fspath(one) for one in requested["args"][1:]]
+        cwd = os.path.join(os.getcwd(), os.fspath(requested["cwd"] or ""))  # noqa: PTH109, PTH118
         start = Start(
-            command, cwd, environment, list(files), asked["start_new_session"], asked["preexec_fn"]
+            command,
+            cwd,
+            environment,
+            list(files),
+            requested["start_new_session"],
+            requested["preexec_fn"],
         )
         with _FIRST_USE:
             libraries = _libraries()
         self.pid = libraries.fork(start, list(files.values()))
         self._child_created = True
         pipes = ("p2cread", "p2cwrite", "c2pread", "c2pwrite", "errread", "errwrite")
-        self._close_pipe_fds(*[asked[pipe] for pipe in pipes])  # type: ignore[attr-defined]
+        self._close_pipe_fds(*[requested[pipe] for pipe in pipes])  # type: ignore[attr-defined]
 
 
 def run(command: list[str], *, timeout: float, **options: Any) -> subprocess.CompletedProcess[Any]:
@@ -126,7 +131,7 @@ def run(command: list[str], *, timeout: float, **options: Any) -> subprocess.Com
     return subprocess.CompletedProcess(command, process.returncode, out, errors)
 
 
-def _is_program(command: list[str], environment: dict[str, str]) -> bool:
+def _is_script(command: list[str], environment: dict[str, str]) -> bool:
     """Whether it is of this Python, as it is set up here."""
     is_named = command[0] == sys.executable and (
         command[1] in ("-m", "-c") or not command[1].startswith("-")
@@ -158,17 +163,17 @@ class _Libraries:
             self._prctl(_PR_SET_CHILD_SUBREAPER, 1)
             try:
                 socket.send_fds(self._requests, [pickle.dumps(tuple(start))], files)
-                answer = self._requests.recv(100)
+                response = self._requests.recv(100)
             finally:
                 self._prctl(_PR_SET_CHILD_SUBREAPER, 0)
-        assert answer, "the process that forks the tests' programs is gone"
-        return int(answer)
+        assert response, "the process that forks the tests' programs is gone"
+        return int(response)
 
 
 @cache
 def _libraries() -> _Libraries:
     """Those of this process, which end with it."""
-    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    own, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with theirs:
         process = subprocess.Popen(
             [sys.executable, "-m", __name__, str(theirs.fileno())],
@@ -180,11 +185,11 @@ def _libraries() -> _Libraries:
         )
 
     def end() -> None:
-        ours.close()
+        own.close()
         process.communicate(timeout=60)
 
     atexit.register(end)
-    return _Libraries(ours)
+    return _Libraries(own)
 
 
 _FIRST_USE: Final = threading.Lock()
@@ -197,7 +202,7 @@ def _serve(requests: socket.socket) -> tuple[Start, list[int]]:
         message, files, _, _ = socket.recv_fds(requests, _REQUEST_MAX, _FILES_MAX)
         if not message:  # the tests are over
             os._exit(0)
-        told, tell = os.pipe()
+        reported, tell = os.pipe()
         between = os.fork()
         if between == 0:
             between = os.getpid()
@@ -208,8 +213,8 @@ def _serve(requests: socket.socket) -> tuple[Start, list[int]]:
                 os.sched_yield()
             return Start(*pickle.loads(message)), files
         os.waitpid(between, 0)  # the child has another parent now
-        requests.send(os.read(told, 100))
-        for file in (told, tell, *files):
+        requests.send(os.read(reported, 100))
+        for file in (reported, tell, *files):
             os.close(file)
 
 
@@ -273,8 +278,8 @@ def _main() -> None:
     for library in LIBRARIES:
         import_module(library)
     gc.enable()
-    ours = [name for name in sys.modules if name.partition(".")[0] == "tests"]
-    for name in ours:  # found from this folder, and perhaps not from that of the program
+    own = [name for name in sys.modules if name.partition(".")[0] == "tests"]
+    for name in own:  # found from this folder, and perhaps not from that of the program
         del sys.modules[name]
     del sys.path[0]
     gc.collect()
@@ -288,12 +293,12 @@ def _main() -> None:
         _become(start, files)
         if os.environ.pop(FOR_OTHERS, None) is None:
             break
-        ours, requests = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        own, requests = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         if os.fork():
             requests.close()
-            _fork_all(_Libraries(ours))
+            _fork_all(_Libraries(own))
             break
-        ours.close()
+        own.close()
         name(FOR_OTHERS.encode())
     signal.signal(signal.SIGINT, signal.default_int_handler)
     try:

@@ -153,8 +153,8 @@ class NatsServers:
 def _is_ready(monitor: str) -> bool:
     with suppress(OSError):
         url = f"http://{monitor}/healthz"
-        with urllib.request.urlopen(url, timeout=2) as answer:
-            return bool(answer.status == 200)
+        with urllib.request.urlopen(url, timeout=2) as response:
+            return bool(response.status == 200)
     return False
 
 

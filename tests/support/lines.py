@@ -9,11 +9,11 @@ from typing import Any
 
 import psutil
 
-SAYS_WITHIN_S = 120.0
+OUTPUT_WITHIN_S = 120.0
 """Far more than any start takes."""
 
 
-def next_line(process: subprocess.Popen[Any], *, within_s: float = SAYS_WITHIN_S) -> Any:
+def next_line(process: subprocess.Popen[Any], *, within_s: float = OUTPUT_WITHIN_S) -> Any:
     """The next line of its standard output; empty if it ended. One that keeps silent is killed."""
     assert process.stdout is not None
     kept_silent = threading.Event()

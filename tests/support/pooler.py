@@ -17,7 +17,7 @@ from typing import Final
 from sqlalchemy import make_url
 
 _NO_ENCRYPTION: Final = (80877103, 80877104)  # requests for TLS and GSSAPI
-_ANSWERED: Final = (b"Q", b"S")  # what the server ends its answer to, with ReadyForQuery
+_ENDS_WITH_READY: Final = (b"Q", b"S")  # what the server ends its answer to, with ReadyForQuery
 _GREETING: Final = {
     "server_version": "18.0",
     "client_encoding": "UTF8",
@@ -110,7 +110,7 @@ class Pooler:
                     self.hops += last not in (None, server)
                     last = server
                 server.sendall(message(kind, body))
-                if kind in _ANSWERED and self._publisher(server, client) == b"I":
+                if kind in _ENDS_WITH_READY and self._publisher(server, client) == b"I":
                     self._servers.put(server)
                     server = None
         if server is not None:  # it left within a transaction
@@ -128,10 +128,10 @@ class Pooler:
             if code not in _NO_ENCRYPTION:
                 break
             client.sendall(b"N")
-        told = message(b"R", struct.pack("!i", 0))
+        reported = message(b"R", struct.pack("!i", 0))
         for name, value in _GREETING.items():
-            told += message(b"S", f"{name}\0{value}\0".encode())
-        client.sendall(told + message(b"K", struct.pack("!ii", 1, 1)) + message(b"Z", b"I"))
+            reported += message(b"S", f"{name}\0{value}\0".encode())
+        client.sendall(reported + message(b"K", struct.pack("!ii", 1, 1)) + message(b"Z", b"I"))
 
     @staticmethod
     def _publisher(server: socket.socket, client: socket.socket) -> bytes:

@@ -31,7 +31,7 @@ from landed.log.model import Delete, DeletePart, FeedRead, Part, Write
 from landed.ops import invariants
 from landed.testing import crash_test
 from tests.both_databases.conftest import DIGEST_KEY
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 
 @pytest.fixture(autouse=True)
@@ -76,7 +76,7 @@ class Killed(BaseException):
     """The end of a worker process."""
 
 
-class Cards(Program):
+class Cards(SampleApp):
     """An application whose log is in its database, or beside it."""
 
     def record(self, *events, name: str = "record", **options) -> None:
@@ -122,7 +122,7 @@ async def recording(db, *events, **options):
 def with_receipt_effect(db) -> Cards:
     cards = Cards(db)
     cards.api = type(cards.api)("acme", "https://acme.example", idempotency_ttl=timedelta(days=1))
-    cards.api.transport = httpx.MockTransport(cards._answer)
+    cards.api.transport = httpx.MockTransport(cards._record_and_respond)
 
     @cards.landed.effect(cards.api)
     async def send_receipt(api, id: str, card: str):
@@ -161,7 +161,7 @@ async def test_one_event_causes_one_effect(app_db):
         assert (receipt.auth_method, receipt.transport) == ("log", "log")
         assert receipt.subject == "Card/gift-1"
         assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
-        assert [request.content for request in cards.asked] == [b'{"card":"gift-1"}']
+        assert [request.content for request in cards.requested] == [b'{"card":"gift-1"}']
         assert await cards.landed.worker().run_until_idle() == 0
 
 
@@ -185,7 +185,7 @@ async def test_one_effect_and_one_result_although_the_worker_dies(app_db, point)
             await cards.work()
         assert cards.notes() == ["sent"]
         assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
-        assert len({request.headers["idempotency-key"] for request in cards.asked}) == 1
+        assert len({request.headers["idempotency-key"] for request in cards.requested}) == 1
         assert len(cards.rows(receipts)) == 1
         cards.assert_consistent()
 

@@ -26,7 +26,7 @@ from landed.log.integration import projector
 from landed.ops.incidents import IncidentList
 from landed.testing import harness
 from landed.worker import projections
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 from tests.support import forked
 from tests.support.async_drivers import ASYNC_DRIVERS
 
@@ -89,7 +89,7 @@ class Line(Base):
     cents: Mapped[int]
 
 
-class Release(Program):
+class Release(SampleApp):
     """One release of an application with the projection ``balances``."""
 
     def __init__(self, db, driver=None, *, events=(Purse.moved,), name="balances", **options):

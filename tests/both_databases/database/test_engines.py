@@ -154,7 +154,7 @@ class Hosted:
 
 @pytest.fixture(scope="module")
 def tls_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hosted]:
-    if not (postgres.distribution_programs() / "initdb").exists():
+    if not (postgres.distribution_binaries() / "initdb").exists():
         pytest.skip("TLS needs the system's PostgreSQL: apt-get install postgresql")
     authority = Authority(tmp_path_factory.mktemp("certificates"))
     certificate = authority.issue("shop")

@@ -33,7 +33,7 @@ def test_migrate_applies_what_is_missing_once(url, capsys):
 
 
 @pytest.mark.parametrize(
-    ("database", "code", "said"),
+    ("database", "code", "output"),
     [
         ("mysql://x/y", 2, "sqlite:///PATH or postgresql://"),
         ("postgresql://x:secret@host:port/y", 2, "sqlite:///PATH or postgresql://"),
@@ -42,10 +42,10 @@ def test_migrate_applies_what_is_missing_once(url, capsys):
         ("sqlite:////no/such/folder/x.db", 1, "Cannot reach the database"),
     ],
 )
-def test_a_migrate_usage_error_prints_one_line_and_no_traceback(database, code, said, capsys):
+def test_a_migrate_usage_error_prints_one_line_and_no_traceback(database, code, output, capsys):
     assert run(["migrate", "--database", database]) == code
     error = capsys.readouterr().err
-    assert said in error
+    assert output in error
     assert error.count("\n") == 1
 
 

@@ -79,7 +79,7 @@ class Databases:
         ]
 
     def _tool(self, name, url, *arguments, **options):
-        command = [self.cluster.programs / name, url.replace("+psycopg", ""), *arguments]
+        command = [self.cluster.binaries / name, url.replace("+psycopg", ""), *arguments]
         done = subprocess.run(
             command, capture_output=True, text=True, timeout=120, check=False, **options
         )

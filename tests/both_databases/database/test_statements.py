@@ -145,7 +145,7 @@ def _handle(c):
 
 
 def _attempt(c):
-    def asked(key):
+    def requested(key):
         made = c.do(lambda conn: effects.request(c.app_context.on(conn), worker_lives.intent(key)))
         return c.do(lambda conn: worker_lives.seen(conn, made.effect_id))
 
@@ -156,13 +156,13 @@ def _attempt(c):
             )
         )
 
-    def end(key, answer, delays=worker_lives.DELAYS):
-        effect = begun(asked(key)).effect
+    def end(key, response, delays=worker_lives.DELAYS):
+        effect = begun(requested(key)).effect
         return lambda conn: worker_lives.end_attempt(
-            c.app_context.on(conn), effect, worker_lives.REPLAYS, answer, delays=delays
+            c.app_context.on(conn), effect, worker_lives.REPLAYS, response, delays=delays
         )
 
-    first = asked("first")
+    first = requested("first")
     c.path(
         "attempt begins",
         lambda conn: beginning.begin(
@@ -170,12 +170,12 @@ def _attempt(c):
         ),
     )
     success = Success(b"ok", "r", "200")
-    told = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
+    reported = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
     c.path("attempt ends in success", end("a", success))
-    c.path("attempt ends in success, with a `done` function", end("b", success, told))
+    c.path("attempt ends in success, with a `done` function", end("b", success, reported))
     c.path("attempt ends with an unknown outcome", end("c", Ambiguous("reset")))
     c.path("attempt ends and was not executed", end("d", NotSent("refused")))
-    open_one = begun(asked("e")).effect
+    open_one = begun(requested("e")).effect
     c.path(
         "attempt is recovered",
         lambda conn: ending.abandon(
@@ -183,13 +183,13 @@ def _attempt(c):
         ),
     )
 
-    def lookup(key, answer):
-        doubted = c.do(lambda conn: worker_lives.doubted(c.app_context.on(conn), key))
+    def lookup(key, response):
+        unknown = c.do(lambda conn: worker_lives.unknown_effect(c.app_context.on(conn), key))
         return lambda conn: reconcile.record_lookup(
             c.app_context.on(conn),
-            doubted,
+            unknown,
             worker_lives.REPLAYS,
-            answer,
+            response,
             evidence=reconcile.Evidence(method=Method.LOOKUP),
             delays=worker_lives.DELAYS,
         )
@@ -361,9 +361,9 @@ def _sweep(db, age_us):
 
 def _send_several(db):
     ids = [effects.request(db, worker_lives.intent(key)).effect_id for key in "xyz"]
-    asked = [(effect, worker_lives.REPLAYS) for effect in effect_view.views(db.conn, ids)]
+    requested = [(effect, worker_lives.REPLAYS) for effect in effect_view.views(db.conn, ids)]
     rest = worker_lives.REPLAYS, Success(b"ok"), worker_lives.DELAYS, 1
-    begun = beginning.begin_all(db, asked, worker="w")
+    begun = beginning.begin_all(db, requested, worker="w")
     ending.end_all(db, [ending.FinishedAttempt(one.effect, *rest) for one in begun])
 
 
@@ -391,10 +391,10 @@ def walks(db, rows, *, level="2"):
         receipts.store_receipts(
             app_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)]
         )
-        worker_lives.doubted(app_context.on(conn), "d")
+        worker_lives.unknown_effect(app_context.on(conn), "d")
         order = effects.Ordered(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
-        asked = effects.request(app_context.on(conn), worker_lives.intent("s", order=order))
-        worker_lives.begun(app_context.on(conn), asked.effect_id)
+        requested = effects.request(app_context.on(conn), worker_lives.intent("s", order=order))
+        worker_lives.begun(app_context.on(conn), requested.effect_id)
         worker_lives.confirmed(app_context.on(conn), "c")
         later = replace(order, version=10**7 + 1)
         effects.request(app_context.on(conn), worker_lives.intent("t", order=later))

@@ -44,12 +44,14 @@ class Host:
 
 
 @contextmanager
-def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[Any]:
+def life(folder: Path, host: Host, reported: list[Any] | None = None) -> Iterator[Any]:
     """Start the application on a host, and yield its runtime."""
     landed = application(SimpleNamespace(url=f"sqlite:///{folder / 'app.db'}"))
     runtime = landed.runtime
     runtime.clock = host
-    runtime.on_event = lambda name, fields: None if told is None else told.append((name, fields))
+    runtime.on_event = lambda name, fields: (
+        None if reported is None else reported.append((name, fields))
+    )
     prepare(landed)
     try:
         yield runtime
@@ -109,10 +111,10 @@ def test_time_continues_from_the_newest_record_and_the_jump_is_logged(tmp_path: 
             case _:
                 transact(first.engine, lambda conn: stored_time.keep(first.app_context.on(conn)))
         before_us = first.app_context.now_us()
-    told: list[Any] = []
-    with life(tmp_path, Host(off_ms=-HOUR_MS), told) as second:
+    reported: list[Any] = []
+    with life(tmp_path, Host(off_ms=-HOUR_MS), reported) as second:
         assert second.app_context.now_us() >= before_us - 1000, "ids tell milliseconds"
-        (behind,) = [fields for name, fields in told if name == "app.clock_behind"]
+        (behind,) = [fields for name, fields in reported if name == "app.clock_behind"]
         assert 3595 < behind["seconds"] < 3605
 
 
@@ -126,11 +128,11 @@ async def test_workers_store_the_current_time(tmp_path: Path):
 
 
 def test_a_correct_clock_logs_nothing(tmp_path: Path):
-    told: list[Any] = []
+    reported: list[Any] = []
     for _ in range(2):
-        with life(tmp_path, Host(), told) as runtime:
+        with life(tmp_path, Host(), reported) as runtime:
             receive(runtime)
-    assert [name for name, _ in told if name == "app.clock_behind"] == []
+    assert [name for name, _ in reported if name == "app.clock_behind"] == []
 
 
 async def test_a_signed_timestamp_is_checked_against_the_hosts_unadjusted_clock(

@@ -22,7 +22,7 @@ from landed.db.tables import tasks as task_rows
 from landed.outbox import Delivered, OutgoingMessage
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 
 @pytest.fixture(autouse=True)
@@ -103,7 +103,7 @@ CHANGED: list[tuple[Any, Any]] = [
 ]
 
 
-def declare(program: Program, cases: list[tuple[Any, Any]], arrived: dict[str, Any]) -> list[Any]:
+def declare(app: SampleApp, cases: list[tuple[Any, Any]], arrived: dict[str, Any]) -> list[Any]:
     """Return an effect and a job for each case, with the value to pass."""
     declared = []
     for number, (annotation, value) in enumerate(cases):
@@ -116,9 +116,9 @@ def declare(program: Program, cases: list[tuple[Any, Any]], arrived: dict[str, A
 
         send.__annotations__["what"] = store.__annotations__["what"] = annotation
         declared.append(
-            (program.landed.effect(name=f"send{number}", on_unknown="incident")(send), value)
+            (app.landed.effect(name=f"send{number}", on_unknown="incident")(send), value)
         )
-        declared.append((program.landed.job(name=f"store{number}", key="{key}")(store), value))
+        declared.append((app.landed.job(name=f"store{number}", key="{key}")(store), value))
     return declared
 
 
@@ -129,13 +129,13 @@ def given_fields(value: Any) -> Any:
 
 
 async def test_arguments_arrive_equal_and_with_the_same_unset_fields(app_db: AppDb) -> None:
-    program, arrived = Program(app_db), {}
-    declared = declare(program, UNCHANGED, arrived)
-    async with program:
-        with program.sessions.begin() as db:
+    app, arrived = SampleApp(app_db), {}
+    declared = declare(app, UNCHANGED, arrived)
+    async with app:
+        with app.sessions.begin() as db:
             for function, value in declared:
                 function.later(db, function.name, value)
-        await program.work()
+        await app.work()
     for function, value in declared:
         assert (type(arrived[function.name]), arrived[function.name]) == (type(value), value)
         assert given_fields(arrived[function.name]) == given_fields(value)
@@ -143,10 +143,10 @@ async def test_arguments_arrive_equal_and_with_the_same_unset_fields(app_db: App
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 async def test_later_rejects_an_argument_that_would_change(app_db: AppDb) -> None:
-    program = Program(app_db)
-    declared = declare(program, CHANGED, {})
-    async with program:
-        with program.sessions.begin() as db:
+    app = SampleApp(app_db)
+    declared = declare(app, CHANGED, {})
+    async with app:
+        with app.sessions.begin() as db:
             for function, value in declared:
                 with pytest.raises(TypeError, match=rf"{function.name}\(what=") as raised:
                     function.later(db, "key", value)
@@ -157,21 +157,21 @@ async def test_later_rejects_an_argument_that_would_change(app_db: AppDb) -> Non
 async def test_a_time_in_the_repeated_hour_of_daylight_saving_is_accepted(
     app_db: AppDb,
 ) -> None:
-    program, arrived = Program(app_db), {}
+    app, arrived = SampleApp(app_db), {}
     moment = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
-    (send, _), _ = declare(program, [(datetime, moment)], arrived)
-    async with program:
-        with program.sessions.begin() as db:
+    (send, _), _ = declare(app, [(datetime, moment)], arrived)
+    async with app:
+        with app.sessions.begin() as db:
             send.later(db, "key", moment)
-        await program.work()
+        await app.work()
     assert arrived["key"].isoformat() == "2026-10-25T02:30:00+01:00"
 
 
 async def test_integers_that_share_a_double_are_different_arguments(app_db: AppDb) -> None:
-    program = Program(app_db)
-    declared = declare(program, [(int, 2**53)], {})
-    async with program:
-        with program.sessions.begin() as db:
+    app = SampleApp(app_db)
+    declared = declare(app, [(int, 2**53)], {})
+    async with app:
+        with app.sessions.begin() as db:
             for function, value in declared:
                 function.later(db, "key", value)
                 with pytest.raises(PayloadMismatchError):
@@ -181,32 +181,32 @@ async def test_integers_that_share_a_double_are_different_arguments(app_db: AppD
 async def test_an_event_with_a_large_integer_is_recognized_in_another_json_format(
     app_db: AppDb,
 ) -> None:
-    program, seen = Program(app_db), []
+    app, seen = SampleApp(app_db), []
 
-    @program.stripe.on("charge.refunded")
+    @app.stripe.on("charge.refunded")
     def refunded(event: Any, db: Session) -> None:
         seen.append(event.object["user"])
 
-    async with program:
+    async with app:
         for data in ({"id": "a", "user": 2**63 + 1}, {"user": 2**63 + 1, "id": "a"}):
-            assert await program.deliver("charge.refunded", json.loads(json.dumps(data))) == 200
-        await program.work()
+            assert await app.deliver("charge.refunded", json.loads(json.dumps(data))) == 200
+        await app.work()
     assert (seen, open_incidents(app_db)) == ([2**63 + 1], [])
 
 
 async def test_a_published_message_keeps_large_integers(app_db: AppDb) -> None:
-    program, sent = Program(app_db), []
+    app, sent = SampleApp(app_db), []
 
     class Bus:
         async def send(self, message: OutgoingMessage) -> Delivered:
             sent.append(json.loads(message.cloudevent())["data"])
             return Delivered()
 
-    topic = program.landed.outbox("bus", Bus())
-    async with program:
-        with program.sessions.begin() as db:
+    topic = app.landed.outbox("bus", Bus())
+    async with app:
+        with app.sessions.begin() as db:
             topic.publish(db, "user.joined", {"id": 2**63 + 1})
-        await program.work()
+        await app.work()
     assert sent == [{"id": 2**63 + 1}]
 
 
@@ -222,7 +222,7 @@ def open_incidents(db: AppDb) -> list[str]:
 async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
     app_db: AppDb,
 ) -> None:
-    old, new, called = Program(app_db), Program(app_db), []
+    old, new, called = SampleApp(app_db), SampleApp(app_db), []
 
     @old.landed.effect(name="thank", on_unknown="incident")
     def thank(api: object, order: int) -> None:
@@ -240,9 +240,9 @@ async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
     def new_expire(db: Session, order: int, reason: str) -> None:
         called.append("new expire")
 
-    async def work_when_due(program: Program) -> None:
+    async def work_when_due(app: SampleApp) -> None:
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await program.work()
+        await app.work()
 
     async with old, new:
         with old.sessions.begin() as db:
@@ -268,11 +268,9 @@ async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
 async def test_an_effect_that_no_release_has_is_an_incident_after_a_minute(
     app_db: AppDb, provider: str
 ) -> None:
-    old, new, called = Program(app_db), Program(app_db), []
-    for program in (old, new):
-        program.landed.effect(program.api, name="refund", on_unknown="incident")(
-            lambda api, order: None
-        )
+    old, new, called = SampleApp(app_db), SampleApp(app_db), []
+    for app in (old, new):
+        app.landed.effect(app.api, name="refund", on_unknown="incident")(lambda api, order: None)
 
     @new.landed.effect(new.api if provider == "acme" else Api(provider), on_unknown="incident")
     def thank(api: object, order: int) -> None:

@@ -38,11 +38,11 @@ def seen(acme, ids):
 
 async def test_batched_attempts_use_the_same_statements_as_a_single_attempt(app_db):
     async def send(call):
-        return call.answer("200", result=b"ok")
+        return call.response("200", result=b"ok")
 
     async with workers.acme(app_db, send=send) as acme:
         acme.collect.done_handlers.clear()
-        ids = acme.ask_many(f"k{n}" for n in range(MANY))
+        ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
         with worker_lives.statements(app_db.engine) as ran:
             assert await acme.executor.run_once() == MANY
         assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
@@ -54,7 +54,7 @@ async def test_an_effect_that_cannot_start_blocks_no_other(app_db):
         app_db, contract=worker_lives.FENCED, policy=OrderPolicy.STRICT
     ) as acme:
         older, newer = acme.ask("v1", version=1), acme.ask("v2", version=2)
-        ids = acme.ask_many(["delayed", "cancelled", "begun by another", "free"])
+        ids = acme.enqueue_many(["delayed", "cancelled", "begun by another", "free"])
         delayed, cancelled, taken, free = ids
         read = seen(acme, [older, newer, *ids])
         for effect_id, values in (
@@ -80,14 +80,14 @@ async def test_an_effect_that_cannot_start_blocks_no_other(app_db):
 
 
 async def test_each_attempt_in_a_group_gets_its_own_outcome(app_db):
-    answers = {"k0": "200", "k1": "402", "k2": "429", "k3": None, "k4": "200"}
+    responses = {"k0": "200", "k1": "402", "k2": "429", "k3": None, "k4": "200"}
 
     async def send(call):
-        code = answers[call.effect_key]
-        return Ambiguous("reset") if code is None else call.answer(code, result=b"ok")
+        code = responses[call.effect_key]
+        return Ambiguous("reset") if code is None else call.response(code, result=b"ok")
 
     async with workers.acme(app_db, send=send) as acme:
-        ids = acme.ask_many(answers)
+        ids = acme.enqueue_many(responses)
         await acme.executor.run_once()
         states = [effect.state.value for effect in seen(acme, ids)]
         assert states == ["confirmed", "rejected", "retry", "unknown", "confirmed"]
@@ -118,7 +118,7 @@ async def test_a_failed_group_commit_is_stored_one_by_one(app_db, monkeypatch, i
 
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
-            ids = acme.ask_many(f"k{n}" for n in range(MANY))
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             made = await acme.executor.take(MANY)
             monkeypatch.setattr(Database, "transact", transact)
             await asyncio.gather(*map(acme.executor.work, made))
@@ -154,14 +154,14 @@ async def test_an_outcome_is_applied_after_recovery_and_a_failed_write(app_db, m
     """Guards against the rescuer's end of the attempt that is taken for this answer's."""
 
     async def send(call):
-        return call.answer("200", result=b"ok")
+        return call.response("200", result=b"ok")
 
     async def fails(*_):
         raise StorageError("the connection broke", is_outcome_known=False)
 
     monkeypatch.setattr(attempt.Attempts, "_write", fails)
     async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
-        ids = acme.ask_many("ab")
+        ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)
         acme.outdate(ids[0])
         await acme.rescuer.run_once()
@@ -174,7 +174,7 @@ async def test_pending_outcomes_survive_a_database_outage(app_db, monkeypatch):
     """Where nobody can be asked later, an answer that was given up would be a doubt for ever."""
     with fake_apis() as far:
         async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
-            ids = acme.ask_many(f"k{n}" for n in range(MANY))
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             away = Away(monkeypatch, tries=50)
             await acme.executor.run_once()
             assert away.tries == 50
@@ -185,7 +185,7 @@ async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_d
     monkeypatch.setattr(results, "SHUTDOWN_S", 0.0)
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
-            ids = acme.ask_many(f"k{n}" for n in range(MANY))
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             away = Away(monkeypatch, tries=None)
             working = asyncio.create_task(acme.executor.run_once())
             async with asyncio.timeout(60):
@@ -205,7 +205,7 @@ async def test_a_worker_killed_during_a_batch_loses_no_effect(app_db, point):
     contract = replace(worker_lives.REPLAYS, timeout_s=5.0)
     with fake_apis() as far:
         async with workers.acme(app_db, far, contract=contract) as acme:
-            ids = acme.ask_many(f"k{n}" for n in range(MANY))
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             assert killed_at(point, app_db, far, contract) == -signal.SIGKILL
             begun = {effect.state for effect in seen(acme, ids)}
             if point == "crash-14":

@@ -34,7 +34,7 @@ from landed.effects.models import Finality
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 HOUR = timedelta(hours=1)
 sqlite_only = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
@@ -90,39 +90,39 @@ class Crm:
         return httpx.Response(200, json={"id": "direct"})
 
 
-def declare(program: Program, crm: Crm, **options: Any) -> Any:
-    @program.landed.effect(crm.api, key="{user}/{revision}", **options)
+def declare(sample_app: SampleApp, crm: Crm, **options: Any) -> Any:
+    @sample_app.landed.effect(crm.api, key="{user}/{revision}", **options)
     async def set_plan(api, user: int, revision: int, plan: str = "pro"):
         return await api.put(f"/users/{user}", json=plan)
 
     return set_plan
 
 
-def enqueue(program: Program, effect: Any, *args: Any, **kwargs: Any) -> Any:
-    with program.sessions.begin() as db:
+def enqueue(sample_app: SampleApp, effect: Any, *args: Any, **kwargs: Any) -> Any:
+    with sample_app.sessions.begin() as db:
         return effect.later(db, *args, **kwargs)
 
 
-async def work(program: Program, rounds: int = 1) -> None:
+async def work(sample_app: SampleApp, rounds: int = 1) -> None:
     """Run the worker, skipping the delays between retries."""
     for _ in range(rounds):
         due = update(task_rows).where(task_rows.c.ready_at.is_not(None)).values(ready_at=1)
-        program.db.transact(lambda conn: conn.execute(due))  # noqa: B023
-        await program.work()
+        sample_app.db.transact(lambda conn: conn.execute(due))  # noqa: B023
+        await sample_app.work()
 
 
 async def states(effect: Any, *keys: str) -> list[str]:
     return [(await effect.get(key)).state for key in keys]
 
 
-def incidents(program: Program) -> list[Any]:
-    with program.db.engine.connect() as conn:
+def incidents(sample_app: SampleApp) -> list[Any]:
+    with sample_app.db.engine.connect() as conn:
         return conn.execute(select(incident_rows).where(incident_rows.c.state != "closed")).all()
 
 
-def give_up(program: Program, approver: str | None) -> None:
+def give_up(sample_app: SampleApp, approver: str | None) -> None:
     def press(conn: Any) -> None:
-        db = program.db.on(conn)
+        db = sample_app.db.on(conn)
         press = ResolutionRequest(
             action="discard",
             approver=approver,
@@ -131,10 +131,10 @@ def give_up(program: Program, approver: str | None) -> None:
             key="1",
             seen_us=IncidentList(db).now_us + 10**6,
         )
-        decide(db, program.landed.runtime.registry, incident.cause, press)
+        decide(db, sample_app.landed.runtime.registry, incident.cause, press)
 
-    (incident,) = incidents(program)
-    program.db.transact(press)
+    (incident,) = incidents(sample_app)
+    sample_app.db.transact(press)
 
 
 def record_results(effect: Any) -> list[Result]:
@@ -153,32 +153,32 @@ def record_results(effect: Any) -> list[Result]:
 async def test_an_unknown_outcome_blocks_its_order_key_across_effects(
     app_db: AppDb,
 ) -> None:
-    program, crm = Program(app_db), Crm("delay")
-    set_plan = declare(program, crm, order_by="{user}")
+    sample_app, crm = SampleApp(app_db), Crm("delay")
+    set_plan = declare(sample_app, crm, order_by="{user}")
 
-    @program.landed.effect(crm.api, order_by="user/{account}")
+    @sample_app.landed.effect(crm.api, order_by="user/{account}")
     def close(api, account: int):
         return api.put(f"/users/{account}", json=f"closed {account}")
 
-    async with program:
-        enqueue(program, set_plan, 7, 1)
-        await program.work()
-        enqueue(program, close, 7)
-        enqueue(program, close, 8)
-        await work(program, 2)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1)
+        await sample_app.work()
+        enqueue(sample_app, close, 7)
+        enqueue(sample_app, close, 8)
+        await work(sample_app, 2)
         assert (crm.plans, await states(close, "7")) == (["closed 8"], ["pending"])
 
 
 async def test_a_fence_rejects_a_delayed_request_and_an_old_version(app_db: AppDb) -> None:
-    program, crm = (
-        Program(app_db),
+    sample_app, crm = (
+        SampleApp(app_db),
         Crm("delay", contract=Contract(fence=Fence(), expiry=Expiry())),
     )
-    set_plan = declare(program, crm, order_by="{user}", version="{revision}", latest_wins=True)
-    async with program:
+    set_plan = declare(sample_app, crm, order_by="{user}", version="{revision}", latest_wins=True)
+    async with sample_app:
         for revision, plan in ((5, "pro"), (6, "free"), (4, "trial")):
-            enqueue(program, set_plan, 7, revision, plan)
-            await program.work()
+            enqueue(sample_app, set_plan, 7, revision, plan)
+            await sample_app.work()
         assert await states(set_plan, "7/5", "7/6", "7/4") == ["unknown", "confirmed", "fenced"]
     assert crm.execute(crm.requests[0]).status_code == 412
     assert [r.headers["landed-fence"] for r in crm.requests] == [
@@ -216,30 +216,30 @@ def add_tombstone(set_plan: Any, kind: str) -> None:
 async def test_a_tombstone_resolves_an_unknown_effect_that_blocks_a_newer_one(
     app_db: AppDb, kind: str, fault: str, state: str, plans: list[str]
 ) -> None:
-    program, crm = Program(app_db), Crm(fault)
-    set_plan = declare(program, crm, order_by="{user}")
+    sample_app, crm = SampleApp(app_db), Crm(fault)
+    set_plan = declare(sample_app, crm, order_by="{user}")
     add_tombstone(set_plan, kind)
-    async with program:
-        enqueue(program, set_plan, 7, 1, "pro")
-        await work(program, 2)
-        enqueue(program, set_plan, 7, 2, "free")
-        await work(program, 2)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1, "pro")
+        await work(sample_app, 2)
+        enqueue(sample_app, set_plan, 7, 2, "free")
+        await work(sample_app, 2)
         assert await states(set_plan, "7/1", "7/2") == [state, "confirmed"]
     assert crm.execute(crm.requests[0]).status_code == 410
-    assert (crm.plans, incidents(program)) == (plans, [])
+    assert (crm.plans, incidents(sample_app)) == (plans, [])
 
 
 async def test_cancel_resolves_an_unknown_outcome_with_the_tombstone(app_db: AppDb) -> None:
-    program, crm = Program(app_db), Crm("delay")
-    set_plan = declare(program, crm)
+    sample_app, crm = SampleApp(app_db), Crm("delay")
+    set_plan = declare(sample_app, crm)
     add_tombstone(set_plan, "async")
     results = record_results(set_plan)
-    async with program:
-        enqueue(program, set_plan, 7, 1)
-        await work(program, 2)
-        with program.sessions.begin() as db:
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1)
+        await work(sample_app, 2)
+        with sample_app.sessions.begin() as db:
             assert not set_plan.cancel(db, "7/1")
-        await program.work()
+        await sample_app.work()
     assert [(result.state, result.succeeded) for result in results] == [("cancelled", False)]
     assert len(crm.tombstones) == 1
 
@@ -249,8 +249,8 @@ async def test_cancel_resolves_an_unknown_outcome_with_the_tombstone(app_db: App
 
 @pytest.mark.parametrize("kind", ["async", "sync"])
 async def test_a_lookup_resolves_a_lost_response(app_db: AppDb, kind: str) -> None:
-    program, crm, seen = Program(app_db), Crm("lose"), []
-    set_plan = declare(program, crm)
+    sample_app, crm, seen = SampleApp(app_db), Crm("lose"), []
+    set_plan = declare(sample_app, crm)
 
     async def in_loop(api, user, revision, plan):
         seen.append((user, revision, plan))
@@ -261,12 +261,12 @@ async def test_a_lookup_resolves_a_lost_response(app_db: AppDb, kind: str) -> No
         return Found(api.get(f"/changes/{api.key}").json())
 
     set_plan.lookup(in_loop if kind == "async" else in_thread)
-    async with program:
-        enqueue(program, set_plan, 7, 1)
-        await work(program, 2)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1)
+        await work(sample_app, 2)
         result = await set_plan.get("7/1")
     assert (result.succeeded, result.value, seen) == (True, {"id": "found"}, [(7, 1, "pro")])
-    assert (crm.plans, incidents(program)) == (["pro"], [])
+    assert (crm.plans, incidents(sample_app)) == (["pro"], [])
 
 
 @sqlite_only
@@ -284,17 +284,17 @@ async def test_a_lookup_resolves_a_lost_response(app_db: AppDb, kind: str) -> No
 async def test_only_a_final_not_found_allows_a_retry(
     app_db: AppDb, returned: object, final_after: timedelta | None, state: str
 ) -> None:
-    program, crm = Program(app_db), Crm("delay")
-    set_plan = declare(program, crm)
+    sample_app, crm = SampleApp(app_db), Crm("delay")
+    set_plan = declare(sample_app, crm)
     set_plan.lookup(final_after=final_after)(lambda api, user, revision, plan: returned)
-    async with program:
-        enqueue(program, set_plan, 7, 1)
-        await program.work()
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1)
+        await sample_app.work()
         two_hours_ago = update(effects).values(
             send_deadline=effects.c.send_deadline - 7_200_000_000
         )
         app_db.transact(lambda conn: conn.execute(two_hours_ago))
-        await work(program, 2)
+        await work(sample_app, 2)
         assert await states(set_plan, "7/1") == [state]
     assert len(crm.requests) == (2 if state == "confirmed" else 1)
 
@@ -303,7 +303,7 @@ async def test_only_a_final_not_found_allows_a_retry(
 async def test_a_lookup_added_by_a_later_release_resolves_waiting_effects(
     app_db: AppDb,
 ) -> None:
-    old, new, crm = Program(app_db), Program(app_db), Crm("lose")
+    old, new, crm = SampleApp(app_db), SampleApp(app_db), Crm("lose")
     old_effect, new_effect = declare(old, crm), declare(new, crm)
     new_effect.lookup(lambda api, user, revision, plan: Found())
     async with old, new:
@@ -317,17 +317,17 @@ async def test_a_lookup_added_by_a_later_release_resolves_waiting_effects(
 
 
 async def test_replaces_executes_at_most_one_of_two_effects(app_db: AppDb) -> None:
-    program, crm = Program(app_db), Crm()
-    set_plan = declare(program, crm)
-    async with program:
-        enqueue(program, set_plan, 7, 1, "pro")
-        assert enqueue(program, set_plan, 7, 2, "free", replaces="7/1").created
-        assert not enqueue(program, set_plan, 7, 2, "free", replaces="7/1").created
-        await program.work()
+    sample_app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(sample_app, crm)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1, "pro")
+        assert enqueue(sample_app, set_plan, 7, 2, "free", replaces="7/1").created
+        assert not enqueue(sample_app, set_plan, 7, 2, "free", replaces="7/1").created
+        await sample_app.work()
         crm.faults = ["lose"]
-        enqueue(program, set_plan, 8, 1, "trial")
-        await program.work()
-        with program.sessions.begin() as db:
+        enqueue(sample_app, set_plan, 8, 1, "trial")
+        await sample_app.work()
+        with sample_app.sessions.begin() as db:
             for revision, old, error, message in (
                 (3, "7/1", NotReplaceableError, "already has a replacement"),
                 (3, "7/2", NotReplaceableError, "executed"),
@@ -343,39 +343,39 @@ async def test_replaces_executes_at_most_one_of_two_effects(app_db: AppDb) -> No
 
 
 async def test_reschedule_moves_an_effect_in_both_directions(app_db: AppDb) -> None:
-    program, crm = Program(app_db), Crm()
-    set_plan = declare(program, crm)
-    async with program:
-        enqueue(program, set_plan, 7, 1, "postponed")
-        enqueue(program, set_plan, 7, 2, "advanced", after=HOUR)
-        with program.sessions.begin() as db:
+    sample_app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(sample_app, crm)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1, "postponed")
+        enqueue(sample_app, set_plan, 7, 2, "advanced", after=HOUR)
+        with sample_app.sessions.begin() as db:
             assert set_plan.reschedule(db, "7/1", after=HOUR)
             assert set_plan.reschedule(db, "7/2", after=timedelta(0))
-        await work(program)
-        with program.sessions.begin() as db:
+        await work(sample_app)
+        with sample_app.sessions.begin() as db:
             assert not set_plan.reschedule(db, "7/2", after=HOUR)
             assert not set_plan.reschedule(db, "7/3", after=HOUR)
     assert crm.plans == ["advanced"]
 
 
 async def test_an_effect_is_cancelled_at_its_deadline(app_db: AppDb) -> None:
-    program, crm = Program(app_db), Crm()
-    set_plan = declare(program, crm)
+    sample_app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(sample_app, crm)
     results = record_results(set_plan)
-    async with program:
-        enqueue(program, set_plan, 7, 1, "late", deadline=datetime(2020, 1, 1, tzinfo=UTC))
-        enqueue(program, set_plan, 7, 2, "in time", deadline=datetime(2200, 1, 1, tzinfo=UTC))
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1, "late", deadline=datetime(2020, 1, 1, tzinfo=UTC))
+        enqueue(sample_app, set_plan, 7, 2, "in time", deadline=datetime(2200, 1, 1, tzinfo=UTC))
         with pytest.raises(TypeError, match="time zone"):
-            enqueue(program, set_plan, 7, 3, deadline=datetime(2030, 1, 1))
-        await program.work()
+            enqueue(sample_app, set_plan, 7, 3, deadline=datetime(2030, 1, 1))
+        await sample_app.work()
     assert {result.key: result.succeeded for result in results} == {"7/1": False, "7/2": True}
     assert crm.plans == ["in time"]
 
 
 async def test_now_sync_and_get_sync_work_without_an_event_loop(app_db: AppDb) -> None:
-    program, crm = Program(app_db), Crm()
-    set_plan = declare(program, crm, order_by="{user}")
-    async with program, program.landed.lifespan():
+    sample_app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(sample_app, crm, order_by="{user}")
+    async with sample_app, sample_app.landed.lifespan():
         result = await asyncio.to_thread(set_plan.now_sync, 7, 1)
         assert (result.succeeded, result.value) == (True, {"id": "direct"})
         assert await asyncio.to_thread(set_plan.get_sync, "7/1") == result
@@ -399,16 +399,16 @@ async def test_now_sync_and_get_sync_work_without_an_event_loop(app_db: AppDb) -
 async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gives_up(
     app_db: AppDb, fault: str, happened: bool | None
 ) -> None:
-    program, crm = Program(app_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
-    set_plan = declare(program, crm, retries=2)
+    sample_app, crm = SampleApp(app_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
+    set_plan = declare(sample_app, crm, retries=2)
     results = record_results(set_plan)
-    async with program:
-        enqueue(program, set_plan, 7, 1)
-        await work(program, 5)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1)
+        await work(sample_app, 5)
         assert (len(crm.requests), results) == (3, [])
-        give_up(program, approver="bob" if happened is None else None)
-        await program.work()
-        with program.sessions.begin() as db:
+        give_up(sample_app, approver="bob" if happened is None else None)
+        await sample_app.work()
+        with sample_app.sessions.begin() as db:
             assert set_plan.cancel(db, "7/1") == (happened is False)
     assert [(result.state, result.succeeded) for result in results] == [("cancelled", happened)]
 
@@ -416,11 +416,11 @@ async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gi
 @sqlite_only
 @pytest.mark.parametrize("fault", ["refuse", "delay"])
 async def test_backoff_and_timeout_are_applied(app_db: AppDb, fault: str) -> None:
-    program, crm = Program(app_db), Crm(fault, idempotency_ttl=24 * HOUR)
-    set_plan = declare(program, crm, backoff=HOUR, timeout=120)
-    async with program:
-        enqueue(program, set_plan, 7, 1)
-        await program.work()
+    sample_app, crm = SampleApp(app_db), Crm(fault, idempotency_ttl=24 * HOUR)
+    set_plan = declare(sample_app, crm, backoff=HOUR, timeout=120)
+    async with sample_app:
+        enqueue(sample_app, set_plan, 7, 1)
+        await sample_app.work()
     with app_db.engine.connect() as conn:
         effect = conn.execute(select(effects)).one()
         ready_at = conn.execute(select(task_rows.c.ready_at)).scalar_one()
@@ -430,13 +430,13 @@ async def test_backoff_and_timeout_are_applied(app_db: AppDb, fault: str) -> Non
 
 
 async def test_concurrency_limits_an_effect_and_its_api(app_db: AppDb) -> None:
-    program, api = Program(app_db), Api("crm", "https://crm.example", concurrency=4)
+    sample_app, api = SampleApp(app_db), Api("crm", "https://crm.example", concurrency=4)
     running: Counter[str] = Counter()
     peaks: list[Counter[str]] = []
     is_full, is_done = asyncio.Event(), asyncio.Event()
 
     def declare_blocking(name: str, **limits: Any) -> Any:
-        @program.landed.effect(api, name=name, on_unknown="incident", **limits)
+        @sample_app.landed.effect(api, name=name, on_unknown="incident", **limits)
         async def block(api, number: int) -> None:
             running[name] += 1
             peaks.append(running.copy())
@@ -450,12 +450,12 @@ async def test_concurrency_limits_an_effect_and_its_api(app_db: AppDb) -> None:
         return block
 
     limited, other = declare_blocking("limited", concurrency=1), declare_blocking("other")
-    async with program:
+    async with sample_app:
         for effect in (limited, other):
-            with program.sessions.begin() as db:
+            with sample_app.sessions.begin() as db:
                 for number in range(10):
                     effect.later(db, number)
-        async with program.landed.lifespan(), asyncio.timeout(20):
+        async with sample_app.landed.lifespan(), asyncio.timeout(20):
             await is_done.wait()
     assert max(peak["limited"] for peak in peaks) == 1
     assert max(peak.total() for peak in peaks) == 4
@@ -463,12 +463,12 @@ async def test_concurrency_limits_an_effect_and_its_api(app_db: AppDb) -> None:
 
 @sqlite_only
 async def test_rate_limit_holds_back_attempts(app_db: AppDb) -> None:
-    program, crm = Program(app_db), Crm(rate_limit=0.001)
-    set_plan = declare(program, crm)
-    async with program:
+    sample_app, crm = SampleApp(app_db), Crm(rate_limit=0.001)
+    set_plan = declare(sample_app, crm)
+    async with sample_app:
         for revision in range(3):
-            enqueue(program, set_plan, 7, revision)
-        await program.work()
+            enqueue(sample_app, set_plan, 7, revision)
+        await sample_app.work()
     assert len(crm.plans) == 1
 
 
@@ -558,7 +558,7 @@ class Region(Enum):
 
 @sqlite_only
 async def test_an_enum_key_finds_the_effect_that_it_enqueued(app_db: AppDb) -> None:
-    app = Program(app_db)
+    app = SampleApp(app_db)
 
     @app.landed.effect(on_unknown="incident")
     async def provision(api: Any, region: Region) -> None: ...

@@ -31,7 +31,7 @@ from tests.both_databases import worker_lives
 from tests.support.transactions import transact
 
 
-def ask(db, key, payload=None, **more):
+def enqueue(db, key, payload=None, **more):
     return db.transact(
         lambda conn: effects.request(db.on(conn), worker_lives.intent(key, payload, **more))
     )
@@ -45,40 +45,42 @@ def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
 def test_another_payload_under_a_known_key_is_rejected_before_any_write(app_db, state):
     make = {
         "pending": lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")),
-        "unknown": lambda conn: worker_lives.doubted(app_db.on(conn), "k"),
+        "unknown": lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"),
         "confirmed": lambda conn: worker_lives.confirmed(app_db.on(conn), "k"),
     }
     app_db.transact(make[state])
     with app_db.engine.connect() as conn:
         before = (worker_lives.counts(conn), conn.execute(select(effect_rows)).all())
     with pytest.raises(PayloadMismatchError):
-        ask(app_db, "k", {"cents": 1}, cause=Cause(kind="receipt", id="other"))
+        enqueue(app_db, "k", {"cents": 1}, cause=Cause(kind="receipt", id="other"))
     with app_db.engine.connect() as conn:
         assert (worker_lives.counts(conn), conn.execute(select(effect_rows)).all()) == before
 
 
 def test_equivalent_json_payloads_are_one_effect_and_large_integers_are_exact(app_db):
-    assert ask(app_db, "k", {"a": 1, "b": "é"}).is_created
-    assert not ask(app_db, "k", {"b": "\u00e9", "a": 1.0}).is_created
-    assert ask(app_db, "t", {"n": 2**53}).is_created
+    assert enqueue(app_db, "k", {"a": 1, "b": "é"}).is_created
+    assert not enqueue(app_db, "k", {"b": "\u00e9", "a": 1.0}).is_created
+    assert enqueue(app_db, "t", {"n": 2**53}).is_created
     with pytest.raises(PayloadMismatchError):
-        ask(app_db, "t", {"n": 2**53 + 1})
+        enqueue(app_db, "t", {"n": 2**53 + 1})
 
 
 def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_db):
     app_context = app_db.app_context
-    before = app_db.transact(lambda conn: worker_lives.doubted(app_context.on(conn), "rev/1"))
+    before = app_db.transact(
+        lambda conn: worker_lives.unknown_effect(app_context.on(conn), "rev/1")
+    )
     revision = worker_lives.intent("rev/2", {"cents": 900})
     with pytest.raises(EffectInProgressError):
         app_db.transact(
             lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
         )
-    refused = app_db.transact(
+    rejected = app_db.transact(
         lambda conn: worker_lives.attempted(
             app_context.on(conn), before.effect_id, RejectedByApi(b"no", "402")
         )
     )
-    assert refused.state is EffectState.REJECTED
+    assert rejected.state is EffectState.REJECTED
     made = app_db.transact(
         lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
     )
@@ -94,12 +96,12 @@ def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_
 
 
 def test_idempotency_keys_depend_only_on_the_effect_and_the_database(app_db):
-    ours = ask(app_db, "invoice/1")
+    own = enqueue(app_db, "invoice/1")
     elsewhere = AppContext("another name", app_db.app_context.digest_key)
     again = app_db.transact(
         lambda conn: effects.request(elsewhere.on(conn), worker_lives.intent("invoice/1"))
     )
-    assert ours.idempotency_key == again.idempotency_key
+    assert own.idempotency_key == again.idempotency_key
 
 
 def test_a_savepoint_rollback_discards_its_effects_and_sequence_numbers(app_db):
@@ -122,12 +124,12 @@ def test_a_savepoint_rollback_discards_its_effects_and_sequence_numbers(app_db):
 
 
 def test_one_version_under_two_keys_is_rejected_and_writes_nothing(app_db):
-    ask(app_db, "a", order=ordered(7))
+    enqueue(app_db, "a", order=ordered(7))
     with app_db.engine.connect() as conn:
         before = worker_lives.counts(conn)
     with pytest.raises(OrderConflictError):
-        ask(app_db, "b", order=ordered(7))
-    assert not ask(app_db, "a", order=ordered(7)).is_created
+        enqueue(app_db, "b", order=ordered(7))
+    assert not enqueue(app_db, "a", order=ordered(7)).is_created
     with app_db.engine.connect() as conn:
         assert worker_lives.counts(conn) == before
 
@@ -136,7 +138,7 @@ def test_one_version_under_two_keys_is_rejected_and_writes_nothing(app_db):
 def test_a_version_that_a_concurrent_transaction_takes_leaves_the_second_usable(app_db):
     order = replace(ordered(7), is_numbered_at_commit=True)
 
-    def ask_second(conn):
+    def enqueue_second(conn):
         with pytest.raises(OrderConflictError):
             effects.request(app_db.on(conn), worker_lives.intent("b", order=order))
         return conn.scalars(select(effect_rows.c.effect_key)).all()
@@ -144,14 +146,14 @@ def test_a_version_that_a_concurrent_transaction_takes_leaves_the_second_usable(
     with ThreadPoolExecutor(1) as pool:
         with app_db.open().begin() as first:
             effects.request(app_db.on(first), worker_lives.intent("a", order=order))
-            waiting = pool.submit(app_db.transact, ask_second)
+            waiting = pool.submit(app_db.transact, enqueue_second)
             _wait_for_a_lock(app_db)
         assert waiting.result(60) == ["a"]
 
 
 def test_an_old_version_does_not_lower_the_latest_version_of_its_order_key(app_db):
-    ask(app_db, "new", order=ordered(5, OrderPolicy.LATEST_WINS))
-    ask(app_db, "old", order=ordered(3, OrderPolicy.LATEST_WINS))
+    enqueue(app_db, "new", order=ordered(5, OrderPolicy.LATEST_WINS))
+    enqueue(app_db, "old", order=ordered(3, OrderPolicy.LATEST_WINS))
     with app_db.engine.connect() as conn:
         assert conn.execute(select(order_heads.c.last_version)).scalar() == 5
 
@@ -159,12 +161,12 @@ def test_an_old_version_does_not_lower_the_latest_version_of_its_order_key(app_d
 def test_each_api_has_its_own_order(app_db):
     app_context = app_db.app_context
 
-    def _asked(api, version):
+    def _requested(api, version):
         intent = worker_lives.intent(api, order=ordered(version, OrderPolicy.LATEST_WINS))
         intent = structs.replace(intent, api=api)
         return app_db.transact(lambda conn: effects.request(app_context.on(conn), intent)).effect_id
 
-    older, newer = _asked("elsewhere", 1), _asked(worker_lives.API, 2)
+    older, newer = _requested("elsewhere", 1), _requested(worker_lives.API, 2)
     app_db.transact(
         lambda conn: worker_lives.attempted(app_context.on(conn), newer, Success(b"", None, "200"))
     )
@@ -175,19 +177,21 @@ def test_each_api_has_its_own_order(app_db):
 
 def test_latest_wins_cancels_unstarted_older_versions_and_checks_the_others(app_db):
     app_context = app_db.app_context
-    asked = [ask(app_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)]
+    requested = [
+        enqueue(app_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)
+    ]
     app_db.transact(
         lambda conn: worker_lives.attempted(
-            app_context.on(conn), asked[1].effect_id, Ambiguous("reset")
+            app_context.on(conn), requested[1].effect_id, Ambiguous("reset")
         )
     )
     app_db.transact(
         lambda conn: worker_lives.attempted(
-            app_context.on(conn), asked[4].effect_id, Success(b"", None, "200")
+            app_context.on(conn), requested[4].effect_id, Success(b"", None, "200")
         )
     )
     with app_db.engine.connect() as conn:
-        views = [worker_lives.seen(conn, e.effect_id) for e in asked]
+        views = [worker_lives.seen(conn, e.effect_id) for e in requested]
         queues = {
             row.task_id: row.queue
             for row in conn.execute(select(task_rows.c.task_id, task_rows.c.queue))
@@ -200,14 +204,14 @@ def test_latest_wins_cancels_unstarted_older_versions_and_checks_the_others(app_
         "confirmed",
     ]
     assert {v.reason for v in views if v.state is EffectState.CANCELLED} == {"superseded"}
-    assert queues == {asked[1].effect_id: "reconcile:acme"}
+    assert queues == {requested[1].effect_id: "reconcile:acme"}
 
 
 def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
     writers, each = (10, 10) if app_db.is_postgres else (4, 5)
     engines = [app_db.open() for _ in range(writers)]
 
-    def ask_many(number):
+    def enqueue_many(number):
         return [
             transact(
                 engines[number],
@@ -219,7 +223,7 @@ def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
             for n in range(each)
         ]
 
-    results = worker_lives.together(*(lambda n=n: ask_many(n) for n in range(writers)))
+    results = worker_lives.together(*(lambda n=n: enqueue_many(n) for n in range(writers)))
     flat = [requested for result in results for requested in result]
     assert len({requested.effect_id for requested in flat}) == 1
     assert sum(requested.is_created for requested in flat) == 1
@@ -241,7 +245,7 @@ def test_two_application_transactions_enqueue_one_key_concurrently(app_db, level
             second.execute(select(effect_rows.c.state))
             made = effects.request(app_context.on(first), worker_lives.intent("k"))
 
-            def ask_second():
+            def enqueue_second():
                 try:
                     requested = effects.request(app_context.on(second), worker_lives.intent("k"))
                     second_begun.commit()
@@ -251,7 +255,7 @@ def test_two_application_transactions_enqueue_one_key_concurrently(app_db, level
                 return requested
 
             with ThreadPoolExecutor(1) as pool:
-                waiting = pool.submit(ask_second)
+                waiting = pool.submit(enqueue_second)
                 _wait_for_a_lock(app_db)
                 one.commit()
                 result = waiting.result(60)
@@ -295,10 +299,10 @@ def test_the_superseded_check_waits_for_a_newer_version_that_is_starting(app_db)
     with ThreadPoolExecutor(1) as pool, app_db.engine.connect() as one:
         assert not is_overtaken(one, newer)
         one.execute(begins)
-        asked = pool.submit(transact, app_db.open(), lambda conn: is_overtaken(conn, older))
-        _wait_for_a_lock(app_db, unless=asked.done)
+        requested = pool.submit(transact, app_db.open(), lambda conn: is_overtaken(conn, older))
+        _wait_for_a_lock(app_db, unless=requested.done)
         one.commit()
-        assert asked.result(60), "it saw the newer one"
+        assert requested.result(60), "it saw the newer one"
 
 
 def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
@@ -319,9 +323,9 @@ def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
 
 def test_only_one_of_two_workers_starts_an_attempt(app_db):
     app_context = app_db.app_context
-    asked = ask(app_db, "k")
+    requested = enqueue(app_db, "k")
     with app_db.engine.connect() as conn:
-        effect = worker_lives.seen(conn, asked.effect_id)
+        effect = worker_lives.seen(conn, requested.effect_id)
     engines = [app_db.open() for _ in range(4)]
     results = worker_lives.together(
         *(
@@ -365,7 +369,7 @@ def test_unusual_keys_and_payloads_reach_the_database_unchanged(app_db):
 
         __slots__ = ()
 
-    asked = {
+    requests_sent = {
         Word(text): payloads[number % len(payloads)] for number, text in enumerate(texts, start=1)
     }
 
@@ -375,9 +379,9 @@ def test_unusual_keys_and_payloads_reach_the_database_unchanged(app_db):
                 app_db.on(conn),
                 structs.replace(worker_lives.intent(key), payload=body),
             )
-            for key, body in asked.items()
+            for key, body in requests_sent.items()
         ]
         return effect_view.views(conn, [one.effect_id for one in requested])
 
     found = {view.effect_key: (view.payload, view.not_after) for view in app_db.transact(_write)}
-    assert found == {str(key): (body, None) for key, body in asked.items()}
+    assert found == {str(key): (body, None) for key, body in requests_sent.items()}

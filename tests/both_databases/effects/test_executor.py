@@ -46,7 +46,7 @@ async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
 
 
 @pytest.mark.parametrize(
-    ("answer", "state"),
+    ("result", "state"),
     [
         (Success(b"ok", api_ref="ch\0\ud800"), EffectState.CONFIRMED),
         (Success(b"ok", code="2\x0000"), EffectState.CONFIRMED),
@@ -59,11 +59,11 @@ async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
         (ValueError("\0\ud800"), EffectState.UNKNOWN),
     ],
 )
-async def test_a_response_with_unstorable_characters_is_still_stored(app_db, answer, state):
+async def test_a_response_with_unstorable_characters_is_still_stored(app_db, result, state):
     async def send(_call):
-        if isinstance(answer, ValueError):
-            raise answer
-        return answer
+        if isinstance(result, ValueError):
+            raise result
+        return result
 
     async with workers.acme(app_db, send=send) as acme:
         effect_id = acme.ask("k1")
@@ -110,12 +110,12 @@ async def test_a_refused_connection_is_not_an_unknown_outcome(app_db):
             assert workers.outcomes(acme.attempts(effect_id)) == ["not_sent"]
 
 
-class NobodyThoughtOfThisError(Exception):
+class UnexpectedError(Exception):
     pass
 
 
 async def _raise(_call):
-    raise NobodyThoughtOfThisError
+    raise UnexpectedError
 
 
 async def _cancel_inside(_call):
@@ -160,7 +160,7 @@ async def test_a_worker_that_resumes_after_the_deadline_does_not_send(app_db):
 
     async def send(call):
         sent.append(call)
-        return call.answer("200")
+        return call.response("200")
 
     def pause(name, fields):
         if fields.get("point") == "crash-15":
@@ -215,7 +215,7 @@ async def test_a_stop_lets_open_sends_finish_and_leaves_the_rest_open(app_db):
 
 async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app_db):
     async def send(call):
-        return call.answer("200", result=b"ok")
+        return call.response("200", result=b"ok")
 
     def cancel(_name, fields):
         if fields.get("point") == "crash-18":  # the sender has returned, nothing is written yet
@@ -351,13 +351,13 @@ async def test_a_workers_own_clock_moves_neither_leases_nor_due_times(app_db, of
 async def test_a_hanging_api_does_not_block_other_queues(app_db, due):
     contract = replace(worker_lives.REPLAYS, concurrency=4)
     async with workers.acme(app_db, contract=contract, send=workers.forever) as acme:
-        acme.ask_many(f"k{n}" for n in range(due))
+        acme.enqueue_many(f"k{n}" for n in range(due))
         registry = acme.worker_context.registry
         quick = Api("quick")
         quick.contract = contract
 
         async def succeed(call):
-            return call.answer("200")
+            return call.response("200")
 
         other = Landed("other", sessionmaker(app_db.engine))
         workers.add_effect(other, quick, "collect", succeed).declare(registry)
@@ -394,7 +394,7 @@ async def test_an_unavailable_api_is_paused_and_drained_when_it_recovers(app_db)
 
     async def send(call):
         sent.append(call.effect_key)
-        return NotSent("refused") if is_down else call.answer("200")
+        return NotSent("refused") if is_down else call.response("200")
 
     worker_settings = WorkerSettings(
         retry_us=0, retry_max_us=0, breaker_after=5, breaker_s=8.0, breaker_max_s=60.0

@@ -22,7 +22,7 @@ from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered
 from landed.testing import harness
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of
 from tests.support.async_drivers import ASYNC_DRIVERS
 
@@ -31,7 +31,7 @@ HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 
 
 async def test_every_later_creates_a_job_and_its_handle_identifies_it(app_db: AppDb):
-    app = Program(app_db)
+    app = SampleApp(app_db)
 
     @app.landed.job
     def reindex(db: Session, product: int = 0) -> None:
@@ -51,7 +51,7 @@ async def test_every_later_creates_a_job_and_its_handle_identifies_it(app_db: Ap
         assert states == ["done", "done", "cancelled"]
 
 
-class Shop(Program):
+class Shop(SampleApp):
     """An application whose handler enqueues a job and a message for each of ``items()``."""
 
     def __init__(self, db: AppDb, driver: str | None = None, **options: Any) -> None:
@@ -147,7 +147,7 @@ async def test_default_retries_continue_for_three_days_after_the_incident(
     app_db: AppDb, kind: str, options: dict[str, Any], outage: timedelta, has_run: bool
 ):
     """With a backoff of 6 hours, the tenth failure comes after 54 to 68 hours."""
-    app, is_down, runs = Program(app_db), True, []
+    app, is_down, runs = SampleApp(app_db), True, []
 
     def function(argument: Any, db: Session) -> None:
         if is_down:

@@ -21,7 +21,7 @@ from landed._internal.task_errors import ScheduleMismatchError
 from landed.db.tables import tasks as task_rows
 from landed.testing import Crash
 from tests.both_databases.conftest import DIGEST_KEY
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
@@ -47,7 +47,7 @@ def _digest_key(monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
-def add_cron_job(app: Program, cron: str, *, name: str = "report", **options: Any) -> Any:
+def add_cron_job(app: SampleApp, cron: str, *, name: str = "report", **options: Any) -> Any:
     @app.landed.job(name=name, cron=cron, timezone="Europe/Berlin", **options)
     def report(db: Session, tick: datetime) -> None:
         db.execute(note(f"{cron} {tick:%H:%M}{tick.isoformat()[-6:]}"))
@@ -55,14 +55,14 @@ def add_cron_job(app: Program, cron: str, *, name: str = "report", **options: An
     return report
 
 
-def new_worker(app: Program, now: Any) -> Any:
+def new_worker(app: SampleApp, now: Any) -> Any:
     """Return a worker without any state in memory, whose scheduler reads the time from ``now()``."""
     worker = app.landed.worker(queues=["handle"])
     worker.loops[0].now = now
     return worker
 
 
-async def run_at(app: Program, *moments: datetime) -> None:
+async def run_at(app: SampleApp, *moments: datetime) -> None:
     for moment in moments:
         await new_worker(app, lambda moment=moment: moment).run_until_idle()
 
@@ -87,7 +87,7 @@ async def test_three_workers_that_crash_run_each_tick_once_across_daylight_savin
             raise Crash(fields["point"])
 
     async with AsyncExitStack() as stack:
-        apps = [Program(app_db) for _ in range(3)]
+        apps = [SampleApp(app_db) for _ in range(3)]
         for app in apps:
             for number, cron in enumerate(TICKS[start]):
                 add_cron_job(app, cron, name=f"job{number}")
@@ -140,7 +140,7 @@ asyncio.run(main())
 @pytest.mark.long
 async def test_three_processes_that_are_killed_run_each_tick_once(app_db):
     """The schedule's clock runs 600 times as fast, through the hour that autumn repeats."""
-    app = Program(app_db)
+    app = SampleApp(app_db)
     add_cron_job(app, "*/5 * * * *")
     async with app:
         await run_at(app, AUTUMN)
@@ -174,7 +174,7 @@ async def test_three_processes_that_are_killed_run_each_tick_once(app_db):
 @ON_SQLITE
 @pytest.mark.parametrize(("catch_up", "count"), [(False, 1), (True, 120)])
 async def test_after_downtime_the_latest_tick_runs_or_all_of_them(app_db, catch_up, count):
-    app = Program(app_db)
+    app = SampleApp(app_db)
     add_cron_job(app, "* * * * *", catch_up=catch_up)
     async with app:
         await run_at(app, SPRING - DAY, SPRING - DAY + 2 * HOUR)
@@ -184,7 +184,7 @@ async def test_after_downtime_the_latest_tick_runs_or_all_of_them(app_db, catch_
 
 @ON_SQLITE
 async def test_a_new_or_changed_expression_does_not_apply_to_the_past(app_db):
-    old, new, noon = Program(app_db), Program(app_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
+    old, new, noon = SampleApp(app_db), SampleApp(app_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
     add_cron_job(old, "0 9 * * *")
     add_cron_job(new, "0 10 * * *")
     async with old, new:
@@ -195,7 +195,7 @@ async def test_a_new_or_changed_expression_does_not_apply_to_the_past(app_db):
 
 @ON_SQLITE
 async def test_a_failed_run_does_not_end_the_schedule(app_db):
-    app, calls = Program(app_db, "sqlite+aiosqlite"), []
+    app, calls = SampleApp(app_db, "sqlite+aiosqlite"), []
 
     @app.landed.job(cron="0 0 * * *", retries=0)
     async def nightly(db: AsyncSession) -> None:
@@ -229,10 +229,10 @@ def test_an_invalid_schedule_is_rejected_at_registration(app_db, options, messag
     def report(db: Session, order: int) -> None: ...
 
     with pytest.raises(ConfigurationError, match=message):
-        Program(app_db).landed.job(**options)(report)
+        SampleApp(app_db).landed.job(**options)(report)
 
 
-class Clinic(Program):
+class Clinic(SampleApp):
     def __init__(self, db: Any) -> None:
         super().__init__(db)
 

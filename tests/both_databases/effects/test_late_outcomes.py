@@ -6,7 +6,7 @@ import pytest
 
 from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
-from landed.effects import attempts as late_answers
+from landed.effects import attempts as late_responses
 from landed.effects.models import Ambiguous, EffectState, Success
 from landed.effects.records import view
 from tests.both_databases import worker_lives, workers
@@ -27,13 +27,13 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
                 )
             )
 
-        def end(effect, answer, **which):
+        def end(effect, response, **which):
             return app_db.transact(
                 lambda c: worker_lives.end_attempt(
                     app_context.on(c),
                     effect,
                     contract,
-                    answer,
+                    response,
                     delays=worker_lives.DELAYS,
                     **which,
                 )
@@ -55,7 +55,7 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
                 begun.append(begin("w2"))
             return found
 
-        monkeypatch.setattr(late_answers, "view", view_and_then)
+        monkeypatch.setattr(late_responses, "view", view_and_then)
         end(first.effect, Success(b"ok"), attempt_no=1)
         assert acme.see(effect_id).has_late_success
         end(begun[0].effect, Ambiguous("no answer"))

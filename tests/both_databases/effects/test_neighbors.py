@@ -81,7 +81,7 @@ async def test_transactions_use_order_keys_in_any_order(app_db, version):
     with app_db.engine.connect() as conn:  # Python and SQL hash a key alike
         assert conn.scalar(select(order_heads.c.last_version).filter_by(order_key="order/7")) == 3
     sent = [sink.received.get_nowait() for _ in range(sink.received.qsize())]
-    fences = [(one.url.path, one.headers["landed-fence"]) for one in shop.asked]
+    fences = [(one.url.path, one.headers["landed-fence"]) for one in shop.requested]
     for sku, revisions in (7, [1, 2, 3]), (8, [1, 2]):
         messages = [(int(one.data), one.order_seq) for one in sent if one.order_key == str(sku)]
         assert messages == [(n, n) for n in revisions]
@@ -212,7 +212,7 @@ async def test_a_worker_that_starts_an_attempt_does_not_block_a_commit(app_db):
             await shop.work()
         finally:
             event.remove(Engine, "after_cursor_execute", commit_meanwhile)
-    assert [one.url.path for one in shop.asked] == ["/charge/7/1", "/charge/7/2"]
+    assert [one.url.path for one in shop.requested] == ["/charge/7/1", "/charge/7/2"]
 
 
 @sqlite_only

@@ -17,7 +17,7 @@ from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only, work
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
 FUTURE = datetime(2100, 1, 1, tzinfo=UTC)
@@ -28,15 +28,15 @@ def _key(monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
-class Shop(Program):
+class Shop(SampleApp):
     """An application whose provider responds with ``statuses[path]``, or else with 200."""
 
     def __init__(self, db, **options):
         super().__init__(db)
         self.statuses, self.results = {}, []
         self.api = Api("acme", "https://acme.example", **options)
-        self.api.transport = httpx.MockTransport(self._answer)
-        self.answers = lambda sent: httpx.Response(self.statuses.get(sent.url.path, 200), json=1)
+        self.api.transport = httpx.MockTransport(self._record_and_respond)
+        self.responses = lambda sent: httpx.Response(self.statuses.get(sent.url.path, 200), json=1)
 
     def effect(self, name="charge", *, has_done=False, **options):
         @self.landed.effect(self.api, name=name, **options)
@@ -106,10 +106,10 @@ async def test_a_lookup_from_a_later_release_does_not_break_the_promise_of_an_in
     async with new:
         await work(new, 3)
         (incident,) = new.incidents()
-        assert (new.asked, incident["kind"]) == ([], "not_executed")
+        assert (new.requested, incident["kind"]) == ([], "not_executed")
         new.resolve(incident, "retry")
         await work(new)
-        assert (len(new.asked), new.incidents()) == (1, [])
+        assert (len(new.requested), new.incidents()) == (1, [])
 
 
 @sqlite_only
@@ -187,7 +187,7 @@ async def test_latest_wins_leaves_the_same_value_of_another_field_alone(app_db):
         enqueue(shop, plan, 1, 7)
         await shop.work()
         assert ((await ship.get(7)).state, [one.key for one in shop.results]) == ("retry", ["1"])
-        assert len({sent.headers["landed-fence"] for sent in shop.asked}) == 2
+        assert len({sent.headers["landed-fence"] for sent in shop.requested}) == 2
 
 
 @sqlite_only

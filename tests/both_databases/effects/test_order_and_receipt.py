@@ -31,7 +31,7 @@ from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
 
-def story(db, id):
+def timeline(db, id):
     with db.engine.connect() as conn:
         return next(
             iter(explain.load_timelines(db.on(conn), explain.ids_of(conn, id)).values()), None
@@ -40,7 +40,7 @@ def story(db, id):
 
 def in_state(db, state):
     app_context = db.app_context
-    answers = {
+    responses = {
         EffectState.RETRY: NotSent("refused"),
         EffectState.ACCEPTED: Accepted("r", "202"),
         EffectState.UNKNOWN: Ambiguous("reset"),
@@ -50,23 +50,25 @@ def in_state(db, state):
 
     def work(conn):
         contracts.register(app_context.on(conn), worker_lives.API, worker_lives.REPLAYS)
-        asked = effects.request(app_context.on(conn), worker_lives.intent("k"))
-        if state in answers:
+        requested = effects.request(app_context.on(conn), worker_lives.intent("k"))
+        if state in responses:
             # Not due again while the test looks, however slow the machine.
             later = settle.Delays(retry_us=60_000_000, lookup_us=60_000_000)
-            answer = answers[state]
-            worker_lives.attempted(app_context.on(conn), asked.effect_id, answer, delays=later)
+            response = responses[state]
+            worker_lives.attempted(
+                app_context.on(conn), requested.effect_id, response, delays=later
+            )
         elif state is EffectState.SENDING:
-            worker_lives.begun(app_context.on(conn), asked.effect_id)
+            worker_lives.begun(app_context.on(conn), requested.effect_id)
         elif state is EffectState.CANCELLED:
             effect_actions.cancel(
                 app_context.on(conn),
                 actions.Action(action_id=uuid4(), actor="ann", reason="not wanted"),
                 effect_actions.EffectToChange(
-                    asked.effect_id, worker_lives.REPLAYS, worker_lives.DELAYS
+                    requested.effect_id, worker_lives.REPLAYS, worker_lives.DELAYS
                 ),
             )
-        return worker_lives.seen(conn, asked.effect_id)
+        return worker_lives.seen(conn, requested.effect_id)
 
     return db.transact(work)
 
@@ -86,17 +88,17 @@ def in_state(db, state):
 )
 def test_an_effect_reports_the_reason_for_its_state_and_the_next_step(app_db, state, why, waits):
     effect = in_state(app_db, state)
-    told = story(app_db, effect.effect_id)
-    assert told.state == state.value
-    assert why in told.explanation
-    assert waits in told.waits_for
-    assert bool(told.waits_for) == bool(waits)
-    assert told.lines[0].text == "The effect was enqueued"
-    assert [line.at_us for line in told.lines] == sorted(line.at_us for line in told.lines)
+    reported = timeline(app_db, effect.effect_id)
+    assert reported.state == state.value
+    assert why in reported.explanation
+    assert waits in reported.waits_for
+    assert bool(reported.waits_for) == bool(waits)
+    assert reported.lines[0].text == "The effect was enqueued"
+    assert [line.at_us for line in reported.lines] == sorted(line.at_us for line in reported.lines)
     if state is EffectState.UNKNOWN:
-        assert any("lookup" in way for way in told.resolvable_by)
-        assert any("same idempotency key" in way for way in told.resolvable_by)
-    assert story(app_db, effect.idempotency_key) == told
+        assert any("lookup" in way for way in reported.resolvable_by)
+        assert any("same idempotency key" in way for way in reported.resolvable_by)
+    assert timeline(app_db, effect.idempotency_key) == reported
 
 
 def test_a_receipt_reports_its_quarantine_and_its_consequences(app_db):
@@ -109,15 +111,15 @@ def test_a_receipt_reports_its_quarantine_and_its_consequences(app_db):
         )[0]
         plain = receipts.store_receipts(app_context.on(conn), [worker_lives.arrival("p")])[0]
         cause = Cause(kind="receipt", id=str(plain.receipt_id))
-        asked = effects.request(app_context.on(conn), worker_lives.intent("k", cause=cause))
-        return kept.receipt_id, plain.receipt_id, asked.effect_id
+        requested = effects.request(app_context.on(conn), worker_lives.intent("k", cause=cause))
+        return kept.receipt_id, plain.receipt_id, requested.effect_id
 
     first, second, effect_id = app_db.transact(work)
-    told = story(app_db, first)
-    assert told.waits_for == "manual review: landed incidents list"
-    assert "The event was quarantined" in [line.text for line in told.lines]
-    assert story(app_db, second).related == (("effect", str(effect_id)),)
-    assert story(app_db, uuid4()) is None
+    reported = timeline(app_db, first)
+    assert reported.waits_for == "manual review: landed incidents list"
+    assert "The event was quarantined" in [line.text for line in reported.lines]
+    assert timeline(app_db, second).related == (("effect", str(effect_id)),)
+    assert timeline(app_db, uuid4()) is None
 
 
 def broken(db):
@@ -167,7 +169,7 @@ def test_each_invariant_violation_is_detected(app_db, rule, damage):
             app_context.on(conn),
             [worker_lives.arrival("e"), worker_lives.arrival("q", disposition=aside)],
         )
-        worker_lives.doubted(app_context.on(conn), "d")
+        worker_lives.unknown_effect(app_context.on(conn), "d")
         worker_lives.confirmed(app_context.on(conn), "c")
         effects.request(app_context.on(conn), worker_lives.intent("p"))
 
@@ -178,7 +180,9 @@ def test_each_invariant_violation_is_detected(app_db, rule, damage):
 
 
 def test_a_modified_payload_is_detected(app_db):
-    asked = app_db.transact(lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")))
+    requested = app_db.transact(
+        lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k"))
+    )
     with app_db.engine.begin() as conn:
         if app_db.is_postgres:
             conn.exec_driver_sql("ALTER TABLE landed.landed_effects DISABLE TRIGGER ALL")
@@ -186,7 +190,7 @@ def test_a_modified_payload_is_detected(app_db):
             conn.exec_driver_sql("DROP TRIGGER landed_effects_immutable")
         conn.execute(
             update(effect_rows)
-            .where(effect_rows.c.effect_id == asked.effect_id)
+            .where(effect_rows.c.effect_id == requested.effect_id)
             .values(payload=b"{}", idempotency_key=uuid4())
         )
     with app_db.engine.connect() as conn:

@@ -20,7 +20,7 @@ from landed.providers.standards import CloudEvents
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.effects.test_sinks import SECRET, serving, status
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 OLD_SECRET = "whsec_" + "b2xkZXIh" * 4
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
@@ -42,7 +42,7 @@ class Line:
 async def test_the_official_library_and_landed_both_accept_what_is_sent(
     app_db, tmp_path, monkeypatch
 ):
-    sender, received = Program(app_db), []
+    sender, received = SampleApp(app_db), []
     stock = sender.landed.outbox("stock-eu")
     async with serving(lambda n: status(204) if n else None) as server:
         monkeypatch.setenv("STOCK_EU_URL", server.url)
@@ -82,7 +82,7 @@ async def test_the_official_library_and_landed_both_accept_what_is_sent(
 
 
 async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(app_db):
-    app, bus = Program(app_db, ASYNC_DRIVERS[app_db.dialect]), Bus()
+    app, bus = SampleApp(app_db, ASYNC_DRIVERS[app_db.dialect]), Bus()
     topic = app.landed.outbox("bus", bus)
 
     @app.landed.once
@@ -111,7 +111,7 @@ async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(app_db):
 
 @ON_SQLITE
 async def test_calls_keep_their_order_and_their_data_however_they_are_awaited(app_db):
-    app, bus = Program(app_db, "sqlite+aiosqlite"), Bus()
+    app, bus = SampleApp(app_db, "sqlite+aiosqlite"), Bus()
     topic = app.landed.outbox("bus", bus)
     async with app:
         async with app.sessions.begin() as db:
@@ -144,7 +144,7 @@ async def test_a_synchronous_sink_has_one_thread_and_must_confirm_delivery(app_d
             threads.add(threading.current_thread())
             types.append("closed")
 
-    app = Program(app_db)
+    app = SampleApp(app_db)
     topic = app.landed.outbox("bus", Broker(), backoff=0)
     async with app:
         with app.sessions.begin() as db:
@@ -179,12 +179,12 @@ async def test_a_misconfigured_outbox_fails_at_startup(app_db, arguments, option
         await landed.start()
 
     with pytest.raises(ConfigurationError, match=message):
-        await start(Program(app_db).landed)
+        await start(SampleApp(app_db).landed)
 
 
 @ON_SQLITE
 @pytest.mark.parametrize("arguments", [("a", object()), ("a", {}, object()), ({}, "a")])
 def test_publish_rejects_what_it_cannot_store(app_db, arguments):
-    app = Program(app_db)
+    app = SampleApp(app_db)
     with app.sessions() as db, pytest.raises(TypeError, match=r"bus\.publish"):
         app.landed.outbox("bus", Bus()).publish(db, *arguments)

@@ -7,7 +7,7 @@ import pytest
 
 from landed import Api
 from landed.worker import loops
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 
@@ -15,28 +15,28 @@ pytestmark = pytest.mark.usefixtures("digest_key")
 async def test_a_waiting_outcome_keeps_its_slot_and_is_stored_at_shutdown(app_db, monkeypatch):
     monkeypatch.setattr(loops, "GROUP_WAIT_WRITES", 10**9)
     monkeypatch.setattr(loops, "GROUP_WAIT_MAX_S", 3600)
-    program, started, responses = Program(app_db), asyncio.Queue(), defaultdict(asyncio.Event)
+    app, started, responses = SampleApp(app_db), asyncio.Queue(), defaultdict(asyncio.Event)
 
-    @program.landed.effect(Api("bank", concurrency=2), on_unknown="incident")
+    @app.landed.effect(Api("bank", concurrency=2), on_unknown="incident")
     async def charge(api, order: int) -> None:
         started.put_nowait(order)
         await responses[order].wait()
 
-    @program.landed.effect(Api("other"), on_unknown="incident")
+    @app.landed.effect(Api("other"), on_unknown="incident")
     async def ping(api, n: int) -> None: ...
 
     async def state_of(order: int) -> str:
         return (await charge.wait(order, timeout=0)).state
 
-    async with program, asyncio.timeout(60):
-        worker = program.landed.worker()
+    async with app, asyncio.timeout(60):
+        worker = app.landed.worker()
         running = asyncio.create_task(worker.run())
         try:
             for lone in (-2, -1):
                 responses[lone].set()
                 assert (await charge.now(lone, wait=60)).succeeded
                 await started.get()
-            with program.sessions.begin() as db:
+            with app.sessions.begin() as db:
                 for order in range(5):
                     charge.later(db, order)
 

@@ -19,16 +19,16 @@ from landed.db.tables import tasks as task_rows
 from landed.effects.contracts import Contract, Key, StatusMap
 from landed.providers import Smtp, Stripe
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 @pytest.fixture
-def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Program:
+def app(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> SampleApp:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return Program(app_db)
+    return SampleApp(app_db)
 
 
 def fake_api(respond: Any, **options: Any) -> Api:
@@ -37,33 +37,33 @@ def fake_api(respond: Any, **options: Any) -> Api:
     return api
 
 
-async def run(program: Program, effect: Any, *orders: int) -> list[str]:
+async def run(app: SampleApp, effect: Any, *orders: int) -> list[str]:
     """Enqueue the effect, run what is due, and return the states."""
-    with program.sessions.begin() as db:
+    with app.sessions.begin() as db:
         for order in orders:
             effect.later(db, order)
-    await program.work()
-    with program.sessions.begin() as db:
+    await app.work()
+    with app.sessions.begin() as db:
         return [effect.later(db, order).state for order in orders]
 
 
-def open_console(program: Program) -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(program.landed.asgi(auth=lambda _: "ann"))
+def open_console(app: SampleApp) -> httpx.AsyncClient:
+    transport = httpx.ASGITransport(app.landed.asgi(auth=lambda _: "ann"))
     return httpx.AsyncClient(transport=transport, base_url="http://console")
 
 
 @on_sqlite
-def test_an_effect_that_cannot_send_its_key_fails_at_startup(program: Program) -> None:
+def test_an_effect_that_cannot_send_its_key_fails_at_startup(app: SampleApp) -> None:
     with pytest.raises(ConfigurationError, match=r"(?s)api\.stripe.*idempotency_key=api\.key"):
 
-        @program.landed.effect(Stripe.api())
+        @app.landed.effect(Stripe.api())
         def refund(api, order: int):
             requests.post("https://api.stripe.com/v1/refunds")
 
 
 @on_sqlite
 async def test_every_send_has_the_effects_key_and_a_token_request_has_none(
-    program: Program,
+    app: SampleApp,
 ) -> None:
     sent = []
 
@@ -75,7 +75,7 @@ async def test_every_send_has_the_effects_key_and_a_token_request_has_none(
 
     keys = []
 
-    @program.landed.effect(fake_api(respond, idempotency_ttl=DAY, read_only=["/oauth/*"]))
+    @app.landed.effect(fake_api(respond, idempotency_ttl=DAY, read_only=["/oauth/*"]))
     def pay(api, order: int):
         keys.append(api.key)
         api.post("/oauth/token")
@@ -84,23 +84,23 @@ async def test_every_send_has_the_effects_key_and_a_token_request_has_none(
         except httpx.ReadError:
             api.post("/pay", headers={"Idempotency-Key": "second"})
 
-    async with program:
-        assert await run(program, pay, 1) == ["confirmed"]
+    async with app:
+        assert await run(app, pay, 1) == ["confirmed"]
     assert sent == [None, *keys, *keys]
 
 
 @on_sqlite
 async def test_a_write_to_another_host_is_blocked_if_the_provider_deduplicates(
-    program: Program,
+    app: SampleApp,
 ) -> None:
     sent: list[httpx.Request] = []
 
-    @program.landed.effect(fake_api(sent.append, idempotency_ttl=DAY))
+    @app.landed.effect(fake_api(sent.append, idempotency_ttl=DAY))
     async def pay(api, order: int):
         await api.post("https://other.example/pay")
 
-    async with program, open_console(program) as console:
-        assert await run(program, pay, 1) == ["unknown"]
+    async with app, open_console(app) as console:
+        assert await run(app, pay, 1) == ["unknown"]
         (incident,) = (await console.get("/api/incidents")).json()["incidents"]
     assert (incident["kind"], sent) == ("blocked_write", [])
 
@@ -118,7 +118,7 @@ async def test_a_write_to_another_host_is_blocked_if_the_provider_deduplicates(
     ],
 )
 async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
-    program: Program, error: Any, base_urls: list[str], retry: str, is_sent: bool
+    app: SampleApp, error: Any, base_urls: list[str], retry: str, is_sent: bool
 ) -> None:
     sent: list[httpx.Request] = []
 
@@ -133,32 +133,32 @@ async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
     bank.url = base_urls[0]
     first = "POST /pay/ann" if bank.url else "POST https://a/pay/ann"
 
-    @program.landed.effect(bank)
+    @app.landed.effect(bank)
     async def pay(api, order: int):
         await api.request(*(retry if sent else first).split())
 
-    async with program, open_console(program) as console:
-        await run(program, pay, 1)
+    async with app, open_console(app) as console:
+        await run(app, pay, 1)
         for _ in range(2):
-            with program.sessions.begin() as db:
+            with app.sessions.begin() as db:
                 db.execute(update(task_rows).values(ready_at=0))
-            states = await run(program, pay, 1)
+            states = await run(app, pay, 1)
         incidents = (await console.get("/api/incidents")).json()["incidents"]
     expected = (2, ["confirmed"], []) if is_sent else (1, ["unknown"], ["endpoint_changed"])
     assert (len(sent), states, [one["kind"] for one in incidents]) == expected
 
 
 async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
-    program: Program,
+    app: SampleApp,
 ) -> None:
     tariffs: dict[int, int] = {}
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def charge(api, order: int):
         await api.post("/charges", json=tariffs[order])
 
-    async with program, open_console(program) as console:
-        assert await run(program, charge, 1, 2, 3) == ["unknown"] * 3
+    async with app, open_console(app) as console:
+        assert await run(app, charge, 1, 2, 3) == ["unknown"] * 3
         (incident,) = (await console.get("/api/incidents")).json()["incidents"]
         assert (incident["subject"], incident["kind"]) == ("3 effects", "function_error")
         assert "test_outcome_rules.py" in incident["error"]["text"]
@@ -174,27 +174,27 @@ async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
             f"/api/incidents/{incident['id']}", json=decision, headers=headers
         )
         assert response.status_code == 200, response.text
-        assert await run(program, charge, 1, 2, 3) == ["confirmed"] * 3
+        assert await run(app, charge, 1, 2, 3) == ["confirmed"] * 3
         assert (await console.get("/api/incidents")).json()["incidents"] == []
-    assert len(program.asked) == 3
+    assert len(app.requested) == 3
 
 
 @on_sqlite
 async def test_an_unrecorded_error_needs_retry_on_and_is_grouped_by_its_type(
-    program: Program,
+    app: SampleApp,
 ) -> None:
     def call(api, order: int):
         request = httpx.Request("POST", "https://crm.example")
         raise (httpx.ConnectError if order == 1 else httpx.ReadError)("failed", request=request)
 
-    unstated = program.landed.effect(name="unstated", on_unknown="incident")(call)
-    stated = program.landed.effect(
-        name="stated", on_unknown="incident", retry_on=httpx.ConnectError
-    )(call)
-    async with program, open_console(program) as console:
-        assert await run(program, unstated, 1, 2, 3) == ["unknown"] * 3
+    unstated = app.landed.effect(name="unstated", on_unknown="incident")(call)
+    stated = app.landed.effect(name="stated", on_unknown="incident", retry_on=httpx.ConnectError)(
+        call
+    )
+    async with app, open_console(app) as console:
+        assert await run(app, unstated, 1, 2, 3) == ["unknown"] * 3
         incidents = (await console.get("/api/incidents")).json()["incidents"]
-        assert await run(program, stated, 1, 2) == ["retry", "unknown"]
+        assert await run(app, stated, 1, 2) == ["retry", "unknown"]
     groups = sorted((one["kind"], one["count"]) for one in incidents)
     assert groups == [("unrecorded_error", 1), ("unrecorded_error", 2)]
     assert all("retry_on=" in one["description"] for one in incidents)
@@ -206,21 +206,21 @@ async def test_an_unrecorded_error_needs_retry_on_and_is_grouped_by_its_type(
     [(429, "3600"), (429, "Wed, 21 Oct 2015 08:28:00 GMT"), (503, "Wed Oct 21 08:28:00 2015")],
 )
 async def test_retry_after_is_honored_as_seconds_and_as_a_date(
-    program: Program, status: int, retry_after: str
+    app: SampleApp, status: int, retry_after: str
 ) -> None:
     headers = {"Retry-After": retry_after, "Date": "Wed, 21 Oct 2015 07:28:00 GMT"}
 
-    @program.landed.effect(
+    @app.landed.effect(
         fake_api(lambda _: httpx.Response(status, headers=headers), idempotency_ttl=DAY)
     )
     async def pay(api, order: int):
         await api.post("/pay")
 
-    async with program:
-        await run(program, pay, 1)
-    with program.db.engine.connect() as conn:
+    async with app:
+        await run(app, pay, 1)
+    with app.db.engine.connect() as conn:
         ready_us = conn.execute(select(task_rows.c.ready_at)).scalar_one()
-        assert 3500 < (ready_us - program.db.on(conn).now_us()) / 1e6 <= 3600
+        assert 3500 < (ready_us - app.db.on(conn).now_us()) / 1e6 <= 3600
 
 
 @on_sqlite
@@ -234,19 +234,19 @@ async def test_retry_after_is_honored_as_seconds_and_as_a_date(
     ],
 )
 async def test_the_response_limit_applies_to_the_decoded_body(
-    program: Program, size: int, state: str, encoding: str, compress
+    app: SampleApp, size: int, state: str, encoding: str, compress
 ) -> None:
     def respond(_: httpx.Request) -> httpx.Response:
         stream = httpx.ByteStream(compress(b"x" * size))
         return httpx.Response(200, headers={"content-encoding": encoding}, stream=stream)
 
-    @program.landed.effect(fake_api(respond, max_response_bytes=1000))
+    @app.landed.effect(fake_api(respond, max_response_bytes=1000))
     def pay(api, order: int):
         bodies.append(api.post("/pay").content)
 
     bodies = []
-    async with program:
-        assert await run(program, pay, 1) == [state]
+    async with app:
+        assert await run(app, pay, 1) == [state]
     assert bodies == [b"x" * size] * (state == "confirmed")
 
 
@@ -260,14 +260,14 @@ async def test_the_response_limit_applies_to_the_decoded_body(
         "chat.example: POST /send?page=1&key=SECRET failed",
     ],
 )
-async def test_secrets_in_a_url_are_not_logged_or_stored(program: Program, message, caplog) -> None:
-    @program.landed.effect(on_unknown="incident")
+async def test_secrets_in_a_url_are_not_logged_or_stored(app: SampleApp, message, caplog) -> None:
+    @app.landed.effect(on_unknown="incident")
     def notify(api, order: int):
         raise RuntimeError(message)
 
-    async with program:
-        await run(program, notify, 1)
-        with program.db.engine.connect() as conn:
+    async with app:
+        await run(app, notify, 1)
+        with app.db.engine.connect() as conn:
             stored = "".join(conn.connection.iterdump())
     for text in (stored, caplog.text):
         assert "chat.example" in text
@@ -285,7 +285,7 @@ async def test_secrets_in_a_url_are_not_logged_or_stored(program: Program, messa
     ],
 )
 async def test_connections_are_reused_only_with_deduplication_and_private_ones_can_be_blocked(
-    program: Program, is_async: bool, options: dict[str, Any], connections: int, state: str
+    app: SampleApp, is_async: bool, options: dict[str, Any], connections: int, state: str
 ) -> None:
     peers = set()
 
@@ -305,36 +305,36 @@ async def test_connections_are_reused_only_with_deduplication_and_private_ones_c
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         api = Api("bank", f"http://127.0.0.1:{server.server_port}", **options)
-        effect = program.landed.effect(api)(pay_async if is_async else pay)
+        effect = app.landed.effect(api)(pay_async if is_async else pay)
         try:
-            async with program:
-                assert await run(program, effect, 1) + await run(program, effect, 2) == [state] * 2
+            async with app:
+                assert await run(app, effect, 1) + await run(app, effect, 2) == [state] * 2
         finally:
             server.shutdown()
     assert len(peers) == connections
 
 
 @on_sqlite
-async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(program: Program) -> None:
+async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(app: SampleApp) -> None:
     def respond(request: httpx.Request) -> httpx.Response:
         assert "x-request-id" in request.headers
         return httpx.Response(int(request.url.path[1:]))
 
     contract = Contract(key=Key(header="X-Request-Id"), statuses=StatusMap(not_executed=("409",)))
 
-    @program.landed.effect(fake_api(respond, idempotency_ttl=DAY, contract=contract))
+    @app.landed.effect(fake_api(respond, idempotency_ttl=DAY, contract=contract))
     async def pay(api, status: int):
         await api.post(f"/{status}")
 
-    async with program:
-        states = await run(program, pay, 201, 404, 409, 429)
+    async with app:
+        states = await run(app, pay, 201, 404, 409, 429)
     assert states == ["confirmed", "rejected", "retry", "retry"]
     with pytest.raises(ConfigurationError, match="retention_s"):
         Api("bank", idempotency_ttl=DAY, contract=Contract(key=Key(retention_s=3600)))
 
 
 @on_sqlite
-async def test_errors_from_an_smtplib_wrapper_are_classified(program: Program) -> None:
+async def test_errors_from_an_smtplib_wrapper_are_classified(app: SampleApp) -> None:
     endings = [
         (SimpleNamespace(status_code=250), "confirmed"),
         (SimpleNamespace(status_code=None), "unknown"),
@@ -343,13 +343,13 @@ async def test_errors_from_an_smtplib_wrapper_are_classified(program: Program) -
         (smtplib.SMTPRecipientsRefused({"ann@example.org": (550, b"no such user")}), "rejected"),
     ]
 
-    @program.landed.effect(Smtp(), backoff=60, on_unknown="incident")
+    @app.landed.effect(Smtp(), backoff=60, on_unknown="incident")
     def thank(api: Any, order: int) -> object:
         ending = endings[order][0]
         if isinstance(ending, Exception):
             raise ending
         return ending
 
-    async with program:
-        states = await run(program, thank, *range(len(endings)))
+    async with app:
+        states = await run(app, thank, *range(len(endings)))
     assert states == [state for _, state in endings]

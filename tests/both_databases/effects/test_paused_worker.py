@@ -11,7 +11,7 @@ from landed.outbox.sinks import HttpSink, OutgoingMessage
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import CLIENTS, serve
 from tests.both_databases.fake_api import fake_apis
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 
 class PausedClock(SystemClock):
@@ -41,8 +41,8 @@ async def test_a_worker_that_is_paused_while_it_connects_sends_nothing(
     app_db, monkeypatch, is_async, moment, is_suspended, state
 ):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    program = Program(app_db)
-    clock = program.landed.runtime.clock = PausedClock(is_suspended=is_suspended)
+    app = SampleApp(app_db)
+    clock = app.landed.runtime.clock = PausedClock(is_suspended=is_suspended)
 
     def pause(event, _info):
         if event.endswith(moment):
@@ -58,12 +58,12 @@ async def test_a_worker_that_is_paused_while_it_connects_sends_nothing(
         return await api.post("/effects", json={}, extensions={"trace": pause_async})
 
     with fake_apis() as provider:
-        register = program.landed.effect(Api("carrier", provider.url), backoff=3600)
+        register = app.landed.effect(Api("carrier", provider.url), backoff=3600)
         effect = register(ship_async if is_async else ship)
-        async with program:
-            with program.sessions.begin() as db:
+        async with app:
+            with app.sessions.begin() as db:
                 effect.later(db, 1)
-            await program.work()
+            await app.work()
             assert ((await effect.get(1)).state, provider.requests) == (state, [])
 
 
@@ -73,8 +73,8 @@ async def test_a_recorded_client_that_is_paused_while_it_connects_sends_no_write
     app_db, monkeypatch, kind
 ):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    program = Program(app_db)
-    clock = program.landed.runtime.clock = PausedClock()
+    app = SampleApp(app_db)
+    clock = app.landed.runtime.clock = PausedClock()
     connect = socket.socket.connect
 
     def connect_slowly(self, address):
@@ -84,14 +84,14 @@ async def test_a_recorded_client_that_is_paused_while_it_connects_sends_no_write
     with serve() as (url, received):
         api = Api("carrier", url)
         client, write = CLIENTS[kind](api, url)
-        effect = program.landed.effect(api, name="ship", via=client, backoff=3600)(
+        effect = app.landed.effect(api, name="ship", via=client, backoff=3600)(
             lambda api, order: write()
         )
         monkeypatch.setattr(socket.socket, "connect", connect_slowly)
-        async with program:
-            with program.sessions.begin() as db:
+        async with app:
+            with app.sessions.begin() as db:
                 effect.later(db, 1)
-            await program.work()
+            await app.work()
             state = (await effect.get(1)).state
     assert received == []
     assert state == ("unknown" if kind == "boto3" else "retry")  # boto3 has sent its headers

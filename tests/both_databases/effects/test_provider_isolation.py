@@ -15,7 +15,7 @@ from landed import Api
 from landed.db.tables import effects
 from landed.providers import Smtp
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
@@ -29,7 +29,7 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 async def test_effects_that_hang_delay_no_other_provider_and_no_job(
     app_db: AppDb, kind: str
 ) -> None:
-    program, loop = Program(app_db), asyncio.get_running_loop()
+    app, loop = SampleApp(app_db), asyncio.get_running_loop()
     loop.set_default_executor(ThreadPoolExecutor(2))
     release, hanging, finished = threading.Event(), asyncio.Semaphore(0), asyncio.Semaphore(0)
 
@@ -40,11 +40,11 @@ async def test_effects_that_hang_delay_no_other_provider_and_no_job(
     async def hang_in_default_pool(api, order: int) -> None:
         await asyncio.to_thread(hang, api, order)
 
-    mail = program.landed.effect(Smtp(), on_unknown="incident")(
+    mail = app.landed.effect(Smtp(), on_unknown="incident")(
         hang if kind == "sync" else hang_in_default_pool
     )
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     def pay(api, order: int) -> None:
         api.post("/payments")
 
@@ -52,15 +52,15 @@ async def test_effects_that_hang_delay_no_other_provider_and_no_job(
     def paid(result: Any, db: Session) -> None:
         loop.call_soon_threadsafe(finished.release)
 
-    async with program, program.landed.lifespan():
+    async with app, app.landed.lifespan():
         try:
             async with asyncio.timeout(15):
-                with program.sessions.begin() as db:
+                with app.sessions.begin() as db:
                     for order in range(10):
                         mail.later(db, order)
                 for _ in range(8 if kind == "sync" else 2):
                     await hanging.acquire()
-                with program.sessions.begin() as db:
+                with app.sessions.begin() as db:
                     pay.later(db, 1)
                 await finished.acquire()
         finally:
@@ -72,7 +72,7 @@ async def test_effects_that_hang_delay_no_other_provider_and_no_job(
 async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
     app_db: AppDb, kind: str, fault: str
 ) -> None:
-    program = Program(app_db)
+    app = SampleApp(app_db)
     release, dead = threading.Event(), []
     api = Api("customers", idempotency_ttl=timedelta(days=1), concurrency=2)
 
@@ -95,13 +95,13 @@ async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
 
     api.transport = httpx.MockTransport(respond if kind == "sync" else respond_async)
     # An attempt that was only postponed does not count against `retries`.
-    register = program.landed.effect(api, retries=0)
+    register = app.landed.effect(api, retries=0)
     deliver = register(deliver_sync if kind == "sync" else deliver_async)
-    async with program:
-        with program.sessions.begin() as db:
+    async with app:
+        with app.sessions.begin() as db:
             for event in range(20):
                 deliver.later(db, event, "dead.example")
-        async with program.landed.lifespan():
+        async with app.landed.lifespan():
             try:
                 result = await deliver.now(100, "healthy.example", wait=15)
                 sent = len(dead)

@@ -16,16 +16,16 @@ from landed import Api
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import serve
 from tests.both_databases.effects.test_outcome_rules import run
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 @pytest.fixture
-def program(app_db, monkeypatch) -> Program:
+def app(app_db, monkeypatch) -> SampleApp:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return Program(app_db)
+    return SampleApp(app_db)
 
 
 @pytest.fixture
@@ -70,16 +70,16 @@ async def pay_async(api, order: int):
     return await api.post("/payouts", json=order)
 
 
-async def test_effects_and_an_outbox_present_a_certificate_through_a_proxy(program, bank):
+async def test_effects_and_an_outbox_present_a_certificate_through_a_proxy(app, bank):
     page = Page("docs/guides/effects.md", ssl=ssl, Api=Api, BANK=bank.url, PROXY=bank.proxy)
     await page.run("load_cert_chain", BANK_CA=bank.pem, CLIENT_CERTIFICATE=bank.pem)
-    effects = [program.landed.effect(page["bank"])(one) for one in (pay, pay_async)]
+    effects = [app.landed.effect(page["bank"])(one) for one in (pay, pay_async)]
     options = {"verify": page["tls"], "proxy": bank.proxy}
-    outbox = program.landed.outbox("bank", bank.url, secret="whsec_" + "A" * 44, options=options)
-    async with program:
-        with program.sessions.begin() as db:
+    outbox = app.landed.outbox("bank", bank.url, secret="whsec_" + "A" * 44, options=options)
+    async with app:
+        with app.sessions.begin() as db:
             outbox.publish(db, "order.paid", {})
-        assert [await run(program, effect, 1) for effect in effects] == [["confirmed"]] * 2
+        assert [await run(app, effect, 1) for effect in effects] == [["confirmed"]] * 2
     assert sorted(one.path for one in bank.received) == ["/", "/payouts", "/payouts"]
     assert bank.tunnels == [bank.url.removeprefix("https://")] * 3
 
@@ -93,15 +93,13 @@ async def test_effects_and_an_outbox_present_a_certificate_through_a_proxy(progr
         ({"public_only": True}, 200, "retry", 0),
     ],
 )
-async def test_proxy_environment_variables_apply(
-    program, monkeypatch, options, status, state, count
-):
+async def test_proxy_environment_variables_apply(app, monkeypatch, options, status, state, count):
     with serve() as (closed, _):
         pass
     with serve(lambda _: status) as (proxy, received):
         monkeypatch.setenv("http_proxy", proxy)
         monkeypatch.setenv("no_proxy", "")
-        effect = program.landed.effect(Api("bank", closed, **options), backoff=3600)(pay)
-        async with program:
-            assert await run(program, effect, 1) == [state]
+        effect = app.landed.effect(Api("bank", closed, **options), backoff=3600)(pay)
+        async with app:
+            assert await run(app, effect, 1) == [state]
     assert [one.path for one in received] == [f"{closed}/payouts"] * count

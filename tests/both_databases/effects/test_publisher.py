@@ -79,14 +79,14 @@ class Bus:
     """A destination that notes what reaches it, and answers as it is told."""
 
     def __init__(
-        self, answer: Callable[[OutgoingMessage], SendResult | None] | None = None
+        self, response: Callable[[OutgoingMessage], SendResult | None] | None = None
     ) -> None:
         self.reached: list[OutgoingMessage] = []
-        self._answer = answer
+        self._response = response
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         self.reached.append(message)
-        handed = None if self._answer is None else self._answer(message)
+        handed = None if self._response is None else self._response(message)
         return Delivered({"n": len(self.reached)}) if handed is None else handed
 
     async def close(self) -> None:
@@ -317,8 +317,8 @@ def committing_at_random(made: Shop, writers: int, rows: int, keys: int) -> dict
     threads = [threading.Thread(target=write, args=(n,)) for n in range(writers)]
     for thread in threads:
         thread.start()
-    bus = Bus(lambda message: NotDelivered("flaky") if bus_chance.random() < 0.2 else None)
-    bus_chance = random.Random(99)
+    bus = Bus(lambda message: NotDelivered("flaky") if bus_rng.random() < 0.2 else None)
+    bus_rng = random.Random(99)
     loops = [publisher(made, bus, retries=10**6) for _ in range(2)]
     with asyncio.Runner() as runner:  # a publisher's locks belong to one event loop
         while any(thread.is_alive() for thread in threads):
@@ -365,10 +365,10 @@ def test_a_destination_that_is_gone_stops_its_queue_and_keeps_its_messages(app_d
         with made.engine.connect() as conn:
             assert pauses.read_pauses(conn)["publish:bus"].reason == "410"
             assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["destination_gone"]
-        asked = len(bus.reached)
+        requested = len(bus.reached)
         make_due(made)
         assert once(publisher(made, bus)) == 0, "another process stops as well"
-        assert len(bus.reached) == asked
+        assert len(bus.reached) == requested
         made.db.transact(lambda conn: pauses.resume(conn, "publish:bus"))
         well = Bus()
         pump(publisher(made, well))
@@ -407,11 +407,11 @@ def test_messages_are_published_even_if_every_wakeup_is_lost(app_db: AppDb):
         async def live() -> None:
             taken = asyncio.Event()
 
-            def answer(_message: OutgoingMessage) -> None:
+            def respond(_message: OutgoingMessage) -> None:
                 taken.set()
 
             life = WorkerRun(poll_s=0.05)
-            running = asyncio.ensure_future(dispatch([publisher(made, Bus(answer))], life))
+            running = asyncio.ensure_future(dispatch([publisher(made, Bus(respond))], life))
             await asyncio.to_thread(publish, made, ("a", None))
             async with asyncio.timeout(60):
                 await taken.wait()

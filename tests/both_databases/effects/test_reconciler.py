@@ -452,7 +452,7 @@ async def test_an_incident_closed_without_a_resolution_is_reopened(app_db):
     """Closing the review of a doubt settles nothing; only evidence does."""
     async with workers.acme(app_db) as acme:
         effect_id = app_db.transact(
-            lambda conn: worker_lives.doubted(app_db.on(conn), "k1").effect_id
+            lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k1").effect_id
         )
         acme.shift(effect_id, key_known_since=2 * 86_400_000_000)
         await acme.housekeeper.run_once()

@@ -16,23 +16,23 @@ from landed.providers import Smtp
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import CLIENTS, LOST, serve
 from tests.both_databases.effects.test_outcome_rules import fake_api, run
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
 pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 @pytest.fixture
-def program(app_db, monkeypatch) -> Program:
+def app(app_db, monkeypatch) -> SampleApp:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return Program(app_db)
+    return SampleApp(app_db)
 
 
-def register(program, api, call, name="call", **options):
-    return program.landed.effect(api, name=name, backoff=3600, **options)(lambda api, order: call())
+def register(app, api, call, name="call", **options):
+    return app.landed.effect(api, name=name, backoff=3600, **options)(lambda api, order: call())
 
 
-def test_invalid_declarations_fail_at_registration(program):
+def test_invalid_declarations_fail_at_registration(app):
     api, transport = Api("bank"), httpx.MockTransport(print)
     api.record(transport)
     invalid = [
@@ -48,13 +48,13 @@ def test_invalid_declarations_fail_at_registration(program):
     ]
     for options, message in invalid:
         with pytest.raises(ConfigurationError, match=message):
-            register(program, api, print, **options)
+            register(app, api, print, **options)
     with pytest.raises(ConfigurationError, match="strict=True"):
         Api("bank", idempotency_ttl=DAY).record(requests.Session())
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_a_client_is_evidence_only_in_the_effects_that_name_it(program, kind):
+async def test_a_client_is_evidence_only_in_the_effects_that_name_it(app, kind):
     with serve(lambda _: 400) as (url, received):
         api = Api("sms", url)
         client, write = CLIENTS[kind](api, url)
@@ -63,18 +63,16 @@ async def test_a_client_is_evidence_only_in_the_effects_that_name_it(program, ki
             with suppress(Exception):
                 write()
 
-        named = register(program, api, try_to_write, "named", via=client)
-        other = register(program, api, try_to_write, "other", on_unknown="incident")
-        async with program:
-            states = await run(program, named, 1) + await run(program, other, 1)
+        named = register(app, api, try_to_write, "named", via=client)
+        other = register(app, api, try_to_write, "other", on_unknown="incident")
+        async with app:
+            states = await run(app, named, 1) + await run(app, other, 1)
     assert states == ["rejected", "confirmed"]
     assert ["idempotency-key" in one.headers for one in received] == [True, False]
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_the_fake_replaces_the_clients_transport_and_strict_blocks_other_writes(
-    program, kind
-):
+async def test_the_fake_replaces_the_clients_transport_and_strict_blocks_other_writes(app, kind):
     sent = []
     contract = Contract(key=Key(format='"{key}"'))
     api = fake_api(
@@ -83,42 +81,40 @@ async def test_the_fake_replaces_the_clients_transport_and_strict_blocks_other_w
         contract=contract,
     )
     client, write = CLIENTS[kind](api, api.url, strict=True)
-    effect = program.landed.effect(api, name="pay", via=client)(
-        lambda api, order: write() and api.key
-    )
+    effect = app.landed.effect(api, name="pay", via=client)(lambda api, order: write() and api.key)
     with pytest.raises(BlockedWriteError, match="strict=False"):
         write()
-    async with program:
-        assert await run(program, effect, 1) == ["confirmed"]
+    async with app:
+        assert await run(app, effect, 1) == ["confirmed"]
         key = (await effect.get(1)).value
     assert [one.headers["idempotency-key"] for one in sent] == [f'"{key}"']
 
 
-async def test_providers_can_share_a_session(program):
+async def test_providers_can_share_a_session(app):
     with serve() as (url, received):
         http, apis = requests.Session(), [Api(name, url) for name in ("a", "b")]
         effects = [
-            register(program, api, lambda: http.post(url), api.name, via=api.record(http))
+            register(app, api, lambda: http.post(url), api.name, via=api.record(http))
             for api in apis
         ]
-        async with program:
-            states = [await run(program, effect, order) for order in (1, 2) for effect in effects]
+        async with app:
+            states = [await run(app, effect, order) for order in (1, 2) for effect in effects]
         assert http.post(url).ok
     assert states == [["confirmed"]] * 4
     assert ["idempotency-key" in one.headers for one in received] == [True] * 4 + [False]
 
 
-async def test_a_write_to_another_host_is_not_the_effects_write(program):
+async def test_a_write_to_another_host_is_not_the_effects_write(app):
     with serve() as (url, received), serve(lambda _: 429) as (chat, _):
         api = Api("crm", url)
         http = api.record(requests.Session())
         own_key = {"Idempotency-Key": "receipt/1"}
         logged = register(
-            program, api, lambda: (http.post(chat), http.post(url, headers=own_key))[1], via=http
+            app, api, lambda: (http.post(chat), http.post(url, headers=own_key))[1], via=http
         )
-        misdirected = register(program, api, lambda: http.post(chat).json(), "other", via=http)
-        async with program:
-            states = await run(program, logged, 1) + await run(program, misdirected, 1)
+        misdirected = register(app, api, lambda: http.post(chat).json(), "other", via=http)
+        async with app:
+            states = await run(app, logged, 1) + await run(app, misdirected, 1)
     assert states == ["confirmed", "unknown"]
     assert [one.headers["idempotency-key"] for one in received] == ["receipt/1"]
 
@@ -126,7 +122,7 @@ async def test_a_write_to_another_host_is_not_the_effects_write(program):
 @pytest.mark.parametrize("kind", CLIENTS)
 @pytest.mark.parametrize("hosts", ["other other", "own other", "other own", "other third"])
 @pytest.mark.parametrize("fault", [LOST, 503])
-async def test_an_unknown_write_is_not_repeated_at_any_host(program, kind, hosts, fault):
+async def test_an_unknown_write_is_not_repeated_at_any_host(app, kind, hosts, fault):
     with (
         serve(lambda _: fault) as (first, received),
         serve() as (second, repeated),
@@ -142,33 +138,31 @@ async def test_an_unknown_write_is_not_repeated_at_any_host(program, kind, hosts
                 with suppress(Exception):
                     write()
 
-        effect = register(program, api, fail_over, via=tuple(via for via, _ in pairs))
-        async with program:
-            assert await run(program, effect, 1) == ["unknown"]
+        effect = register(app, api, fail_over, via=tuple(via for via, _ in pairs))
+        async with app:
+            assert await run(app, effect, 1) == ["unknown"]
     assert (len(received), len(repeated)) == (1, 0)
 
 
-async def test_a_failed_log_message_does_not_block_the_effects_write(program):
+async def test_a_failed_log_message_does_not_block_the_effects_write(app):
     with serve() as (url, received), serve(lambda _: 503) as (chat, _):
         api = Api("crm", url)
         http = api.record(requests.Session())
-        effect = register(
-            program, api, lambda: (http.post(f"{chat}/log"), http.post(url))[1], via=http
-        )
-        async with program:
-            assert await run(program, effect, 1) == ["confirmed"]
+        effect = register(app, api, lambda: (http.post(f"{chat}/log"), http.post(url))[1], via=http)
+        async with app:
+            assert await run(app, effect, 1) == ["confirmed"]
     assert len(received) == 1
 
 
 @pytest.mark.parametrize("reads", [False, True])
-async def test_an_async_sdk_that_does_not_write_must_be_marked_read_only(program, reads):
+async def test_an_async_sdk_that_does_not_write_must_be_marked_read_only(app, reads):
     api, sent, tasks = Api("chat"), [], []
     via = api.record(
         httpx.MockTransport(lambda one: sent.append(one.method) or httpx.Response(200))
     )
     http = httpx.AsyncClient(transport=via, base_url="http://chat.test")
 
-    @program.landed.effect(api, via=via, on_unknown="retry")
+    @app.landed.effect(api, via=via, on_unknown="retry")
     async def post(api, how: str):
         if reads:
             await http.get("/")
@@ -178,14 +172,14 @@ async def test_an_async_sdk_that_does_not_write_must_be_marked_read_only(program
             http.post("/").close()
         return Found({"id": 1}) if how == "exists" else "sent"
 
-    async with program:
-        states = await run(program, post, "task", "coroutine", "exists")
+    async with app:
+        states = await run(app, post, "task", "coroutine", "exists")
         assert (await post.get("exists")).value == {"id": 1}
     await asyncio.gather(*tasks, return_exceptions=True)
     assert (states, "POST" in sent) == (["unknown", "unknown", "confirmed"], False)
 
 
-def test_a_function_that_uses_api_only_to_read_must_choose(program):
+def test_a_function_that_uses_api_only_to_read_must_choose(app):
     def log_in_and_read(api, order):
         api.post("/token", json={})
         requests.post(order, timeout=60)
@@ -199,7 +193,7 @@ def test_a_function_that_uses_api_only_to_read_must_choose(program):
         return log_in_and_write(api, order), api.get(order)
 
     for ttl in (None, DAY):
-        effect = program.landed.effect
+        effect = app.landed.effect
         api = Api(f"bank{bool(ttl)}", "http://bank.test", read_only=["/token"], idempotency_ttl=ttl)
         with pytest.raises(ConfigurationError, match="never writes through `api`"):
             effect(api)(log_in_and_read)
@@ -208,9 +202,7 @@ def test_a_function_that_uses_api_only_to_read_must_choose(program):
 
 
 @pytest.mark.parametrize("on_unknown", [None, "incident"])
-async def test_the_outage_of_an_sdks_read_is_retried_only_if_it_ends_the_function(
-    program, on_unknown
-):
+async def test_the_outage_of_an_sdks_read_is_retried_only_if_it_ends_the_function(app, on_unknown):
     boto3, config = pytest.importorskip("boto3"), pytest.importorskip("botocore.config")
     throttled = 400, {"__type": "ThrottlingException"}
     with serve(lambda request: 503 if request.command == "GET" else throttled) as (url, _):
@@ -225,15 +217,15 @@ async def test_the_outage_of_an_sdks_read_is_retried_only_if_it_ends_the_functio
             lambda: (http.get(url), {}["the error of another SDK"]),
         ]
         effects = [
-            register(program, api, call, f"pay{n}", via=(http, sqs), on_unknown=on_unknown)
+            register(app, api, call, f"pay{n}", via=(http, sqs), on_unknown=on_unknown)
             for n, call in enumerate(calls)
         ]
-        async with program:
-            states = [await run(program, effect, 1) for effect in effects]
+        async with app:
+            states = [await run(app, effect, 1) for effect in effects]
     assert states == [["retry"], ["retry"], ["unknown"]]
 
 
-async def test_an_unrecorded_write_is_not_repeated_in_at_most_once_mode(program):
+async def test_an_unrecorded_write_is_not_repeated_in_at_most_once_mode(app):
     with serve(lambda _: 429) as (url, _), serve() as (other, received):
         api = Api("bank", url)
         http = api.record(requests.Session())
@@ -244,16 +236,16 @@ async def test_an_unrecorded_write_is_not_repeated_in_at_most_once_mode(program)
             (None, lambda api, order: requests.post(other, timeout=60) and api.get(url)),
         ]
         effects = [
-            program.landed.effect(api, name=f"pay{n}", via=via, on_unknown="incident")(call)
+            app.landed.effect(api, name=f"pay{n}", via=via, on_unknown="incident")(call)
             for n, (via, call) in enumerate(calls)
         ]
-        async with program:
-            assert [await run(program, effect, 1) for effect in effects] == [["unknown"]] * 4
+        async with app:
+            assert [await run(app, effect, 1) for effect in effects] == [["unknown"]] * 4
     assert len(received) == 4
 
 
 @pytest.mark.parametrize("kind", ["requests", "httpx"])
-async def test_a_function_stops_at_a_read_that_outlasts_its_attempt(program, kind):
+async def test_a_function_stops_at_a_read_that_outlasts_its_attempt(app, kind):
     has_ended, has_stopped, went_on = threading.Event(), threading.Event(), []
     with serve(lambda _: has_ended.wait(60) and 200) as (url, _):
         api = Api("bank", url)
@@ -267,26 +259,26 @@ async def test_a_function_stops_at_a_read_that_outlasts_its_attempt(program, kin
                 http.close()
                 has_stopped.set()
 
-        effect = register(program, api, read, via=via, timeout=2)
-        async with program:
-            await run(program, effect, 1)
+        effect = register(app, api, read, via=via, timeout=2)
+        async with app:
+            await run(app, effect, 1)
             has_ended.set()
             assert await asyncio.to_thread(has_stopped.wait, 60)
     assert not went_on
 
 
 @pytest.mark.parametrize(("status", "count"), [(429, 1), (401, 2)])
-async def test_in_at_most_once_mode_landed_retries_a_429_instead_of_the_sdk(program, status, count):
+async def test_in_at_most_once_mode_landed_retries_a_429_instead_of_the_sdk(app, status, count):
     with serve(lambda _: status) as (url, received):
         api = Api("storage", url)
         via, write = CLIENTS["requests"](api, url)
-        effect = register(program, api, lambda: write() or write(), via=via)
-        async with program:
-            assert await run(program, effect, 1) == ["retry"]
+        effect = register(app, api, lambda: write() or write(), via=via)
+        async with app:
+            assert await run(app, effect, 1) == ["retry"]
     assert len(received) == count
 
 
-async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(program):
+async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(app):
     async def respond(request):
         sent.append(request)
         if len(sent) == 1:
@@ -296,7 +288,7 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(program
     api, sent = Api("chat"), []
     via = api.record(httpx.MockTransport(respond))
 
-    @program.landed.effect(api, via=via, on_unknown="retry")
+    @app.landed.effect(api, via=via, on_unknown="retry")
     async def post(api, order: int):
         http = httpx.AsyncClient(transport=via)
         with suppress(TimeoutError):
@@ -304,12 +296,12 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(program
                 await http.post("http://chat.test")
         await http.post("http://chat.test")
 
-    async with program:
-        assert await run(program, post, 1) == ["confirmed"]
+    async with app:
+        assert await run(app, post, 1) == ["confirmed"]
     assert len(sent) == 2
 
 
-def test_a_test_double_of_the_session_class_still_applies(program, monkeypatch):
+def test_a_test_double_of_the_session_class_still_applies(app, monkeypatch):
     http, double = Api("crm").record(requests.Session()), requests.adapters.HTTPAdapter(7)
     monkeypatch.setattr(requests.Session, "get_adapter", lambda self, url: double)
     assert http.get_adapter("http://crm.test").poolmanager is double.poolmanager
@@ -325,25 +317,25 @@ def test_a_test_double_of_the_session_class_still_applies(program, monkeypatch):
     ],
 )
 async def test_a_second_sdk_write_is_sent_only_in_at_least_once_mode(
-    program, on_unknown, statuses, state, count
+    app, on_unknown, statuses, state, count
 ):
     with serve(lambda request: statuses[request.command == "PUT"]) as (url, received):
         api = Api("storage", url)
         http = api.record(requests.Session())
         effect = register(
-            program,
+            app,
             api,
             lambda: (http.post(url), http.put(url))[1],
             via=http,
             on_unknown=on_unknown,
         )
-        async with program:
-            assert await run(program, effect, 1) == [state]
+        async with app:
+            assert await run(app, effect, 1) == [state]
     assert len(received) == count
     assert sum("idempotency-key" in one.headers for one in received) == 1
 
 
-async def test_a_lost_response_behind_the_last_error_overrules_retry_on(program):
+async def test_a_lost_response_behind_the_last_error_overrules_retry_on(app):
     with serve() as (closed, _):
         pass
 
@@ -362,23 +354,23 @@ async def test_a_lost_response_behind_the_last_error_overrules_retry_on(program)
     options = {"on_unknown": "incident", "retry_on": ConnectionRefusedError}
     with serve(lambda _: LOST) as (url, _):
         effects = [
-            register(program, None, lambda: requests.post(closed, timeout=60), "a", **options),
-            register(program, None, fall_back, "b", **options),
-            register(program, Smtp(), fall_back_to_mail, "c", on_unknown="incident"),
+            register(app, None, lambda: requests.post(closed, timeout=60), "a", **options),
+            register(app, None, fall_back, "b", **options),
+            register(app, Smtp(), fall_back_to_mail, "c", on_unknown="incident"),
         ]
-        async with program:
-            states = [await run(program, effect, 1) for effect in effects]
+        async with app:
+            states = [await run(app, effect, 1) for effect in effects]
     assert states == [["retry"], ["unknown"], ["unknown"]]
 
 
-async def test_a_returned_response_gives_the_result_or_an_unknown_outcome(program):
+async def test_a_returned_response_gives_the_result_or_an_unknown_outcome(app):
     urllib3 = pytest.importorskip("urllib3")
     with serve(lambda request: int(request.path[1:])) as (url, _):
 
-        @program.landed.effect(on_unknown="incident")
+        @app.landed.effect(on_unknown="incident")
         def add(api, status: int):
             return urllib3.request("POST", f"{url}/{status}", retries=False)
 
-        async with program:
-            assert await run(program, add, 200, 500) == ["confirmed", "unknown"]
+        async with app:
+            assert await run(app, add, 200, 500) == ["confirmed", "unknown"]
             assert (await add.get(200)).value == {"id": "1"}

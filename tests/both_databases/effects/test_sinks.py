@@ -69,7 +69,7 @@ class Server:
         return f"http://127.0.0.1:{self.port}/hook"
 
 
-Answer = Callable[[int], bytes | None]
+Respond = Callable[[int], bytes | None]
 """By the number of the request, from 0: the bytes to answer; None resets the connection."""
 
 
@@ -80,7 +80,7 @@ def status(code: int, **headers: str) -> bytes:
 
 
 @asynccontextmanager
-async def serving(answer: Answer, *, reads: bool = True) -> AsyncIterator[Server]:
+async def serving(response: Respond, *, reads: bool = True) -> AsyncIterator[Server]:
     server = Server()
 
     async def _serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -95,12 +95,12 @@ async def serving(answer: Answer, *, reads: bool = True) -> AsyncIterator[Server
                     headers.setdefault(name.lower(), []).append(value.strip())
                 body = await reader.readexactly(int(headers.get("content-length", ["0"])[0]))
                 server.requests.append(Request(headers, body, line))
-                said = answer(len(server.requests) - 1)
-                if said is None:
+                output = response(len(server.requests) - 1)
+                if output is None:
                     writer.transport.abort()
                     return
-                writer.write(said)
-                if not said.endswith(b"\r\n\r\n"):
+                writer.write(output)
+                if not output.endswith(b"\r\n\r\n"):
                     break
         except (asyncio.IncompleteReadError, ConnectionError):
             pass
@@ -147,7 +147,7 @@ async def test_every_attempt_has_the_same_id_and_bytes_and_a_fresh_valid_signatu
 
 
 async def test_redirects_are_not_followed_and_throttling_is_honoured():
-    said = [
+    output = [
         status(302, location="http://127.0.0.1:1/elsewhere"),
         status(429, retry_after="7"),
         status(503),
@@ -155,11 +155,11 @@ async def test_redirects_are_not_followed_and_throttling_is_honoured():
         status(404),
         status(200, retry_after="7"),
     ]
-    async with serving(lambda n: said[n]) as server:
+    async with serving(lambda n: output[n]) as server:
         sink = HttpSink(server.url)
-        handed = [await sink.send(MESSAGE) for _ in said]
+        handed = [await sink.send(MESSAGE) for _ in output]
         await sink.close()
-    assert len(server.requests) == len(said)
+    assert len(server.requests) == len(output)
     assert handed == [
         NotDelivered("HTTP 302; redirects are not followed", None),
         NotDelivered("HTTP 429", 7.0),

@@ -49,7 +49,7 @@ def _invariants_hold(app_db):
         assert invariants.check(app_db.on(conn)) == []
 
 
-def act():
+def action():
     return actions.Action(action_id=uuid4(), actor="ann", reason="ticket 7")
 
 
@@ -57,7 +57,7 @@ def case(effect, contract=worker_lives.REPLAYS):
     return effect_actions.EffectToChange(effect.effect_id, contract, worker_lives.DELAYS)
 
 
-def ask(db, key="k", contract=worker_lives.REPLAYS, **more):
+def enqueue(db, key="k", contract=worker_lives.REPLAYS, **more):
     return db.transact(
         lambda conn: effects.request(
             db.on(conn), worker_lives.intent(key, contract=contract, **more)
@@ -65,14 +65,14 @@ def ask(db, key="k", contract=worker_lives.REPLAYS, **more):
     )
 
 
-def begin(db, asked, contract=worker_lives.REPLAYS):
-    return db.transact(lambda conn: worker_lives.begun(db.on(conn), asked.effect_id, contract))
+def begin(db, requested, contract=worker_lives.REPLAYS):
+    return db.transact(lambda conn: worker_lives.begun(db.on(conn), requested.effect_id, contract))
 
 
-def end(db, begun, answer, contract=worker_lives.REPLAYS, number=None, delays=worker_lives.DELAYS):
+def end(db, begun, result, contract=worker_lives.REPLAYS, number=None, delays=worker_lives.DELAYS):
     return db.transact(
         lambda conn: worker_lives.end_attempt(
-            db.on(conn), begun.effect, contract, answer, delays=delays, attempt_no=number
+            db.on(conn), begun.effect, contract, result, delays=delays, attempt_no=number
         )
     )
 
@@ -87,13 +87,13 @@ def abandon(db, begun):
     return db.transact(work)
 
 
-def lookup(db, effect, answer, contract=worker_lives.REPLAYS, method=Method.LOOKUP):
+def lookup(db, effect, result, contract=worker_lives.REPLAYS, method=Method.LOOKUP):
     return db.transact(
         lambda conn: reconcile.record_lookup(
             db.on(conn),
             worker_lives.seen(conn, effect.effect_id),
             contract,
-            answer,
+            result,
             evidence=reconcile.Evidence(method=method),
             delays=worker_lives.DELAYS,
         )
@@ -112,9 +112,9 @@ def queues(db):
 
 
 def test_repeated_non_final_not_found_results_change_nothing(app_db):
-    effect = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "k"))
-    for answer in [Absent(), InProgress(), Inconclusive("503")] * 8:
-        assert lookup(app_db, effect, answer).state is EffectState.UNKNOWN
+    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    for result in [Absent(), InProgress(), Inconclusive("503")] * 8:
+        assert lookup(app_db, effect, result).state is EffectState.UNKNOWN
     with app_db.engine.connect() as conn:
         rows = conn.execute(select(reconciliations)).all()
         assert conn.execute(select(incidents.c.kind)).scalars().all() == ["unknown_outcome"]
@@ -125,15 +125,15 @@ def test_repeated_non_final_not_found_results_change_nothing(app_db):
 
 
 def test_lookup_results_are_final_once_a_newer_version_passed_the_fence(app_db):
-    lost = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "lost"))
-    found = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "found"))
+    lost = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "lost"))
+    found = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "found"))
     assert lookup(app_db, lost, Absent(Finality.FENCE)).state is EffectState.FENCED
     assert now(app_db, lost).certainty == "proven"
     assert lookup(app_db, found, Present(b"")).state is EffectState.CONFIRMED
 
 
 def test_a_success_after_recovery_confirms_and_is_marked_late(app_db):
-    begun = begin(app_db, ask(app_db))
+    begun = begin(app_db, enqueue(app_db))
     assert abandon(app_db, begun)
     assert now(app_db, begun.effect).reason == "abandoned"
     ended = end(app_db, begun, Success(b"ok", "ref", "200"))
@@ -144,7 +144,7 @@ def test_a_success_after_recovery_confirms_and_is_marked_late(app_db):
 
 
 def test_a_late_success_is_applied_when_the_newer_attempt_ends(app_db):
-    first = begin(app_db, ask(app_db))
+    first = begin(app_db, enqueue(app_db))
     abandon(app_db, first)
     second = begin(app_db, first.effect)
     late = end(app_db, first, Success(b"ok", None, "200"), number=1)
@@ -153,22 +153,22 @@ def test_a_late_success_is_applied_when_the_newer_attempt_ends(app_db):
 
 
 @pytest.mark.parametrize(
-    "answer", [RejectedByApi(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
+    "result", [RejectedByApi(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
 )
-def test_late_outcomes_other_than_success_resolve_nothing(app_db, answer):
-    begun = begin(app_db, ask(app_db))
+def test_late_outcomes_other_than_success_resolve_nothing(app_db, result):
+    begun = begin(app_db, enqueue(app_db))
     abandon(app_db, begun)
-    ended = end(app_db, begun, answer)
+    ended = end(app_db, begun, result)
     assert (ended.state, ended.was_late) == (EffectState.UNKNOWN, True)
     assert now(app_db, begun.effect).first_unknown_attempt == 1
 
 
 def test_a_late_success_after_mark_failed_is_an_incident(app_db):
-    begun = begin(app_db, ask(app_db))
+    begun = begin(app_db, enqueue(app_db))
     abandon(app_db, begun)
     app_db.transact(
         lambda conn: effect_actions.resolve_manually(
-            app_db.on(conn), act(), case(begun.effect), has_acted=False, evidence="statement"
+            app_db.on(conn), action(), case(begun.effect), has_acted=False, evidence="statement"
         )
     )
     parked = now(app_db, begun.effect)
@@ -191,16 +191,16 @@ def test_a_late_success_after_mark_failed_is_an_incident(app_db):
     ]
     with pytest.raises(ActionRejectedError, match="proof that it was executed"):
         app_db.transact(
-            lambda conn: effect_actions.requeue(app_db.on(conn), act(), case(begun.effect))
+            lambda conn: effect_actions.requeue(app_db.on(conn), action(), case(begun.effect))
         )
     app_db.transact(
-        lambda conn: effect_actions.reconcile(app_db.on(conn), act(), case(begun.effect))
+        lambda conn: effect_actions.reconcile(app_db.on(conn), action(), case(begun.effect))
     )
     assert lookup(app_db, begun.effect, Present(b"ok")).state is EffectState.CONFIRMED
 
 
 def test_evidence_against_a_terminal_state_opens_an_incident_and_changes_nothing(app_db):
-    effect = ask(app_db)
+    effect = enqueue(app_db)
     begun = begin(app_db, effect)
     end(app_db, begun, RejectedByApi(b"no", "402"))
     ended = end(app_db, begun, Success(b"ok", None, "200"), number=1)
@@ -212,51 +212,53 @@ def test_evidence_against_a_terminal_state_opens_an_incident_and_changes_nothing
 
 
 def test_cancelling_an_unknown_effect_without_a_tombstone_names_the_alternatives(app_db):
-    effect = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "k"))
+    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="resolve the effect manually"):
-        app_db.transact(lambda conn: effect_actions.cancel(app_db.on(conn), act(), case(effect)))
+        app_db.transact(lambda conn: effect_actions.cancel(app_db.on(conn), action(), case(effect)))
 
 
 @pytest.mark.parametrize(
-    ("answer", "state"),
+    ("result", "state"),
     [
         (NotSent("refused"), EffectState.CANCELLED),
         (Success(b"", None, "200"), EffectState.CONFIRMED),
     ],
 )
-def test_cancelling_during_an_attempt_sets_a_flag_and_the_outcome_decides(app_db, answer, state):
-    begun = begin(app_db, ask(app_db))
-    app_db.transact(lambda conn: effect_actions.cancel(app_db.on(conn), act(), case(begun.effect)))
+def test_cancelling_during_an_attempt_sets_a_flag_and_the_outcome_decides(app_db, result, state):
+    begun = begin(app_db, enqueue(app_db))
+    app_db.transact(
+        lambda conn: effect_actions.cancel(app_db.on(conn), action(), case(begun.effect))
+    )
     assert now(app_db, begun.effect).state is EffectState.SENDING
-    end(app_db, begun, answer)
+    end(app_db, begun, result)
     assert now(app_db, begun.effect).state is state
 
 
 def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(app_db):
     contract = replace(worker_lives.REPLAYS, failed_attempts_max=2)
-    asked = ask(app_db, contract=contract)
-    end(app_db, begin(app_db, asked, contract), NotSent("refused"), contract)
-    assert now(app_db, asked).state is EffectState.RETRY
-    end(app_db, begin(app_db, asked, contract), NotExecuted(None, "429"), contract)
-    assert now(app_db, asked).state is EffectState.RETRY, "a 429 uses no attempt"
-    end(app_db, begin(app_db, asked, contract), NotExecuted(None, "401"), contract)
-    parked = now(app_db, asked)
+    requested = enqueue(app_db, contract=contract)
+    end(app_db, begin(app_db, requested, contract), NotSent("refused"), contract)
+    assert now(app_db, requested).state is EffectState.RETRY
+    end(app_db, begin(app_db, requested, contract), NotExecuted(None, "429"), contract)
+    assert now(app_db, requested).state is EffectState.RETRY, "a 429 uses no attempt"
+    end(app_db, begin(app_db, requested, contract), NotExecuted(None, "401"), contract)
+    parked = now(app_db, requested)
     assert (parked.state, parked.reason) == (EffectState.PARKED, "retries_exhausted")
     app_db.transact(
-        lambda conn: effect_actions.requeue(app_db.on(conn), act(), case(asked, contract))
+        lambda conn: effect_actions.requeue(app_db.on(conn), action(), case(requested, contract))
     )
     assert queues(app_db) == [QUEUE]
-    end(app_db, begin(app_db, asked, contract), NotSent("refused"), contract)
-    assert now(app_db, asked).state is EffectState.RETRY
+    end(app_db, begin(app_db, requested, contract), NotSent("refused"), contract)
+    assert now(app_db, requested).state is EffectState.RETRY
 
 
 def test_an_operators_resolution_is_recorded_as_manual(app_db):
-    effect = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "k"))
+    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="other than the actor"):
         app_db.transact(
             lambda conn: effect_actions.resolve_manually(
                 app_db.on(conn),
-                act(),
+                action(),
                 case(effect),
                 has_acted=True,
                 evidence="x",
@@ -266,12 +268,12 @@ def test_an_operators_resolution_is_recorded_as_manual(app_db):
     with pytest.raises(ActionRejectedError, match="needs evidence"):
         app_db.transact(
             lambda conn: effect_actions.resolve_manually(
-                app_db.on(conn), act(), case(effect), has_acted=True, evidence=" "
+                app_db.on(conn), action(), case(effect), has_acted=True, evidence=" "
             )
         )
     app_db.transact(
         lambda conn: effect_actions.resolve_manually(
-            app_db.on(conn), act(), case(effect), has_acted=True, evidence="statement 12"
+            app_db.on(conn), action(), case(effect), has_acted=True, evidence="statement 12"
         )
     )
     after = now(app_db, effect)
@@ -283,12 +285,12 @@ def test_operator_actions_are_rejected_for_a_terminal_effect(app_db, verb):
     effect = app_db.transact(lambda conn: worker_lives.confirmed(app_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="it is confirmed"):
         app_db.transact(
-            lambda conn: getattr(effect_actions, verb)(app_db.on(conn), act(), case(effect))
+            lambda conn: getattr(effect_actions, verb)(app_db.on(conn), action(), case(effect))
         )
 
 
 def test_recovery_that_read_before_the_outcome_arrived_changes_nothing(app_db):
-    begun = begin(app_db, ask(app_db))
+    begun = begin(app_db, enqueue(app_db))
     stale = now(app_db, begun.effect)
     end(app_db, begun, Success(b"ok", None, "200"))
     before = now(app_db, begun.effect)
@@ -301,7 +303,7 @@ def test_recovery_that_read_before_the_outcome_arrived_changes_nothing(app_db):
 
 
 def test_a_lookup_result_after_the_effect_ended_changes_nothing(app_db):
-    effect = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "k"))
+    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     lookup(app_db, effect, Present(b"ok"))
     before = now(app_db, effect)
     app_db.transact(
@@ -319,7 +321,7 @@ def test_a_lookup_result_after_the_effect_ended_changes_nothing(app_db):
 
 def test_an_expired_lease_is_taken_over_and_its_old_holder_finishes_nothing(app_db):
     app_context = app_db.app_context
-    ask(app_db)
+    enqueue(app_db)
 
     def claim(owner, lease_us):
         return app_db.transact(
@@ -344,7 +346,7 @@ def test_an_expired_lease_is_taken_over_and_its_old_holder_finishes_nothing(app_
 def test_concurrent_claims_never_overlap_and_respect_their_limit(app_db):
     app_context = app_db.app_context
     for n in range(40):
-        ask(app_db, f"k{n}")
+        enqueue(app_db, f"k{n}")
     engines = [app_db.open() for _ in range(4)]
     results = worker_lives.together(
         *(
@@ -365,7 +367,7 @@ def test_concurrent_claims_never_overlap_and_respect_their_limit(app_db):
 
 def test_the_outcome_of_an_earlier_attempt_does_not_end_a_later_one(app_db):
     """Same state, other attempt: an absence found before the resend proves nothing after it."""
-    stale = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "k"))
+    stale = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     end(app_db, begin(app_db, stale), Ambiguous("reset again"))
     before = now(app_db, stale)
     assert (before.state, before.attempt_no) == (stale.state, 2)
@@ -386,7 +388,7 @@ def test_the_outcome_of_an_earlier_attempt_does_not_end_a_later_one(app_db):
 def test_a_claim_waits_for_no_other_claim(app_db):
     app_context = app_db.app_context
     for n in range(6):
-        ask(app_db, f"k{n}")
+        enqueue(app_db, f"k{n}")
     with app_db.engine.begin() as slow, app_db.engine.begin() as quick:
         quick.exec_driver_sql("SET LOCAL statement_timeout = '5s'")
         first = worker_lives.claim(app_context.on(slow), queue=QUEUE, owner="slow", limit=3)

@@ -55,12 +55,12 @@ def db(app_db):
     return app_db
 
 
-def charge(conn, key, *, body=b"1200", answer=None, **more):
+def charge(conn, key, *, body=b"1200", response=None, **more):
     """One request as a service would take it."""
     with guard(conn, scope=SCOPE, key=key, fingerprint=body, **more) as op:
         if not op.replayed:
             conn.execute(insert(charges).values(key=key))
-            op.response = answer or StoredResponse(201, f"charged {key}".encode())
+            op.response = response or StoredResponse(201, f"charged {key}".encode())
     return op
 
 
@@ -69,7 +69,7 @@ def charged(engine, key, **more):
         return charge(conn, key, **more)
 
 
-def refusal(engine, key, **more):
+def rejection(engine, key, **more):
     with pytest.raises(IdempotencyError) as caught:
         charged(engine, key, **more)
     return caught.value
@@ -124,7 +124,7 @@ def test_a_retry_gets_its_stored_response_after_newer_versions_were_accepted(db)
     again = charged(db.engine, "k1", **fence(1))
     assert again.replayed
     assert again.response == first.response
-    late = refusal(db.engine, "k0", **fence(1))
+    late = rejection(db.engine, "k0", **fence(1))
     assert (late.status, late.code, late.extensions) == (412, "fenced", {"current_version": 2})
     assert count(db) == 2
 
@@ -133,7 +133,8 @@ def test_a_fence_accepts_only_higher_versions_per_order_key(db):
     charged(db.engine, "k5", **fence(5))
     for version in (4, 5):
         assert (
-            refusal(db.engine, f"other{version}", **fence(version)).reason is RejectionReason.FENCED
+            rejection(db.engine, f"other{version}", **fence(version)).reason
+            is RejectionReason.FENCED
         )
     charged(db.engine, "k6", **fence(6))
     charged(db.engine, "elsewhere", **fence(1, key="i2"))
@@ -149,34 +150,34 @@ def test_the_highest_of_concurrent_versions_wins(db):
         return lambda: charged(engine, f"k{version}", wait=60, **fence(version))
 
     results = worker_lives.together(*[at(version) for version in range(1, 11)])
-    refused = [result for result in results if isinstance(result, Exception)]
+    rejected = [result for result in results if isinstance(result, Exception)]
     assert all(
-        isinstance(r, IdempotencyError) and r.reason is RejectionReason.FENCED for r in refused
+        isinstance(r, IdempotencyError) and r.reason is RejectionReason.FENCED for r in rejected
     )
     with db.engine.connect() as conn:
         assert conn.execute(select(fences.c.version)).scalar_one() == 10
-    assert count(db) == 10 - len(refused)
+    assert count(db) == 10 - len(rejected)
 
 
 @pytest.mark.parametrize("races", [100, pytest.param(1000, marks=pytest.mark.long)])
 def test_either_a_guard_or_a_concurrent_tombstone_wins(db, races):
     engine = db.open(pool_size=2)
 
-    def sealed(key):
+    def tombstoned(key):
         with engine.begin() as conn:
             return tombstone(conn, scope=SCOPE, key=key)
 
     won = {KeyState.COMPLETED: 0, KeyState.TOMBSTONED: 0}
     for number in range(races):
         key = f"k{number}"
-        acted, found = worker_lives.together(
-            lambda k=key: charged(engine, k), lambda k=key: sealed(k)
+        executed, found = worker_lives.together(
+            lambda k=key: charged(engine, k), lambda k=key: tombstoned(k)
         )
         if found.state is KeyState.TOMBSTONED:
-            assert isinstance(acted, IdempotencyError)
-            assert (acted.reason, acted.status) == (RejectionReason.TOMBSTONED, 410)
+            assert isinstance(executed, IdempotencyError)
+            assert (executed.reason, executed.status) == (RejectionReason.TOMBSTONED, 410)
         else:
-            assert found == (KeyState.COMPLETED, acted.response)
+            assert found == (KeyState.COMPLETED, executed.response)
         won[found.state] += 1
     assert count(db) == won[KeyState.COMPLETED]
     assert count(db, keys) == races
@@ -186,7 +187,7 @@ def test_a_tombstoned_key_never_executes_and_tombstoning_is_idempotent(db):
     for _ in range(2):
         with db.engine.begin() as conn:
             assert tombstone(conn, scope=SCOPE, key="k").state is KeyState.TOMBSTONED
-    assert refusal(db.engine, "k").reason is RejectionReason.TOMBSTONED
+    assert rejection(db.engine, "k").reason is RejectionReason.TOMBSTONED
     with db.engine.begin() as conn:
         assert tombstone(conn, scope="other", key="k").state is KeyState.TOMBSTONED
         assert charge(conn, "k2").replayed is False
@@ -220,14 +221,14 @@ def test_a_lookup_never_reports_an_open_guard_as_absent(db):
 
 def test_a_lookup_waits_or_reports_in_progress_until_the_guard_commits(db):
     """The engine as it is: on SQLite the question waits for the writer, and then it knows."""
-    entered, told = threading.Event(), []
+    entered, reported = threading.Event(), []
 
-    def ask():
+    def send():
         entered.wait(60)
         with db.engine.begin() as conn:
-            told.append(key_status(conn, scope=SCOPE, key="k").state)
+            reported.append(key_status(conn, scope=SCOPE, key="k").state)
 
-    asker = threading.Thread(target=ask)
+    asker = threading.Thread(target=send)
     asker.start()
     with db.engine.begin() as conn:
         charge(conn, "k")
@@ -235,7 +236,7 @@ def test_a_lookup_waits_or_reports_in_progress_until_the_guard_commits(db):
         if db.is_postgres:
             asker.join(60)
     asker.join(60)
-    assert told == [KeyState.IN_PROGRESS if db.is_postgres else KeyState.COMPLETED]
+    assert reported == [KeyState.IN_PROGRESS if db.is_postgres else KeyState.COMPLETED]
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
@@ -255,10 +256,12 @@ def test_a_lock_wait_is_bounded_and_leaves_the_transaction_usable(db):
 def test_a_guard_runs_three_statements_regardless_of_the_number_of_keys(db):
     """Guards against safety that costs more than the change itself, or more with each key."""
     charged(db.engine, "before")
-    asked = []
-    event.listen(db.engine, "before_cursor_execute", lambda *given: asked.append(given[2:4]))
+    requested = []
+    event.listen(db.engine, "before_cursor_execute", lambda *given: requested.append(given[2:4]))
     charged(db.engine, "k")
-    guarding = [each for each in asked if "landed_idempotency_keys" in each[0] or "lock" in each[0]]
+    guarding = [
+        each for each in requested if "landed_idempotency_keys" in each[0] or "lock" in each[0]
+    ]
     assert len(guarding) == 3, guarding
     if not db.is_postgres:
         plans = [
@@ -275,16 +278,16 @@ def test_a_guard_runs_three_statements_regardless_of_the_number_of_keys(db):
 
 def test_a_reused_key_with_another_payload_is_rejected(db):
     charged(db.engine, "k", body=b"1200")
-    other = refusal(db.engine, "k", body=b"1300")
+    other = rejection(db.engine, "k", body=b"1300")
     assert (other.reason, other.status) == (RejectionReason.KEY_REUSED, 422)
     assert count(db) == 1
-    assert refusal(db.engine, "").status == 400
+    assert rejection(db.engine, "").status == 400
 
 
 def test_an_expired_deadline_is_checked_first_and_has_its_own_status(db):
     charged(db.engine, "k", expires_us=2**60)
     for key in ("k", "new"):
-        late = refusal(db.engine, key, expires_us=1)
+        late = rejection(db.engine, key, expires_us=1)
         assert (late.reason, late.status) == (RejectionReason.EXPIRED, 408)
     assert count(db) == 1
 
@@ -323,12 +326,12 @@ def test_a_commit_is_durable_even_if_the_transaction_lowered_durability(db):
             keep(conn)
             return conn.scalar(text("SHOW synchronous_commit"))
 
-    def act(conn):
+    def action(conn):
         with guard(conn, scope=SCOPE, key="k", fingerprint=b"1") as op:
             conn.execute(text("SET LOCAL synchronous_commit = off"))
             op.response = StoredResponse(201)
 
-    assert kept(act) == "on"
+    assert kept(action) == "on"
     assert kept(lambda conn: tombstone(conn, scope=SCOPE, key="other")) == "on"
 
 
@@ -347,7 +350,7 @@ async def test_async_connections_support_guards_tombstones_and_lookups(db):
     url = db.url if db.is_postgres else db.url.replace("sqlite:", "sqlite+aiosqlite:")
     engine = create_async_engine(url)
 
-    async def act():
+    async def action():
         async with (
             engine.begin() as conn,
             guard(conn, scope=SCOPE, key="k", fingerprint=b"1", wait=30) as op,
@@ -357,7 +360,7 @@ async def test_async_connections_support_guards_tombstones_and_lookups(db):
                 op.response = StoredResponse(201, b"once")
         return op.replayed
 
-    assert sorted(await asyncio.gather(*[act() for _ in range(4)])) == [False, True, True, True]
+    assert sorted(await asyncio.gather(*[action() for _ in range(4)])) == [False, True, True, True]
     async with engine.begin() as conn:
         assert await key_status(conn, scope=SCOPE, key="k") == (
             KeyState.COMPLETED,

@@ -100,11 +100,11 @@ async def test_responses_match_the_published_capabilities(app_db):
         assert check_contract(contract, api="bank") == ()
 
         async def meaning(*args, **headers):
-            answer = await bank.charge(*args, **headers)
-            if answer.status_code >= 400 and answer.status_code != 402:
-                assert answer.headers["content-type"] == "application/problem+json"
-                assert answer.json()["status"] == answer.status_code
-            return contract.classify_status(str(answer.status_code), result=answer.content)
+            response = await bank.charge(*args, **headers)
+            if response.status_code >= 400 and response.status_code != 402:
+                assert response.headers["content-type"] == "application/problem+json"
+                assert response.json()["status"] == response.status_code
+            return contract.classify_status(str(response.status_code), result=response.content)
 
         key = str(uuid4())
         first = await meaning(key, Landed_Fence="invoice/i1/2")
@@ -145,8 +145,8 @@ async def test_responses_report_the_accepted_fence_version_and_mark_replays(app_
         for replayed in ("false", "true"):
             response = await bank.charge("k5", Landed_Fence="d/i/5")
             assert response.headers["idempotent-replayed"] == replayed
-        refused = await bank.charge("k4", Landed_Fence="d/i/4")
-        assert refused.json()["current_version"] == 5
+        rejected = await bank.charge("k4", Landed_Fence="d/i/4")
+        assert rejected.json()["current_version"] == 5
 
 
 async def test_a_sender_resolves_an_unknown_outcome_by_lookup_and_tombstone(app_db):
@@ -156,8 +156,8 @@ async def test_a_sender_resolves_an_unknown_outcome_by_lookup_and_tombstone(app_
         assert (found.status_code, found.content) == (200, b'{"charge":1}')
         assert found.headers["landed-key-state"] == "completed"
         assert found.headers["landed-response-status"] == "201"
-        acted = await bank.client.post("/idempotency-keys/k/tombstone")
-        assert (acted.status_code, acted.content) == (409, b'{"charge":1}')
+        executed = await bank.client.post("/idempotency-keys/k/tombstone")
+        assert (executed.status_code, executed.content) == (409, b'{"charge":1}')
         await bank.client.post("/idempotency-keys/k2/tombstone")
         assert (await bank.client.get("/idempotency-keys/k2")).json() == {"state": "tombstoned"}
 
@@ -167,8 +167,8 @@ async def test_a_stored_rejection_is_never_mistaken_for_a_success(app_db):
         assert (await bank.charge("k", b"declined")).status_code == 402
         found = await bank.client.get("/idempotency-keys/k")
         assert (found.status_code, found.headers["landed-key-state"]) == (404, "rejected")
-        sealed = await bank.client.post("/idempotency-keys/k/tombstone")
-        assert (sealed.status_code, sealed.headers["landed-key-state"]) == (200, "rejected")
+        tombstoned = await bank.client.post("/idempotency-keys/k/tombstone")
+        assert (tombstoned.status_code, tombstoned.headers["landed-key-state"]) == (200, "rejected")
         assert (await bank.charge("k", b"declined")).headers["idempotent-replayed"] == "true"
         assert bank.count() == 0
 
@@ -190,8 +190,8 @@ async def test_a_different_request_with_a_used_key_never_gets_the_stored_respons
 
         async def status_of(method, url, body):
             headers = {"Idempotency-Key": "k", "Content-Type": "application/json"}
-            answer = await bank.client.request(method, url, content=body, headers=headers)
-            return answer.status_code
+            response = await bank.client.request(method, url, content=body, headers=headers)
+            return response.status_code
 
         assert await status_of("POST", "/charges/1?currency=EUR", b'{"a": 1, "b": 2}') == 201
         assert await status_of("POST", "/charges/1?currency=EUR", b'{"b":2,"a":1}') == 201
@@ -249,8 +249,10 @@ async def test_a_caller_is_stored_only_as_a_digest(app_db):
     with app_db.engine.begin() as conn:
         create_tables(conn)
         for key in ("k", "s"):
-            act = guard(conn, scope="Bearer s3cr3t", key=key, fingerprint=b"", fence=("d", key, 1))
-            with act as op:
+            operation = guard(
+                conn, scope="Bearer s3cr3t", key=key, fingerprint=b"", fence=("d", key, 1)
+            )
+            with operation as op:
                 op.response = StoredResponse(201)
         tombstone(conn, scope="Bearer s3cr3t", key="tombstoned")
         kept = [tuple(row) for table in (keys, fences) for row in conn.execute(select(table))]

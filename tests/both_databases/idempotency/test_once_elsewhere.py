@@ -188,7 +188,7 @@ def test_a_commit_with_an_unknown_outcome_is_looked_up_and_not_repeated(
     dialect, lost = app_db.engine.dialect, []
     commit = dialect.do_commit
 
-    def lose_the_first_answer(connection):
+    def lose_the_first_response(connection):
         if lost:
             return commit(connection)
         lost.append(connection)
@@ -197,7 +197,7 @@ def test_a_commit_with_an_unknown_outcome_is_looked_up_and_not_repeated(
         connection.driver_connection.close()
         raise psycopg.OperationalError("the connection is gone")
 
-    monkeypatch.setattr(dialect, "do_commit", lose_the_first_answer)
+    monkeypatch.setattr(dialect, "do_commit", lose_the_first_response)
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert len(lost) == 1
     assert rows(app_db) == ["before", "tea"]

@@ -96,10 +96,10 @@ async def test_twenty_duplicate_requests_create_one_row_and_get_the_same_respons
             await db.refresh(row)
             return row
 
-        answers = await asyncio.gather(*[made.post("/rows") for _ in range(20)])
-        assert {(a.status_code, a.content) for a in answers} == {(201, answers[0].content)}
+        responses = await asyncio.gather(*[made.post("/rows") for _ in range(20)])
+        assert {(a.status_code, a.content) for a in responses} == {(201, responses[0].content)}
         assert (
-            sorted(a.headers["idempotent-replayed"] for a in answers) == ["false"] + ["true"] * 19
+            sorted(a.headers["idempotent-replayed"] for a in responses) == ["false"] + ["true"] * 19
         )
         assert await made.rows() == ["tea"]
 
@@ -160,9 +160,9 @@ async def test_a_rejection_is_stored_as_the_response_and_its_changes_are_rolled_
             assert called.count(how) == times, how
             assert ("idempotent-replayed" in again.headers) == (how not in ("401", "429", "503"))
         assert await made.rows() == []
-        refused = await made.post("/rows/refused", key="refused")
-        assert refused.headers["content-type"] == "application/problem+json"
-        assert (refused.json()["code"], refused.json()["left"]) == ("sold_out", 0)
+        rejected = await made.post("/rows/refused", key="refused")
+        assert rejected.headers["content-type"] == "application/problem+json"
+        assert (rejected.json()["code"], rejected.json()["left"]) == ("sold_out", 0)
         assert (await made.post("/rows/later", key="x")).headers["retry-after"] == "1"
 
 
@@ -212,11 +212,11 @@ async def test_a_tests_own_connection_is_used_and_rolls_everything_back(app_db, 
     """Guards against a test whose request writes past its connection."""
     async with shop(app_db, driver) as made:
         if not app_db.is_postgres:
-            _begin_as_sqlalchemy_says(made.engine.sync_engine)
+            _begin_as_sqlalchemy_recommends(made.engine.sync_engine)
         await _roll_back_a_request(made)
 
 
-def _begin_as_sqlalchemy_says(engine):
+def _begin_as_sqlalchemy_recommends(engine):
     """Its recipe for savepoints on SQLite, whose driver otherwise begins too late."""
 
     @event.listens_for(engine, "connect")
@@ -242,8 +242,8 @@ async def _roll_back_a_request(made):
 
         made.app.dependency_overrides[made.session] = lambda: session
         session.add(Row(what="there before"))
-        answers = [await made.post("/rows") for _ in "ab"]
-        assert [a.json() for a in answers] == [{"rows": 2}] * 2
+        responses = [await made.post("/rows") for _ in "ab"]
+        assert [a.json() for a in responses] == [{"rows": 2}] * 2
         assert await session.scalar(select(func.count()).select_from(Row)) == 2
         await session.close()
         await outer.rollback()
@@ -330,9 +330,9 @@ async def test_a_duplicate_that_executes_during_a_rollback_is_not_executed_again
         ahead = asyncio.create_task(made.landed.run(add, key="1"))
         await entered.wait()
         other_server = Landed("shop", made.sessions)
-        answers = await asyncio.gather(ahead, other_server.run(add, key="1"))
+        responses = await asyncio.gather(ahead, other_server.run(add, key="1"))
         winner = "first" if errors == "do not occur" else "second"
-        assert (answers, await made.rows()) == ([winner, winner], [winner])
+        assert (responses, await made.rows()) == ([winner, winner], [winner])
 
 
 @ON_EACH_DATABASE
@@ -347,14 +347,16 @@ async def test_a_request_runs_as_many_statements_as_a_handwritten_key_table(app_
             return {}
 
         await made.post("/rows", key="1")
-        asked = []
+        requested = []
         engine = made.engine.sync_engine
         event.listen(
-            engine, "before_cursor_execute", lambda *told: asked.append(told[2].split()[0])
+            engine,
+            "before_cursor_execute",
+            lambda *reported: requested.append(reported[2].split()[0]),
         )
         await made.post("/rows", key="2")
         lock = "SELECT" if app_db.is_postgres else "DELETE"
-        assert asked == [lock, "SELECT", "INSERT", "INSERT"]
+        assert requested == [lock, "SELECT", "INSERT", "INSERT"]
 
 
 @ON_EACH_DATABASE
@@ -430,14 +432,14 @@ async def test_a_duplicate_waits_only_until_its_timeout_and_a_cancelled_request_
 
         first = asyncio.create_task(made.post("/rows"))
         await entered.wait()
-        refused = await made.post("/rows")
-        assert (refused.status_code, refused.json()["code"]) == (409, "idempotency_key_in_use")
-        assert refused.headers["retry-after"] == "1"
+        rejected = await made.post("/rows")
+        assert (rejected.status_code, rejected.json()["code"]) == (409, "idempotency_key_in_use")
+        assert rejected.headers["retry-after"] == "1"
         first.cancel()
         await asyncio.wait([first])
         leave.set()
-        answer = await made.post("/rows")
-        assert (answer.status_code, answer.headers["idempotent-replayed"]) == (200, "false")
+        response = await made.post("/rows")
+        assert (response.status_code, response.headers["idempotent-replayed"]) == (200, "false")
         assert await made.rows() == ["tea"]
 
 
@@ -497,8 +499,8 @@ async def test_a_request_without_a_caller_is_rejected_and_writes_nothing(app_db,
         async def add(db: AsyncSession) -> None:
             db.add(Row(what="tea"))
 
-        answer = await made.post("/rows")
-        assert (answer.status_code, answer.json()["code"]) == (401, "unauthenticated")
+        response = await made.post("/rows")
+        assert (response.status_code, response.json()["code"]) == (401, "unauthenticated")
         assert await made.rows() == []
 
 
@@ -525,7 +527,7 @@ async def test_a_request_never_holds_one_connection_while_it_waits_for_another(a
 
         async with made.sessions.begin() as own:
             own.add(Row(what="ann"))
-        answers = await asyncio.gather(*[made.post("/rows", key=key) for key in "abcabc"])
-        assert {answer.status_code for answer in answers} == {200}
+        responses = await asyncio.gather(*[made.post("/rows", key=key) for key in "abcabc"])
+        assert {response.status_code for response in responses} == {200}
         assert await made.rows() == ["ann"] + ["by ann"] * 3
         await engine.dispose()

@@ -23,7 +23,7 @@ from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.monitoring.shop import Shop
 from tests.both_databases.monitoring.test_metrics import sessions_for
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 
 @pytest.fixture
@@ -39,38 +39,38 @@ async def test_spans_link_a_webhook_to_its_handler_and_effect_attempts(
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
     """Guards against a step between a webhook and its effect that a trace does not show."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
     calls = []
 
-    @program.stripe.on("charge.refunded")
+    @app.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
         calls.append(event.id)
         if len(calls) == 1:
             raise ValueError("not yet")
         tell.later(db, event.object["id"])
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def tell(api: Any, charge: str) -> Any:
         return await api.post("/tell", json={"charge": charge})
 
-    program.answers = lambda _request: httpx.Response(422, text="no")
-    async with program:
-        assert await program.deliver("charge.refunded", {"id": "ch_1"}) == 200
-        while not program.asked:
-            await program.work()
+    app.responses = lambda _request: httpx.Response(422, text="no")
+    async with app:
+        assert await app.deliver("charge.refunded", {"id": "ch_1"}) == 200
+        while not app.requested:
+            await app.work()
 
     received, failed, handled, attempt = spans.get_finished_spans()[:4]  # an alert follows
     names = [span.name for span in (received, failed, handled, attempt)]
     assert names == ["landed.receive", "landed.handle", "landed.handle", "landed.attempt"]
-    assert [told(span, "event") for span in (received, failed, handled)] == ["evt_1"] * 3
-    assert told(received, "receipt") == told(handled, "receipt")
-    assert told(received, "outcome") == "accepted"
-    assert told(handled, "outcome") == "returned"
+    assert [reported(span, "event") for span in (received, failed, handled)] == ["evt_1"] * 3
+    assert reported(received, "receipt") == reported(handled, "receipt")
+    assert reported(received, "outcome") == "accepted"
+    assert reported(handled, "outcome") == "returned"
     assert (failed.events[0].attributes or {})["exception.message"] == "not yet"
     assert not failed.status.is_ok
-    (asked,) = handled.events
-    assert (asked.attributes or {})["landed.effect"] == told(attempt, "effect")
-    assert (told(attempt, "key"), told(attempt, "outcome")) == ("tell/ch_1", "rejected")
+    (requested,) = handled.events
+    assert (requested.attributes or {})["landed.effect"] == reported(attempt, "effect")
+    assert (reported(attempt, "key"), reported(attempt, "outcome")) == ("tell/ch_1", "rejected")
     assert not attempt.status.is_ok
 
 
@@ -136,22 +136,22 @@ async def test_each_request_has_a_trace_with_the_work_that_another_process_does_
 async def test_async_functions_continue_the_trace(
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
-    program = Program(app_db, "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite")
+    app = SampleApp(app_db, "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite")
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     def notify(api: Any, order: int) -> Any:
         with trace.get_tracer("application").start_as_current_span("http"):
             return api.post("/notify")
 
-    @program.landed.job(key="{order}")
+    @app.landed.job(key="{order}")
     async def ship(db: AsyncSession, order: int) -> None:
         await notify.later(db, order)
 
-    async with program:
+    async with app:
         with trace.get_tracer("application").start_as_current_span("request"):
-            async with program.sessions.begin() as db:
+            async with app.sessions.begin() as db:
                 await ship.later(db, 1)
-        await program.work()
+        await app.work()
     assert max(ancestries(spans), key=len) == "request > handle > attempt > http"
 
 
@@ -177,7 +177,7 @@ async def test_only_the_applications_queries_are_traced_in_a_worker(
     app_db: AppDb, spans: InMemorySpanExporter, is_async: bool
 ) -> None:
     driver = "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite"
-    program = Program(app_db, driver if is_async else None)
+    app = SampleApp(app_db, driver if is_async else None)
     loop, queries, has_polled = asyncio.get_running_loop(), [], asyncio.Event()
 
     def instrument(_conn: object, _cursor: object, statement: str, *_: object) -> None:
@@ -194,15 +194,15 @@ async def test_only_the_applications_queries_are_traced_in_a_worker(
     def sync_query(db: Session) -> None:
         db.execute(text("SELECT 42"))
 
-    job = program.landed.job(async_query if is_async else sync_query)
-    async with program:
+    job = app.landed.job(async_query if is_async else sync_query)
+    async with app:
         if is_async:
-            async with program.sessions.begin() as db:
+            async with app.sessions.begin() as db:
                 await job.later(db)
         else:
-            with program.sessions.begin() as db:
+            with app.sessions.begin() as db:
                 job.later(db)
-        worker = program.landed.worker()
+        worker = app.landed.worker()
         worker.poll_s = 0.01
         event.listen(Engine, "before_cursor_execute", instrument)
         try:
@@ -228,5 +228,5 @@ def test_application_works_without_opentelemetry() -> None:
     subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
 
 
-def told(span: ReadableSpan, name: str) -> object:
+def reported(span: ReadableSpan, name: str) -> object:
     return (span.attributes or {})[f"landed.{name}"]

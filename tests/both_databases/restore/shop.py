@@ -221,7 +221,7 @@ class Database:
     def _run(self, program, *arguments):
         target = f"--dbname={self.cluster.conninfo(self.name)}"
         subprocess.run(
-            [self.cluster.programs / program, target, *arguments], check=True, timeout=60
+            [self.cluster.binaries / program, target, *arguments], check=True, timeout=60
         )
 
 

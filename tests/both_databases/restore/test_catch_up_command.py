@@ -16,8 +16,8 @@ from landed import Landed, ReceivedEvent
 from landed.cli.app import run
 from landed.providers import Stripe
 from tests.both_databases.effects.sdk_clients import serve
-from tests.both_databases.programs import SECRET, note, notes
 from tests.both_databases.restore.shop import PastClock, command, now
+from tests.both_databases.sample_app import SECRET, note, notes
 from tests.support.payments import StripeEvents
 
 pytestmark = pytest.mark.real_loop

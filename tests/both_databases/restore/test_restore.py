@@ -246,10 +246,10 @@ async def test_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expir
 async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(database, provider):
     await lose(database, provider, lambda shop: shop.deliver("a", now()))
     command(database.url, "--yes")
-    shop, asked = Shop(database.url, provider), []
+    shop, requested = Shop(database.url, provider), []
 
     async def find(api, key: str, sale: str):
-        asked.append(key)
+        requested.append(key)
         return NotFound()
 
     shop.mail.lookup(final_after=timedelta(0))(find)
@@ -257,7 +257,7 @@ async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(databa
     async with shop:
         await shop.work()
     # The absence is not final yet: a request from just before the restore may still arrive.
-    assert (asked, provider.twice()) == (["a"], [])
+    assert (requested, provider.twice()) == (["a"], [])
 
 
 @ON_SQLITE

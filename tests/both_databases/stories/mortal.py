@@ -61,22 +61,28 @@ def killed(
 
 
 def _main(
-    crash: tuple[str, int], dialect: str, url: str, port: int, bus: str, n: int, told: Connection
+    crash: tuple[str, int],
+    dialect: str,
+    url: str,
+    port: int,
+    bus: str,
+    n: int,
+    reported: Connection,
 ) -> None:
     db = AppDb(dialect, url, AppContext(APP_NAME, DIGEST_KEY), open_engine(url))
-    asyncio.run(_live(crash, db, port, Path(bus), n, told))
+    asyncio.run(_live(crash, db, port, Path(bus), n, reported))
 
 
 async def _live(
-    crash: tuple[str, int], db: AppDb, port: int, bus: Path, invoices: int, told: Connection
+    crash: tuple[str, int], db: AppDb, port: int, bus: Path, invoices: int, reported: Connection
 ) -> None:
     point, passes = crash
     bank = FaultyApi()
     bank.port = port  # it lives in the other process
     async with billing(db, bank, bus, on_event=crash_at(point, passes=passes)) as service:
         for number in range(invoices):
-            answer = await service.invoice(f"e{number + 1}", id=f"{481 + number}")
-            told.send(answer.status_code)
+            response = await service.invoice(f"e{number + 1}", id=f"{481 + number}")
+            reported.send(response.status_code)
         await service.work()
 
 

@@ -20,7 +20,7 @@ from landed.cli.app import run
 from landed.outbox import Delivered
 from landed.testing import settle
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of
 
 pytestmark = pytest.mark.usefixtures("digest_key")
@@ -56,7 +56,7 @@ def refunded(result: Result, db: Session) -> None:
     db.execute(note("done"))
 
 
-class Release(Program):
+class Release(SampleApp):
     """One function of each kind. A keyword gives that function's options, and ``None`` drops it."""
 
     def __init__(self, db: AppDb, **changes: dict[str, Any] | None) -> None:
@@ -144,16 +144,16 @@ async def test_withdrawn_guarantee_stops_resends_of_waiting_effects(
         return {"first": Api("acme", "https://acme.example", idempotency_ttl=DAY)}
 
     def lose_first(_request: httpx.Request) -> httpx.Response:
-        if len(new.asked) == 1:
+        if len(new.requested) == 1:
             raise httpx.ReadTimeout("the response was lost")
         return httpx.Response(200)
 
     async with Release(app_db, effect=options()) as old:
         old.enqueue("effect")
     async with Release(app_db, effect={} if is_withdrawn else options()) as new:
-        new.answers = lose_first
+        new.responses = lose_first
         await settle(new.landed)
-        assert len(new.asked) == (1 if is_withdrawn else 2)
+        assert len(new.requested) == (1 if is_withdrawn else 2)
 
 
 @ON_SQLITE

@@ -19,14 +19,14 @@ from landed.db.tables import metadata
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.programs import SECRET, Program
+from tests.both_databases.sample_app import SECRET, SampleApp
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 ANN, BOB = "ann@example.org", "bob@example.org"
 
 
-class Shop(Program):
+class Shop(SampleApp):
     """An application that uses an address wherever it can choose a string."""
 
     def __init__(self, db: AppDb) -> None:
@@ -34,7 +34,7 @@ class Shop(Program):
         self.source = self.landed.webhooks(Stripe(SECRET), name="crm", order_by="{id}")
         self.sequences: list[int] = []
         self.runs: list[str] = []
-        self.answers = lambda _request: httpx.Response(500)
+        self.responses = lambda _request: httpx.Response(500)
 
         def send(message: Any) -> Delivered:
             self.sequences.append(message.order_seq)
@@ -107,14 +107,14 @@ async def test_erasure_with_names_leaves_the_subject_in_no_column(app_db: AppDb,
             assert not shop.subscribe.later(db, ANN).created
             shop.users.publish(db, "left", {}, key=ANN)
         await shop.work()
-        assert (shop.runs, len(shop.asked), shop.sequences) == ([ANN, BOB], 2, [1, 1, 2])
+        assert (shop.runs, len(shop.requested), shop.sequences) == ([ANN, BOB], 2, [1, 1, 2])
 
 
 async def test_erasure_reaches_all_work_that_a_match_caused(app_db: AppDb, capsys):
     """Only the event has the address. Each later step has a street, and the last one is unfinished."""
     shop = Shop(app_db)
     landed = shop.landed
-    shop.answers = lambda _request: httpx.Response(200)
+    shop.responses = lambda _request: httpx.Response(200)
 
     @shop.source.on("ordered")
     def ordered(event: ReceivedEvent, db: Session) -> None:

@@ -60,15 +60,15 @@ async def test_concurrent_and_later_duplicates_cause_one_receipt_and_one_charge(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     async with billing(app_db, bank, bus) as service:
-        answers = await asyncio.gather(*[service.invoice() for _ in range(20)])
-        assert {answer.status_code for answer in answers} == {200}
-        dispositions = [answer.headers["landed-disposition"] for answer in answers]
+        responses = await asyncio.gather(*[service.invoice() for _ in range(20)])
+        assert {response.status_code for response in responses} == {200}
+        dispositions = [response.headers["landed-disposition"] for response in responses]
         assert sorted(dispositions) == ["accepted"] + ["duplicate"] * 19
         await service.work()
     async with billing(app_db, bank, bus) as service:
         again = await service.invoice()
         assert again.headers["landed-disposition"] == "duplicate"
-        assert again.headers["landed-receipt"] == answers[0].headers["landed-receipt"]
+        assert again.headers["landed-receipt"] == responses[0].headers["landed-receipt"]
         await service.work()
         await is_done_once(service)
         assert len(bank.requests) == 1
@@ -100,13 +100,13 @@ async def test_a_kill_at_any_other_point_also_charges_once(
 
 async def crash_and_recover(point: str, db: AppDb, bank: FaultyApi, bus: Path) -> None:
     is_acknowledged = killed(point, db, bank, bus)
-    acted, sent = bank.effects, len(bank.requests)
-    assert (acted, sent) == ((1, 1) if point in ("crash-18", "crash-19", "crash-20") else (0, 0))
+    executed, sent = bank.effects, len(bank.requests)
+    assert (executed, sent) == ((1, 1) if point in ("crash-18", "crash-19", "crash-20") else (0, 0))
     async with billing(db, bank, bus) as service:
         assert service.receipts() == (0 if point == "crash-1" else 1)
         if not is_acknowledged:
-            answer = await service.invoice()  # the shop knows no better
-            assert answer.status_code == 200
+            response = await service.invoice()  # the shop knows no better
+            assert response.status_code == 200
         await service.recover()
         await is_done_once(service)
 

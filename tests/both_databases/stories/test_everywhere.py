@@ -16,7 +16,7 @@ from landed.effects.api import Api
 from landed.providers.services import Stripe
 from landed.testing import BoundaryError, FaultyApi, crash_test, deliver
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
-from tests.both_databases.programs import SECRET, Program, note, notes
+from tests.both_databases.sample_app import SECRET, SampleApp, note, notes
 from tests.support.async_drivers import async_url
 
 pytestmark = pytest.mark.real_loop
@@ -94,7 +94,7 @@ async def test_an_application_that_enqueues_effects_survives_every_crash(
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 async def test_an_async_handler_is_awaited(app_db, monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    app = Program(app_db, "sqlite+aiosqlite")
+    app = SampleApp(app_db, "sqlite+aiosqlite")
 
     @app.stripe.on("x")
     async def bill(event: ReceivedEvent, db: AsyncSession) -> None:

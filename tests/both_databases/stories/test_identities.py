@@ -8,13 +8,13 @@ from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, ReceivedEvent
 from landed.db.tables import receipts
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 async def test_a_receipt_stores_the_evidence_of_its_delivery(app_db):
-    app = Program(app_db)
+    app = SampleApp(app_db)
     app.stripe.on("paid")(ignore)
     body = b'{"id": "evt_1", "type": "paid", "api_version": "2025-01-27", "data": {"object": {}}}'
     async with app:
@@ -33,7 +33,7 @@ def ignore(event: ReceivedEvent, db: Session) -> None: ...
 
 
 async def test_one_event_enqueues_several_effects_but_none_under_its_own_id(app_db):
-    app = Program(app_db)
+    app = SampleApp(app_db)
 
     @app.landed.effect(app.api)
     def notify(api, subject: str):
@@ -49,4 +49,4 @@ async def test_one_event_enqueues_several_effects_but_none_under_its_own_id(app_
     async with app:
         await app.deliver("paid", {})
         await app.work()
-    assert sorted(request.url.path for request in app.asked) == ["/buyer", "/seller"]
+    assert sorted(request.url.path for request in app.requested) == ["/buyer", "/seller"]

@@ -26,7 +26,7 @@ from landed.worker.queue import ClaimRequest
 from landed.worker.subscriptions import Subscribers
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import note
+from tests.both_databases.sample_app import note
 from tests.both_databases.webhooks.test_sources import Shop
 
 PLANS = {
@@ -116,7 +116,7 @@ class Deployment:
 
     async def start(self, number: int) -> None:
         shop, stack = release(number, self.db, self.driver), AsyncExitStack()
-        shop.answers = self._charge
+        shop.responses = self._charge
         self.running[number] = shop, stack
         await stack.enter_async_context(shop)
         self.has_release_2_started |= number == 2

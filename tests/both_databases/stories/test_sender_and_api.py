@@ -17,7 +17,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ApiClient, Contract, Fence, Found, InProgress, Landed, NotFound, Tombstoned
 from landed.idempotency import Capabilities
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
-from tests.both_databases.programs import note, notes
+from tests.both_databases.sample_app import note, notes
 from tests.both_databases.stories.billing import run_worker
 
 pytestmark = pytest.mark.real_loop

@@ -21,7 +21,7 @@ from landed.effects.effect import Result
 from landed.testing import harness
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.programs import Program, note, notes
+from tests.both_databases.sample_app import SampleApp, note, notes
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 
@@ -30,8 +30,8 @@ async def test_an_application_is_tested_in_one_transaction_that_leaves_nothing(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against tests that need a worker, a network, a pause and a database to clean up."""
-    program = Program(app_db, driver)
-    landed, stripe = program.landed, program.stripe
+    sample_app = SampleApp(app_db, driver)
+    landed, stripe = sample_app.landed, sample_app.stripe
 
     @stripe.on("charge.refunded")
     async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
@@ -40,7 +40,7 @@ async def test_an_application_is_tested_in_one_transaction_that_leaves_nothing(
         await remind.later(db, event.object["order"], after=timedelta(days=1))
         await db.commit()
 
-    @landed.effect(program.api)
+    @landed.effect(sample_app.api)
     async def refund(api, order: int, cents: int):
         return (await api.post("/refunds", json={"cents": cents})).json()
 
@@ -88,17 +88,17 @@ async def test_an_application_is_tested_in_one_transaction_that_leaves_nothing(
             assert "reminded" in found
         await transaction.rollback()
     await engine.dispose()
-    assert program.notes() == []
-    await program.sessions.kw["bind"].dispose()
+    assert sample_app.notes() == []
+    await sample_app.sessions.kw["bind"].dispose()
 
 
 async def test_a_synchronous_application_is_tested_and_handler_errors_reach_the_test(
     app_db: AppDb,
 ) -> None:
     """Guards against a failing handler that a test takes for one that was not called."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
 
-    @program.stripe.on("charge.refunded")
+    @sample_app.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
         db.execute(note("refunded"))
         if event.object["order"] == 2:
@@ -106,35 +106,35 @@ async def test_a_synchronous_application_is_tested_and_handler_errors_reach_the_
 
     engine = create_engine(app_db.url)
     with engine.connect() as conn, conn.begin() as transaction:
-        async with harness(program.landed, conn) as world:
-            await world.receive(program.stripe, "charge.refunded", {"order": 1})
+        async with harness(sample_app.landed, conn) as world:
+            await world.receive(sample_app.stripe, "charge.refunded", {"order": 1})
             await world.settle()
             assert conn.execute(select(notes.c.text)).scalars().all() == ["refunded"]
-            await world.receive(program.stripe, "charge.refunded", {"order": 2})
+            await world.receive(sample_app.stripe, "charge.refunded", {"order": 2})
             with pytest.raises(ValueError, match="no order 2"):
                 await world.settle()
         transaction.rollback()
-    assert program.notes() == []
+    assert sample_app.notes() == []
     engine.dispose()
-    program.sessions.kw["bind"].dispose()
+    sample_app.sessions.kw["bind"].dispose()
     assert inspect(app_db.engine).has_table("notes")
 
 
 async def test_time_passes_for_cron_ticks_delays_and_publications_in_order(app_db: AppDb):
-    program = Program(app_db)
-    reports = program.landed.outbox("reports")  # without a URL or a secret
+    sample_app = SampleApp(app_db)
+    reports = sample_app.landed.outbox("reports")  # without a URL or a secret
 
-    @program.landed.job(cron="30 2 * * *", timezone="Europe/Berlin")
+    @sample_app.landed.job(cron="30 2 * * *", timezone="Europe/Berlin")
     def nightly(db: Session, tick: datetime) -> None:
         reports.publish(db, "closed", tick, key="k")
         archive.later(db, tick.day, after=timedelta(hours=30))
 
-    @program.landed.job(key="{day}")
+    @sample_app.landed.job(key="{day}")
     def archive(db: Session, day: int) -> None:
         reports.publish(db, "archived", day, key="k")
 
-    with program.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
-        async with harness(program.landed, conn, now=datetime(2027, 3, 27, tzinfo=UTC)) as world:
+    with sample_app.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
+        async with harness(sample_app.landed, conn, now=datetime(2027, 3, 27, tzinfo=UTC)) as world:
             await world.settle()
             assert world.published(reports) == []
             for _ in range(2):
@@ -147,7 +147,7 @@ async def test_time_passes_for_cron_ticks_delays_and_publications_in_order(app_d
             states = (await archive.get(27)).state, archive.get_sync(28).state
             assert states == ("done", "pending")
         transaction.rollback()
-    program.sessions.kw["bind"].dispose()
+    sample_app.sessions.kw["bind"].dispose()
 
 
 @pytest.mark.real_loop
@@ -155,7 +155,7 @@ async def test_time_passes_for_cron_ticks_delays_and_publications_in_order(app_d
 @pytest.mark.parametrize("client", ["urllib", "httpx", "open connection", "allowed"])
 async def test_an_effect_that_uses_the_network_fails_the_test_and_sends_nothing(app_db, client):
     """The effect swallows the error, as an SDK with its own retries might."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as pooled:
         url = f"http://127.0.0.1:{server.getsockname()[1]}"
         pooled.connect(server.getsockname())
@@ -172,13 +172,13 @@ async def test_an_effect_that_uses_the_network_fails_the_test_and_sends_nothing(
                 with suppress(Exception):
                     await own.get(url, timeout=1)
 
-        refund = program.landed.effect(program.api, on_unknown="incident")(
+        refund = sample_app.landed.effect(sample_app.api, on_unknown="incident")(
             call_async if client == "httpx" else call_sync
         )
         allowed = ["localhost"] if client == "allowed" else []
-        with peer, program.sessions.kw["bind"].connect() as conn, conn.begin():
-            async with harness(program.landed, conn, allow_hosts=allowed) as world:
-                with program.sessions.begin() as db:
+        with peer, sample_app.sessions.kw["bind"].connect() as conn, conn.begin():
+            async with harness(sample_app.landed, conn, allow_hosts=allowed) as world:
+                with sample_app.sessions.begin() as db:
                     refund.later(db, 1)
                 if allowed:
                     await world.settle()
@@ -187,7 +187,7 @@ async def test_an_effect_that_uses_the_network_fails_the_test_and_sends_nothing(
                     with pytest.raises(AssertionError, match=r"tried to reach 127\.0\.0\.1"):
                         await world.settle()
             assert wait_readable([server, peer], [], [], 0)[0] == []
-    program.sessions.kw["bind"].dispose()
+    sample_app.sessions.kw["bind"].dispose()
 
 
 class Counter(Aggregate):

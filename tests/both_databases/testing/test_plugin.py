@@ -12,7 +12,7 @@ import pytest
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.real_loop
 
-PROGRAM = """
+APPLICATION = """
 import asyncio
 from collections import Counter
 from datetime import timedelta
@@ -36,7 +36,7 @@ class Bank:
             self.known.add(key)
             self.charges[invoice] += 1
 
-class Program:
+class SampleApp:
     def __init__(self, folder, handle, send):
         self.folder, self.handle, self.send = folder, handle, send
         self.bank = Bank()
@@ -93,7 +93,7 @@ async def unkeyed(bank, number, request):
     await asyncio.sleep(0)
     return httpx.Response(200)
 
-def careful(program, db, collect, invoice):
+def careful(app, db, collect, invoice):
     known = db.execute(text("SELECT id FROM bills")).first()
     if known is None:
         db.execute(text("INSERT INTO bills (id) VALUES (:id)"), {"id": invoice})
@@ -103,12 +103,12 @@ WEBHOOK = """
 async def delivered(self, landed):
     await deliver(landed, "stripe", "opened", {"id": "481"})
 
-Program.begin = delivered
+SampleApp.begin = delivered
 """
 
 
 def run(pytester: pytest.Pytester, test: str, *, webhook: bool = False) -> pytest.RunResult:
-    pytester.makepyfile(PROGRAM + (WEBHOOK if webhook else "") + test)
+    pytester.makepyfile(APPLICATION + (WEBHOOK if webhook else "") + test)
     # The last of these collects the garbage of this whole process, several times.
     without = ("xdist", "cacheprovider", "unraisableexception")
     return pytester.runpytest_inprocess(
@@ -116,7 +116,7 @@ def run(pytester: pytest.Pytester, test: str, *, webhook: bool = False) -> pytes
     )
 
 
-def told(result: pytest.RunResult) -> str:
+def reported(result: pytest.RunResult) -> str:
     """What a failed run says of the failure, without the lines around it."""
     lines = [line.strip() for line in result.outlines]
     start = next(n for n, line in enumerate(lines) if "this application" in line)
@@ -128,16 +128,16 @@ def test_a_correct_application_survives_every_commit_and_await(pytester: pytest.
         pytester,
         """
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, careful, keyed)
+    app = SampleApp(tmp_path, careful, keyed)
 
     def begin(landed):  # synchronous functions will do
-        with program.sessions.begin() as db:
-            program.handle(program, db, program.collect, "481")
+        with app.sessions.begin() as db:
+            app.handle(app, db, app.collect, "481")
 
     def check(landed):
-        program.charged_once()
+        app.charged_once()
 
-    survived = crash_test(program.open, begin, check)
+    survived = crash_test(app.open, begin, check)
     what = [boundary.description for boundary in survived]
     assert sum(name == "awaiting in collect" for name in what) == 2, what
     assert any(name.startswith("before the commit of bills") for name in what), what
@@ -154,8 +154,8 @@ def test_an_unacknowledged_webhook_is_delivered_again(pytester: pytest.Pytester)
         pytester,
         """
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, careful, keyed)
-    survived = crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, careful, keyed)
+    survived = crash_test(app.open, app.begin, app.check)
     what = " ".join(boundary.description for boundary in survived)
     assert "before the commit of outbox, receipts" in what, what
     assert "before the commit of bills" in what, what
@@ -171,13 +171,13 @@ def test_it(crash_test, tmp_path):
         (
             # It acts by itself, before its transaction commits.
             """
-def handle(program, db, collect, invoice):
-    careful(program, db, collect, invoice)
-    program.bank.charge(str(program.number))
+def handle(app, db, collect, invoice):
+    careful(app, db, collect, invoice)
+    app.bank.charge(str(app.number))
 
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, handle, keyed)
-    crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, handle, keyed)
+    crash_test(app.open, app.begin, app.check)
 """,
             ["without any crash", "invariant: your check", "the bank made 2 charges"],
             True,
@@ -185,13 +185,13 @@ def test_it(crash_test, tmp_path):
         (
             # It commits on a connection of its own.
             """
-def handle(program, db, collect, invoice):
-    own = create_engine(f"sqlite:///{program.folder}/own{program.number}.db")
+def handle(app, db, collect, invoice):
+    own = create_engine(f"sqlite:///{app.folder}/own{app.number}.db")
     with own.begin() as conn:
         conn.execute(text("CREATE TABLE IF NOT EXISTS sent (id TEXT)"))
         conn.execute(text("INSERT INTO sent VALUES ('481')"))
     own.dispose()
-    careful(program, db, collect, invoice)
+    careful(app, db, collect, invoice)
 
 async def check(self, landed):
     await checked(self, landed)
@@ -201,11 +201,11 @@ async def check(self, landed):
     own.dispose()
     assert sent == 1, f"it is written {sent} times"
 
-checked, Program.check = Program.check, check
+checked, SampleApp.check = SampleApp.check, check
 
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, handle, keyed)
-    crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, handle, keyed)
+    crash_test(app.open, app.begin, app.check)
 """,
             ["after the commit of sent", "in handle", "it is written 2 times"],
             True,
@@ -214,8 +214,8 @@ def test_it(crash_test, tmp_path):
             # Its sender leaves the key out.
             """
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, careful, unkeyed)
-    crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, careful, unkeyed)
+    crash_test(app.open, app.begin, app.check)
 """,
             ["awaiting in", "invariant: your check", "the bank made 2 charges"],
             False,
@@ -223,13 +223,13 @@ def test_it(crash_test, tmp_path):
         (
             # Its handler ends the transaction that it was given.
             """
-def handle(program, db, collect, invoice):
+def handle(app, db, collect, invoice):
     db.connection().commit()
-    careful(program, db, collect, invoice)
+    careful(app, db, collect, invoice)
 
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, handle, keyed)
-    crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, handle, keyed)
+    crash_test(app.open, app.begin, app.check)
 """,
             ["without any crash", "the bills are []"],
             True,
@@ -239,12 +239,12 @@ def test_it(crash_test, tmp_path):
             """
 import socket
 
-def handle(program, db, collect, invoice):
+def handle(app, db, collect, invoice):
     socket.create_connection(("127.0.0.1", 9))
 
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, handle, keyed)
-    crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, handle, keyed)
+    crash_test(app.open, app.begin, app.check)
 """,
             [
                 "invariant: a handler sends nothing",
@@ -256,8 +256,8 @@ def test_it(crash_test, tmp_path):
             # Its handler always fails, and the check does not notice.
             """
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, lambda *_: 1 / 0, keyed)
-    crash_test(program.open, program.begin, lambda landed: None)
+    app = SampleApp(tmp_path, lambda *_: 1 / 0, keyed)
+    crash_test(app.open, app.begin, lambda landed: None)
 """,
             ["invariant: every handler and job commits", "ZeroDivisionError"],
             True,
@@ -268,11 +268,11 @@ def test_it(crash_test, tmp_path):
 def paid(self, db):
     db.execute(text("UPDATE landed_effects SET state = 'retry'"))
 
-Program.paid = paid
+SampleApp.paid = paid
 
 def test_it(crash_test, tmp_path):
-    program = Program(tmp_path, careful, keyed)
-    crash_test(program.open, program.begin, program.check)
+    app = SampleApp(tmp_path, careful, keyed)
+    crash_test(app.open, app.begin, app.check)
 """,
             ["without any crash", "invariant: E36"],
             True,
@@ -285,7 +285,7 @@ def test_the_first_failing_crash_point_is_reported_in_five_lines(
 ):
     result = run(pytester, test, webhook=webhook)
     result.assert_outcomes(failed=1)
-    seen = told(result)
+    seen = reported(result)
     assert all(words in seen for words in expected), "\n".join(result.outlines)
     assert "Traceback" not in "\n".join(result.outlines)
 

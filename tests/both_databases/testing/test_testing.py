@@ -36,88 +36,88 @@ def client():
         yield made
 
 
-def act(client, far, key="k", body=b"1", **headers):
+def action(client, far, key="k", body=b"1", **headers):
     sent = {"Idempotency-Key": key} | {n.replace("_", "-"): v for n, v in headers.items()}
     return client.post(f"{far.url}/effects", content=body, headers=sent)
 
 
 def test_the_fake_api_executes_once_per_key_and_counts_executions(far, client):
-    first, again = act(client, far), act(client, far)
+    first, again = action(client, far), action(client, far)
     assert (first.status_code, first.content) == (200, b'{"executed":"k"}')
     assert again.content == first.content
-    assert act(client, far, body=b"2").status_code == 422
-    assert act(client, far, "k2", Landed_Fence="d/i/2").status_code == 200
-    assert act(client, far, "k1", Landed_Fence="d/i/1").status_code == 412
+    assert action(client, far, body=b"2").status_code == 422
+    assert action(client, far, "k2", Landed_Fence="d/i/2").status_code == 200
+    assert action(client, far, "k1", Landed_Fence="d/i/1").status_code == 412
     assert (far.executions, far.newest("i")) == ({"k": 1, "k2": 1}, (2, b"1"))
     assert [seen.key for seen in far.requests] == ["k", "k", "k", "k2", "k1"]
     assert check_contract(far.contract(), api="f") == ()
 
 
 @pytest.mark.parametrize(
-    ("fault", "n", "acted"),
+    ("fault", "n", "executed"),
     [("drop", 0, 0), ("lose", 0, 1), ("cut", 12, 1), ("cut", 60, 1)],
 )
-def test_a_connection_breaks_before_or_after_the_execution(far, client, fault, n, acted):
+def test_a_connection_breaks_before_or_after_the_execution(far, client, fault, n, executed):
     far.next(fault, n=n)
     with pytest.raises(httpx.TransportError):
-        act(client, far)
-    assert far.effects == acted
-    assert act(client, far).status_code == 200
+        action(client, far)
+    assert far.effects == executed
+    assert action(client, far).status_code == 200
     assert far.effects == 1
 
 
-@pytest.mark.parametrize(("fault", "acted"), [("status", 0), ("execute-and-status", 1)])
-def test_the_fake_api_can_respond_with_any_status(far, client, fault, acted):
+@pytest.mark.parametrize(("fault", "executed"), [("status", 0), ("execute-and-status", 1)])
+def test_the_fake_api_can_respond_with_any_status(far, client, fault, executed):
     far.next(fault, n=503)
-    assert act(client, far).status_code == 503
-    assert far.effects == acted
+    assert action(client, far).status_code == 503
+    assert far.effects == executed
 
 
-@pytest.mark.parametrize(("fault", "acted"), [("hang", 0), ("execute-and-hang", 1)])
-def test_a_request_hangs_until_it_is_released(far, client, fault, acted):
+@pytest.mark.parametrize(("fault", "executed"), [("hang", 0), ("execute-and-hang", 1)])
+def test_a_request_hangs_until_it_is_released(far, client, fault, executed):
     far.next(fault)
     with pytest.raises(httpx.ReadTimeout):
         client.post(
             f"{far.url}/effects", content=b"1", headers={"Idempotency-Key": "k"}, timeout=0.1
         )
-    assert far.effects == acted
+    assert far.effects == executed
     far.release()
-    assert act(client, far).status_code == 200
+    assert action(client, far).status_code == 200
 
 
 def test_a_duplicated_request_is_executed_twice_only_without_keys(far, client):
     far.next("twice")
-    act(client, far)
+    action(client, far)
     assert far.effects == 1
     with FaultyApi(has_keys=False) as careless:
         careless.next("twice")
-        act(client, careless)
+        action(client, careless)
         assert careless.executions == {"k": 2}
         assert client.get(f"{careless.url}/effects/k").headers["landed-key-state"] == "completed"
 
 
 def test_expired_keys_are_executed_again(far, client):
-    act(client, far)
+    action(client, far)
     far.next("forget")
-    act(client, far)
+    action(client, far)
     assert far.executions == {"k": 2}
 
 
 def test_lookups_and_tombstones_follow_the_apis_capabilities(far, client):
-    def seal(at, key):
+    def write_tombstone(at, key):
         return client.post(f"{at.url}/effects/{key}/tombstone").status_code
 
     assert client.get(f"{far.url}/effects/k").status_code == 404
-    act(client, far)
+    action(client, far)
     assert client.get(f"{far.url}/effects/k").content == b'{"executed":"k"}'
-    assert (seal(far, "k"), seal(far, "never")) == (409, 200)
-    assert act(client, far, "never").status_code == 410
+    assert (write_tombstone(far, "k"), write_tombstone(far, "never")) == (409, 200)
+    assert action(client, far, "never").status_code == 410
     with FaultyApi(has_lookup=False, has_tombstone=False, has_fence=False) as plain:
         assert client.get(f"{plain.url}/effects/k").status_code == 501
-        assert seal(plain, "k") == 501
+        assert write_tombstone(plain, "k") == 501
         for version in (2, 1):
             fence = {"Landed_Fence": f"d/i/{version}"}
-            assert act(client, plain, f"k{version}", **fence).status_code == 200
+            assert action(client, plain, f"k{version}", **fence).status_code == 200
 
 
 def test_a_crash_is_raised_at_the_requested_point():

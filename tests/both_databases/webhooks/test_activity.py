@@ -26,7 +26,7 @@ from landed.outbox import Delivered, NotDelivered
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
 SECRET = "4242-4242"
@@ -34,13 +34,13 @@ HOUR = timedelta(hours=1)
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
-class Shop(Program):
+class Shop(SampleApp):
     """An application with one function of each kind. Keys decide what fails."""
 
     def __init__(self, db: AppDb, driver: str | None = None) -> None:
         super().__init__(db, driver)
         self.is_fixed = False
-        self.answers = self._respond
+        self.responses = self._respond
         self.page = page_of(self)
         limits: Any = {"retries": 1, "backoff": HOUR}
 
@@ -278,7 +278,7 @@ async def test_bulk_actions_never_touch_what_may_have_been_executed(app_db: AppD
         await shop.work()
         (found,) = (await shop.page.get("/api/find?q=order/lost2")).json()["found"]
         await press(shop.page, found["incident"], "discard", "cannot find out", no_approver=True)
-        before, sent, audited = await shop.states(), len(shop.asked), shop.audited()
+        before, sent, audited = await shop.states(), len(shop.requested), shop.audited()
         assert before["charge lost2"] == "given_up"
         shop.is_fixed = True
         for action in ("retry", "cancel"):
@@ -291,7 +291,7 @@ async def test_bulk_actions_never_touch_what_may_have_been_executed(app_db: AppD
             ]
         assert "may have delivered" in (await shop.act("cancel", "stock bad"))[0]
         await shop.work()
-        assert (await shop.states(), len(shop.asked), shop.audited()) == (before, sent, audited)
+        assert (await shop.states(), len(shop.requested), shop.audited()) == (before, sent, audited)
 
 
 @ON_SQLITE
@@ -316,7 +316,7 @@ async def test_bulk_retry_runs_each_item_once(app_db: AppDb, is_exhausted: bool)
             await shop.exhaust_retries()
             assert set(failing) <= set(await shop.states(state="failed"))
         shop.is_fixed = True
-        shop.asked.clear()
+        shop.requested.clear()
         labels = (*failing, "charge declined", "ship later")
         errors = await shop.act("retry", *labels, reason="", key="k")
         assert errors == [None, None, None, "It has not failed. It runs when it is due."]
@@ -326,7 +326,7 @@ async def test_bulk_retry_runs_each_item_once(app_db: AppDb, is_exhausted: bool)
         )
         assert None not in await shop.act("retry", "charge declined"), "it was retried already"
         await shop.work()
-        assert sorted(request.url.path for request in shop.asked) == ["/declined", "/down"]
+        assert sorted(request.url.path for request in shop.requested) == ["/declined", "/down"]
         assert shop.notes().count("shipped bad") == 1
         assert [one[1:] for one in shop.audited()] == [("ann", "retried in the dashboard")] * 3
         incidents = (await shop.page.get("/api/incidents")).json()["incidents"]

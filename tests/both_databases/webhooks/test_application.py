@@ -26,7 +26,7 @@ from landed.effects.effect import Result
 from landed.providers.services import GitHub, Slack, Stripe
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.support.async_drivers import ASYNC_DRIVERS
 
 on_each_driver = pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
@@ -42,32 +42,32 @@ async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_ro
     app_db: AppDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against a loop or a transaction of ours that the program's own sessions do not know."""
-    program = Program(app_db, driver)
+    sample_app = SampleApp(app_db, driver)
     loops = []
 
-    @program.stripe.on("charge.refunded")
+    @sample_app.stripe.on("charge.refunded")
     async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
         loops.append(asyncio.get_running_loop())
         await db.execute(note(event.object["id"]))
         await db.commit()
-        async with program.sessions() as another:  # as any code of the program may
+        async with sample_app.sessions() as another:  # as any code of the program may
             await another.execute(select(1))
         if len(loops) == 1:
             raise ValueError("not yet")
 
-    async with program:
-        assert [await program.deliver("charge.refunded", {"id": "ch_1"}) for _ in range(2)] == [
+    async with sample_app:
+        assert [await sample_app.deliver("charge.refunded", {"id": "ch_1"}) for _ in range(2)] == [
             200
         ] * 2
         assert (
-            await program.deliver("charge.updated", {"id": "ch_1"}, "evt_2") == 200
+            await sample_app.deliver("charge.updated", {"id": "ch_1"}, "evt_2") == 200
         )  # kept, ignored
         with caplog.at_level(logging.ERROR, "landed"):
             while len(loops) < 2:
-                await program.work()
-                assert len(loops) != 1 or program.notes() == []
-        await program.work()
-        assert program.notes() == ["ch_1"]
+                await sample_app.work()
+                assert len(loops) != 1 or sample_app.notes() == []
+        await sample_app.work()
+        assert sample_app.notes() == ["ch_1"]
         assert set(loops) == {asyncio.get_running_loop()}
         assert "refunded/charge.refunded failed for evt_1: ValueError: not yet" in caplog.text
         assert "test_application.py" in caplog.text
@@ -77,16 +77,16 @@ async def test_sync_application_has_sync_handlers_and_effects(
     app_db: AppDb,
 ) -> None:
     """Guards against a door that only async programs can use."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
     mails = []
 
-    @program.stripe.on("charge.refunded")
+    @sample_app.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
         db.execute(note("refunded"))
         assert tell.later(db, event.object["id"], on=date(2026, 1, 2)).created
         assert not tell.later(db, event.object["id"], on=date(2026, 1, 2)).created
 
-    @program.landed.effect(on_unknown="incident")
+    @sample_app.landed.effect(on_unknown="incident")
     def tell(api: object, charge: str, on: date) -> str:
         mails.append((charge, on))
         return "sent"
@@ -97,24 +97,24 @@ async def test_sync_application_has_sync_handlers_and_effects(
         assert result.arguments == arguments, "as the function has them"
         db.execute(note(f"{result.key} {result.succeeded} {result.value}"))
 
-    async with program:
-        assert await program.deliver("charge.refunded", {"id": "ch_1"}) == 200
-        await program.work()
+    async with sample_app:
+        assert await sample_app.deliver("charge.refunded", {"id": "ch_1"}) == 200
+        await sample_app.work()
         assert mails == [("ch_1", date(2026, 1, 2))]
-        assert program.notes() == ["refunded", "ch_1 True sent"]
+        assert sample_app.notes() == ["refunded", "ch_1 True sent"]
 
 
 @on_each_driver
 async def test_effect_is_enqueued_once_per_key_from_any_session(app_db: AppDb, driver: str) -> None:
     """Guards against effects that a plain route or a script cannot ask for."""
-    program = Program(app_db, driver)
+    sample_app = SampleApp(app_db, driver)
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def charge(api, order: int, cents: int):
         await api.post("/charges", json={"cents": cents})
 
-    async with program:
-        async with program.sessions() as db:
+    async with sample_app:
+        async with sample_app.sessions() as db:
             await charge.later(db, 7, cents=5)
             await db.rollback()
             assert (await charge.later(db, 7, cents=5)).created
@@ -123,9 +123,9 @@ async def test_effect_is_enqueued_once_per_key_from_any_session(app_db: AppDb, d
             with pytest.raises(TypeError, match="cents"):
                 await charge.later(db, 8, cents="many")  # type: ignore[arg-type]
             await db.commit()
-        await program.work()
-        assert [request.content for request in program.asked] == [b'{"cents":5}']
-        async with program.sessions() as db:
+        await sample_app.work()
+        assert [request.content for request in sample_app.requested] == [b'{"cents":5}']
+        async with sample_app.sessions() as db:
             again = await charge.later(db, 7, cents=5)
         assert (again.created, again.state) == (False, "confirmed")
 
@@ -135,23 +135,23 @@ async def test_unawaited_enqueue_commits_and_rolls_back_with_the_transaction(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against a job that is lost because of one forgotten word."""
-    program = Program(app_db, driver)
+    sample_app = SampleApp(app_db, driver)
 
-    @program.landed.job(key="{order}")
+    @sample_app.landed.job(key="{order}")
     async def expire(db: AsyncSession, order: int) -> None:
         await db.execute(note(str(order)))
         if order == 1:
             expire.later(db, 10)
 
-    @program.stripe.on("charge.refunded")
+    @sample_app.stripe.on("charge.refunded")
     async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
         expire.later(db, 20)
 
     async def place(order: int, db: AsyncSession) -> None:
         expire.later(db, order)
 
-    async with program:
-        async with program.sessions() as db:
+    async with sample_app:
+        async with sample_app.sessions() as db:
             expire.later(db, 1)
             async with db.begin_nested():
                 expire.later(db, 2)
@@ -163,45 +163,45 @@ async def test_unawaited_enqueue_commits_and_rolls_back_with_the_transaction(
             await db.rollback()
             expire.cancel(db, 2)
             await db.commit()
-        await program.landed.run(place, key="k", order=30)
-        assert await program.deliver("charge.refunded", {}) == 200
-        await program.work()
-        assert sorted(program.notes()) == ["1", "10", "20", "30"]
+        await sample_app.landed.run(place, key="k", order=30)
+        assert await sample_app.deliver("charge.refunded", {}) == 200
+        await sample_app.work()
+        assert sorted(sample_app.notes()) == ["1", "10", "20", "30"]
 
 
 async def test_delay_survives_a_queue_rebuild(
     app_db: AppDb,
 ) -> None:
     """Guards against delays that live only in the one table that may be lost."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def remind(api, order: int):
         await api.post("/reminders")
 
-    async with program:
-        with program.sessions.begin() as db:
+    async with sample_app:
+        with sample_app.sessions.begin() as db:
             remind.later(db, 7, after=timedelta(hours=1))
-        await program.work()
-        assert not program.asked
+        await sample_app.work()
+        assert not sample_app.requested
         app_db.transact(lambda conn: conn.execute(update(effects).values(not_before=1)))
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await program.work()
-        assert len(program.asked) == 1
+        await sample_app.work()
+        assert len(sample_app.requested) == 1
 
 
 async def test_job_runs_once_or_is_cancelled_permanently(
     app_db: AppDb,
 ) -> None:
     """Guards against a second "cancel" or a late "later" that brings back what was decided."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
 
-    @program.landed.job(key="{order}")
+    @sample_app.landed.job(key="{order}")
     def expire(db: Session, order: int, why: str = "late") -> None:
         db.execute(note(f"{order} {why}"))
 
-    async with program:
-        with program.sessions.begin() as db:
+    async with sample_app:
+        with sample_app.sessions.begin() as db:
             assert expire.later(db, 1).created
             assert not expire.later(db, 1).created
             expire.later(db, 2, why="sold", after=timedelta(hours=1))
@@ -210,37 +210,37 @@ async def test_job_runs_once_or_is_cancelled_permanently(
                 expire.later(db, 1, "sold")
             with pytest.raises(TypeError, match="timedelta"):
                 expire.later(db, 5, after=600)  # type: ignore[call-overload]
-        with program.sessions.begin() as db:
+        with sample_app.sessions.begin() as db:
             assert expire.cancel(db, 3)
             assert expire.cancel(db, 3)
             assert not expire.cancel(db, 4), "there is none"
             assert expire.later(db, 3, after=timedelta(hours=1)).state == "cancelled"
-        await program.work()
-        assert program.notes() == ["1 late"]
+        await sample_app.work()
+        assert sample_app.notes() == ["1 late"]
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(not_before=1)))
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await program.work()
-        assert program.notes() == ["1 late", "2 sold"]
-        with program.sessions.begin() as db:
+        await sample_app.work()
+        assert sample_app.notes() == ["1 late", "2 sold"]
+        with sample_app.sessions.begin() as db:
             assert not expire.cancel(db, 2), "it is done"
 
 
 async def test_an_effect_that_has_not_started_can_be_cancelled(app_db: AppDb) -> None:
     """Guards against a charge for an order that was withdrawn in time."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def charge(api, order: int):
         await api.post("/charges")
 
-    async with program:
-        with program.sessions.begin() as db:
+    async with sample_app:
+        with sample_app.sessions.begin() as db:
             charge.later(db, 1)
             charge.later(db, 2)
             assert charge.cancel(db, 1)
-        await program.work()
-        assert len(program.asked) == 1
-        with program.sessions.begin() as db:
+        await sample_app.work()
+        assert len(sample_app.requested) == 1
+        with sample_app.sessions.begin() as db:
             assert not charge.cancel(db, 2)
             assert charge.later(db, 1).state == "cancelled"
 
@@ -248,30 +248,30 @@ async def test_an_effect_that_has_not_started_can_be_cancelled(app_db: AppDb) ->
 @on_each_driver
 async def test_now_executes_an_effect_outside_a_transaction(app_db: AppDb, driver: str) -> None:
     """Guards against a browser that waits for an address nobody can give, and locks held meanwhile."""
-    program = Program(app_db, driver)
-    program.answers = lambda request: httpx.Response(200, json={"url": str(request.url)})
+    sample_app = SampleApp(app_db, driver)
+    sample_app.responses = lambda request: httpx.Response(200, json={"url": str(request.url)})
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def open_page(api, order: int):
         return (await api.post(f"/pages/{order}")).json()["url"]
 
-    @program.landed.job(key="{order}")
+    @sample_app.landed.job(key="{order}")
     async def too_early(db: AsyncSession, order: int) -> None:
         with pytest.raises(ConfigurationError, match="transaction is open"):
             await open_page.now(order)
 
-    async with program:
-        nobody_works = await open_page.now(1, wait=0.01)
-        assert (nobody_works.succeeded, nobody_works.value) == (None, None)
-        async with program.landed.lifespan():
+    async with sample_app:
+        no_worker = await open_page.now(1, wait=0.01)
+        assert (no_worker.succeeded, no_worker.value) == (None, None)
+        async with sample_app.landed.lifespan():
             for _ in range(2):
                 page = await open_page.now(1, wait=20)
                 assert (page.succeeded, page.value) == (True, "https://acme.example/pages/1")
-        assert len(program.asked) == 1
-        async with program.sessions.begin() as db:
+        assert len(sample_app.requested) == 1
+        async with sample_app.sessions.begin() as db:
             await too_early.later(db, 2)
-        await program.work()
-        async with program.sessions() as db:
+        await sample_app.work()
+        async with sample_app.sessions() as db:
             assert (await too_early.later(db, 2)).state == "done"
 
 
@@ -280,20 +280,20 @@ async def test_script_enqueues_without_starting_the_application(
     app_db: AppDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against tables that are made while the function's own transaction holds the database."""
-    program = Program(app_db, driver)
+    sample_app = SampleApp(app_db, driver)
 
-    @program.landed.job(key="{order}")
+    @sample_app.landed.job(key="{order}")
     async def expire(db: AsyncSession, order: int) -> None: ...
 
     async def place(order: int, db: AsyncSession) -> str:
         await db.execute(note("placed"))
         return (await expire.later(db, order)).state
 
-    placing = [program.landed.run(place, key=f"k{n}", order=n) for n in range(5)]
+    placing = [sample_app.landed.run(place, key=f"k{n}", order=n) for n in range(5)]
     assert set(await asyncio.gather(*placing)) == {"pending"}
     assert caplog.text.count("no worker has ever run") == 1, "or a forgotten lifespan shows nowhere"
-    await program.landed.close()
-    await program.sessions.kw["bind"].dispose()
+    await sample_app.landed.close()
+    await sample_app.sessions.kw["bind"].dispose()
 
 
 async def test_effect_exception_is_logged_if_no_request_was_sent(
@@ -301,25 +301,25 @@ async def test_effect_exception_is_logged_if_no_request_was_sent(
 ) -> None:
     """Guards against a mistake in an effect that looks like another system that does not answer."""
     monkeypatch.setenv("BANK_KEY", "k")
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
     bank = Api("bank", "http://127.0.0.1:9", headers=lambda: {"key": os.environ["BANK_KEY"]})
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def charge(api, order: int):
         await api.post("/pay", json={}["no such tariff"])
 
-    @program.landed.effect(bank)
+    @sample_app.landed.effect(bank)
     async def pay_out(api, order: int):
         await api.post("/payments")
 
-    async with program:
+    async with sample_app:
         monkeypatch.delenv("BANK_KEY")
-        with program.sessions.begin() as db:
+        with sample_app.sessions.begin() as db:
             charge.later(db, 7)
             pay_out.later(db, 8)
         with caplog.at_level(logging.ERROR, "landed"):
-            await program.work()
-        with program.sessions() as db:
+            await sample_app.work()
+        with sample_app.sessions() as db:
             assert (charge.later(db, 7).state, pay_out.later(db, 8).state) == ("unknown", "retry")
     assert "charge 7 raised an exception" in caplog.text
     assert "no such tariff" in caplog.text
@@ -333,22 +333,22 @@ def test_a_renamed_function_fails_at_startup_and_shows_both_fixes(
     """Guards against a refund that is paid again because its function has a better name now."""
 
     def start(*names: str, **options: str) -> None:
-        program = Program(app_db)
+        sample_app = SampleApp(app_db)
         for name in names:
 
             async def refund(api, order: int): ...
 
             refund.__name__ = name
-            program.landed.effect(program.api, on_unknown="incident", **options)(refund)
-        monkeypatch.setitem(sys.modules, "renamed_shop", cast("Any", program))
+            sample_app.landed.effect(sample_app.api, on_unknown="incident", **options)(refund)
+        monkeypatch.setitem(sys.modules, "renamed_shop", cast("Any", sample_app))
         try:
             if by == "landed worker":
                 app.main(["worker", "renamed_shop:landed", "--once"], standalone_mode=False)
             else:
-                program.landed.runtime.prepare()
+                sample_app.landed.runtime.prepare()
         finally:
-            program.landed.runtime.close()
-            program.sessions.kw["bind"].dispose()
+            sample_app.landed.runtime.close()
+            sample_app.sessions.kw["bind"].dispose()
 
     start("refund")
     with pytest.raises(ConfigurationError, match=r"refund.*give_back.*aliases=.*remove-handler"):
@@ -364,16 +364,16 @@ def test_release_without_a_rename_starts(app_db: AppDb, monkeypatch: pytest.Monk
     """Guards against a release that is held up by a name that nobody changed."""
 
     def start(type: str, name: str) -> None:
-        program = Program(app_db)
+        sample_app = SampleApp(app_db)
 
-        @program.stripe.on(type, name=name)
+        @sample_app.stripe.on(type, name=name)
         def handle(event: ReceivedEvent, db: Session) -> None: ...
 
         try:
-            program.landed.runtime.prepare()
+            sample_app.landed.runtime.prepare()
         finally:
-            program.landed.runtime.close()
-            program.sessions.kw["bind"].dispose()
+            sample_app.landed.runtime.close()
+            sample_app.sessions.kw["bind"].dispose()
 
     start("charge.refunded", "paid_back")
     start("refund.updated", "paid_back")
@@ -389,14 +389,14 @@ async def test_two_installations_use_different_idempotency_keys(
     """Guards against a developer whose first order gets the answer of production's first order."""
     keys: list[str] = []
 
-    def answer(request: httpx.Request) -> httpx.Response:
+    def respond(request: httpx.Request) -> httpx.Response:
         keys.append(request.headers["idempotency-key"])
         return httpx.Response(200)
 
     for file in ("production", "staging", "production"):
         engine = create_engine(f"sqlite:///{tmp_path}/{file}.sqlite")
         landed, api = Landed("shop", sessionmaker(engine)), Api("acme", "https://acme.example")
-        api.transport = httpx.MockTransport(answer)
+        api.transport = httpx.MockTransport(respond)
 
         @landed.effect(api)
         async def charge(api, order: int):
@@ -415,20 +415,20 @@ def test_import_needs_no_secrets_and_startup_lists_all_missing_ones(
     names = ("GITHUB_WEBHOOK_SECRET", "SLACK_WEBHOOK_SECRET", "STRIPE_API_KEY", "BANK_KEY")
     for name in names:
         monkeypatch.delenv(name, raising=False)
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
     bank = Api("bank", "https://bank.example", headers=lambda: {"key": os.environ["BANK_KEY"]})
-    program.landed.webhooks(GitHub())
-    program.landed.webhooks(Slack())
+    sample_app.landed.webhooks(GitHub())
+    sample_app.landed.webhooks(Slack())
 
-    @program.landed.effect(Stripe.api())
+    @sample_app.landed.effect(Stripe.api())
     async def pay(api, order: int):
         await api.post("/pay")
 
-    @program.landed.effect(bank, on_unknown="incident")
+    @sample_app.landed.effect(bank, on_unknown="incident")
     async def pay_out(api, order: int): ...
 
     with pytest.raises(ConfigurationError) as raised:
-        asyncio.run(program.landed.start())
+        asyncio.run(sample_app.landed.start())
     for name in (*names, "landed dev"):
         assert name in str(raised.value)
 

@@ -12,7 +12,7 @@ from landed import ConfigurationError, Landed, ReceivedEvent
 from landed._internal.clock import SystemClock
 from landed.providers import GitHub, Stripe
 from tests.both_databases.effects.sdk_clients import LOST, serve
-from tests.both_databases.programs import SECRET, Program, note
+from tests.both_databases.sample_app import SECRET, SampleApp, note
 from tests.support.payments import StripeEvents
 
 pytestmark = pytest.mark.usefixtures("digest_key")
@@ -41,7 +41,7 @@ class Clock(SystemClock):
         return self.wall_ms() // 1000
 
 
-class Shop(Program):
+class Shop(SampleApp):
     def __init__(self, db, types=TYPES, versions=None):
         super().__init__(db)
         self.clock = self.landed.runtime.clock = Clock()

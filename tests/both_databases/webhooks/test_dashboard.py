@@ -16,7 +16,7 @@ from landed.ops.incidents import IncidentList
 from landed.ops.invariants import check
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.support.async_drivers import ASYNC_DRIVERS
 
 JSON = {"content-type": "application/json"}
@@ -31,8 +31,8 @@ def staff(request: Any) -> str | None:
     return request.headers.get("x-staff")
 
 
-def page_of(program: Program, who: str = "ann") -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(program.landed.asgi(auth=staff))  # type: ignore[arg-type]
+def page_of(app: SampleApp, who: str = "ann") -> httpx.AsyncClient:
+    transport = httpx.ASGITransport(app.landed.asgi(auth=staff))  # type: ignore[arg-type]
     headers = {"x-staff": who} if who else {}
     return httpx.AsyncClient(transport=transport, base_url="http://tests", headers=headers)
 
@@ -48,9 +48,9 @@ async def press(
 
 async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None:
     """Guards against a second charge by two people, or by one whose press got no answer."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def charge(api, order: int):
         await api.post("/charges")
 
@@ -58,11 +58,11 @@ async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None
     def charged(result: Result, db: Session) -> None:
         db.execute(note(f"{result.key} {result.succeeded}"))
 
-    async with program, page_of(program) as ann, page_of(program, "bob") as bob:
-        program.answers = lambda _request: httpx.Response(500)
-        with program.sessions.begin() as db:
+    async with app, page_of(app) as ann, page_of(app, "bob") as bob:
+        app.responses = lambda _request: httpx.Response(500)
+        with app.sessions.begin() as db:
             charge.later(db, 77)
-        await program.work()
+        await app.work()
         (matter,) = (await ann.get("/api/incidents")).json()["incidents"]
         assert (matter["subject"], matter["summary"]) == (
             "order/77",
@@ -85,9 +85,9 @@ async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None
             == "ann already applied a different resolution. Your action was not applied."
         )
         assert late.json()["incident"]["ended"]["by"] == "ann"
-        await program.work()
-        assert program.notes() == ["77 True"]
-        assert len(program.asked) == 1
+        await app.work()
+        assert app.notes() == ["77 True"]
+        assert len(app.requested) == 1
         todo = (await bob.get("/api/incidents")).json()
         assert (todo["total"], todo["ended"][0]["by"], todo["ended"][0]["reason"]) == (
             0,
@@ -99,36 +99,36 @@ async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None
 
 async def test_rejected_effect_is_retried_under_a_new_key(app_db: AppDb) -> None:
     """Guards against a refusal that nothing can undo, since the API repeats its answer to the old key."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
     kept: dict[str, httpx.Response] = {}
-    answer = httpx.Response(402)
+    response = httpx.Response(402)
 
     def acme(request: httpx.Request) -> httpx.Response:
-        return kept.setdefault(request.headers["idempotency-key"], answer)
+        return kept.setdefault(request.headers["idempotency-key"], response)
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def charge(api, order: int):
         await api.post("/charges")
 
-    program.answers = acme
-    async with program, page_of(program) as page:
-        with program.sessions.begin() as db:
+    app.responses = acme
+    async with app, page_of(app) as page:
+        with app.sessions.begin() as db:
             charge.later(db, 77)
         for number in range(2):
-            await program.work()
+            await app.work()
             (matter,) = (await page.get("/api/incidents")).json()["incidents"]
             assert (matter["subject"], matter["summary"]) == ("order/77", "was rejected")
             assert (matter["note"] or {}).get("text") == (None, "It failed again.")[number]
-            answer = httpx.Response(200) if number else answer
+            response = httpx.Response(200) if number else response
             for _ in range(2):  # the second time as if the first answer was lost
                 again = await press(page, matter, "retry", key=str(number))
                 assert again.json()["incident"]["progress"], "listed until it is done"
-        await program.work()
+        await app.work()
         assert (await page.get("/api/incidents")).json()["total"] == 0
-        assert len(program.asked) == len(kept) == 3
-        with program.sessions.begin() as db:
-            asked = charge.later(db, 77)
-        assert (asked.created, asked.state) == (False, "confirmed")
+        assert len(app.requested) == len(kept) == 3
+        with app.sessions.begin() as db:
+            requested = charge.later(db, 77)
+        assert (requested.created, requested.state) == (False, "confirmed")
         found = (await page.get("/api/find?q=order/77")).json()["found"]
         assert len(found) == 3
         assert app_db.transact(lambda conn: check(app_db.on(conn))) == []
@@ -136,19 +136,19 @@ async def test_rejected_effect_is_retried_under_a_new_key(app_db: AppDb) -> None
 
 async def test_event_is_listed_and_found_by_its_subject(app_db: AppDb) -> None:
     """Guards against a page of vendors' ids at 3 a.m., when all that is known is the number of an order."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
 
-    @program.stripe.on("checkout.session.completed")
+    @app.stripe.on("checkout.session.completed")
     def paid(event: ReceivedEvent, db: Session) -> None:
         raise KeyError(event.id)
 
-    @program.landed.effect(program.api, on_unknown="incident")
+    @app.landed.effect(app.api, on_unknown="incident")
     async def charge(api, order: int): ...
 
-    async with program, page_of(program) as page:
+    async with app, page_of(app) as page:
         data = {"client_reference_id": "77"}
-        assert await program.deliver("checkout.session.completed", data) == 200
-        await program.work()
+        assert await app.deliver("checkout.session.completed", data) == 200
+        await app.work()
         assert (await page.get("/api/incidents")).json()["retrying"][0]["subject"] == "77"
         for text in ("77", "order/77", "evt_1"):
             (found,) = (await page.get("/api/find", params={"q": text})).json()["found"]
@@ -158,41 +158,41 @@ async def test_event_is_listed_and_found_by_its_subject(app_db: AppDb) -> None:
 
 async def test_events_that_fail_for_one_cause_form_one_incident_group(app_db: AppDb) -> None:
     """Guards against three hundred buttons for one mistake."""
-    program = Program(app_db)
-    is_mended = False
+    app = SampleApp(app_db)
+    is_fixed = False
 
-    @program.stripe.on("charge.refunded")
+    @app.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
-        if not is_mended:
+        if not is_fixed:
             raise KeyError(event.id)
         db.execute(note(event.id))
 
-    async with program, page_of(program) as page:
+    async with app, page_of(app) as page:
         for number in range(3):
-            await program.deliver("charge.refunded", {}, f"evt_{number}")
-        await program.work()
+            await app.deliver("charge.refunded", {}, f"evt_{number}")
+        await app.work()
         todo = (await page.get("/api/incidents")).json()
         assert (todo["total"], len(todo["retrying"])) == (0, 3), "seen from the first failure"
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(attempts=9)))
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await program.work()
+        await app.work()
         (matter,) = (await page.get("/api/incidents")).json()["incidents"]
         assert (matter["subject"], matter["summary"]) == ("3 events", "failed")
-        is_mended = True
+        is_fixed = True
         tried = (await press(page, matter, "retry-first", key="1")).json()["incident"]
         assert tried["note"]["text"] == "Retrying the oldest one."
-        await program.work()
-        assert len(program.notes()) == 1
+        await app.work()
+        assert len(app.notes()) == 1
         (left,) = (await page.get("/api/incidents")).json()["incidents"]
         assert (left["count"], left["note"]["text"]) == (2, "The oldest one succeeded.")
         going = (await press(page, left, "retry", key="2")).json()["incident"]
         assert going["progress"] == {"done": 0, "of": 2, "failed": 0}, "not over when it is pressed"
-        await program.work()
+        await app.work()
         ended = app_db.transact(
             lambda conn: IncidentList(app_db.on(conn)).one_or_resolved(left["id"])
         )
         assert ended["version"] > going["version"], "else an open page would not take it"
-        assert sorted(program.notes()) == ["evt_0", "evt_1", "evt_2"]
+        assert sorted(app.notes()) == ["evt_0", "evt_1", "evt_2"]
         assert (await page.get("/api/incidents")).json()["total"] == 0
 
 
@@ -200,30 +200,30 @@ async def test_incident_reaches_the_hook_and_the_metric(
     app_db: AppDb,
 ) -> None:
     """Guards against work that waits until a customer calls, since nobody looks at a page all day."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
     heard: list[str] = []
     is_pager_down = True
 
-    @program.landed.on_incident
+    @app.landed.on_incident
     def page_someone(entry: Any) -> None:
         heard.append(entry["subject"])
         if is_pager_down:
             raise ConnectionError("the pager is down")
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def charge(api, order: int):
         await api.post("/charges")
 
-    async with program, page_of(program) as page, page_of(program, "") as stranger:
-        program.answers = lambda _request: httpx.Response(500)
-        with program.sessions.begin() as db:
+    async with app, page_of(app) as page, page_of(app, "") as stranger:
+        app.responses = lambda _request: httpx.Response(500)
+        with app.sessions.begin() as db:
             charge.later(db, 77)
-        await program.work()
+        await app.work()
         assert set(heard) == {"order/77"}
         heard.clear()
         is_pager_down = False
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await program.work()
+        await app.work()
         assert heard == ["order/77"], "what it missed comes again, once"
         assert (await page.get("/api/incidents")).json()["total"] == 1
         assert (await stranger.get("/api/incidents")).status_code == 403
@@ -236,31 +236,31 @@ async def test_incident_reaches_the_hook_and_the_metric(
 )
 async def test_handled_event_is_replayed_after_a_dry_run(app_db: AppDb, driver: str | None) -> None:
     """Guards against rows that a wrong release wrote and nobody can have written anew, and against a second charge."""
-    program = Program(app_db, driver)
+    app = SampleApp(app_db, driver)
     release = "old"
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def refund(api, order: int):
         await api.post("/refunds")
 
     if driver:
 
-        @program.stripe.on("charge.refunded")
+        @app.stripe.on("charge.refunded")
         async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
             await db.execute(note(release))
             for order in (1, 2) if release == "new" else (1,):
                 await refund.later(db, order)
     else:
 
-        @program.stripe.on("charge.refunded")
+        @app.stripe.on("charge.refunded")
         def refunded(event: ReceivedEvent, db: Session) -> None:
             db.execute(note(release))
             for order in (1, 2) if release == "new" else (1,):
                 refund.later(db, order)
 
-    async with program, page_of(program) as page:
-        await program.deliver("charge.refunded", {})
-        await program.work()
+    async with app, page_of(app) as page:
+        await app.deliver("charge.refunded", {})
+        await app.work()
         (found,) = (await page.get("/api/find?q=evt_1")).json()["found"]
         path = f"/api/handled/{found['event']}"
         release = "new"
@@ -269,13 +269,13 @@ async def test_handled_event_is_replayed_after_a_dry_run(app_db: AppDb, driver: 
         (found,) = (await page.get("/api/find?q=evt_1")).json()["found"]
         assert "dry run" in str(found["timeline"]), "it is audited"
         assert (await page.post(path, json={"reason": "x"})).status_code == 422
-        await program.work()
-        assert (program.notes(), len(program.asked)) == (["old"], 1), "it was taken back"
+        await app.work()
+        assert (app.notes(), len(app.requested)) == (["old"], 1), "it was taken back"
         for _ in range(2):
             press = await page.post(path, json={"reason": "typo"}, headers={"idempotency-key": "k"})
             assert press.status_code == 200
-        await program.work()
-        assert (program.notes(), len(program.asked)) == (["old", "new"], 2)
+        await app.work()
+        assert (app.notes(), len(app.requested)) == (["old", "new"], 2)
         unknown = "/api/handled/01a29492-fd22-74f3-84a2-236bd0b7914d"
         assert (await page.post(unknown, json={})).status_code == 409
 
@@ -284,8 +284,8 @@ async def test_the_dashboard_rejects_unauthenticated_and_cross_site_requests(
     app_db: AppDb,
 ) -> None:
     """Guards against a page of business data that anybody finds, and buttons that other sites press."""
-    program = Program(app_db)
-    async with program, page_of(program, "") as stranger, page_of(program) as ann:
+    app = SampleApp(app_db)
+    async with app, page_of(app, "") as stranger, page_of(app) as ann:
         for path in ("/", "/api/incidents", "/static/index.html"):
             assert (await stranger.get(path)).status_code == 403
         assert "No open incidents" in (await ann.get("/")).text
@@ -304,7 +304,7 @@ async def test_the_dashboard_rejects_unauthenticated_and_cross_site_requests(
         ):
             response = await ann.post("/api/incidents/x", content="{}", headers=proxied | more)
             assert response.status_code == status
-        sides = [program.landed.asgi(auth=staff, only=only) for only in ("webhooks", "dashboard")]
+        sides = [app.landed.asgi(auth=staff, only=only) for only in ("webhooks", "dashboard")]
         for side, path, status in (
             (sides[0], "/", 404),
             (sides[1], "/", 200),

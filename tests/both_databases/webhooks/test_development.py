@@ -13,28 +13,28 @@ from landed.effects.effect import Result
 from landed.providers.services import Paystack, Stripe
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 
 @pytest.fixture(autouse=True)
 def _dev(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     monkeypatch.setenv("LANDED_DEV", "1")
-    monkeypatch.setattr("tests.both_databases.programs.SECRET", None)
+    monkeypatch.setattr("tests.both_databases.sample_app.SECRET", None)
 
 
-def page_of(program: Program) -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(program.landed.asgi())  # type: ignore[arg-type]
+def page_of(app: SampleApp) -> httpx.AsyncClient:
+    transport = httpx.ASGITransport(app.landed.asgi())  # type: ignore[arg-type]
     cookies = {"landed_dev_token": dev_token()}
     return httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1", cookies=cookies)
 
 
-async def over(page: httpx.AsyncClient, answer: httpx.Response, *, by: str = "") -> Any:
+async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "") -> Any:
     """An event as it is once nothing of it waits: a press is answered before that on a busy machine.
 
     ``by`` is the function that comes last. Between two of them nothing may be waiting either.
     """
-    event = answer.json()
+    event = response.json()
     while event["state"] == "waiting" or (
         event["state"] == "done" and by not in event["description"]
     ):
@@ -47,16 +47,16 @@ async def test_developer_sees_a_failed_event_fixes_it_and_retries(
     app_db: AppDb,
 ) -> None:
     """Guards against a handler that can only be tried with an account and a tunnel."""
-    program = Program(app_db)
-    is_mended = False
+    app = SampleApp(app_db)
+    is_fixed = False
 
-    @program.stripe.on("checkout.session.completed")
+    @app.stripe.on("checkout.session.completed")
     def paid(event: ReceivedEvent, db: Session) -> None:
-        if not is_mended:
+        if not is_fixed:
             raise LookupError("no such order")
         capture.later(db, event.object["client_reference_id"])
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def capture(api, order: str):
         await api.post(f"/{order}")
 
@@ -64,12 +64,12 @@ async def test_developer_sees_a_failed_event_fixes_it_and_retries(
     def captured(result: Result, db: Session) -> None:
         db.execute(note(result.key))
 
-    async with program, program.landed.lifespan(), page_of(program) as page:
+    async with app, app.landed.lifespan(), page_of(app) as page:
         (example,) = (await page.get("/api/events")).json()["examples"]
         assert example["payload"]["type"] == "checkout.session.completed"
         sent = await over(page, await page.post("/api/events", json={**example, "fresh": True}))
         assert (sent["state"], sent["error"]["text"]) == ("failed", "LookupError: no such order")
-        is_mended = True
+        is_fixed = True
         done = await over(
             page, await page.post(f"/api/events/{sent['id']}/again", json={}), by="captured"
         )
@@ -80,7 +80,7 @@ async def test_developer_sees_a_failed_event_fixes_it_and_retries(
         assert {"The task ran and succeeded", "The effect was enqueued", "The effect succeeded"} < {
             *texts[1:-1]
         }
-        assert program.notes() == ["1"]
+        assert app.notes() == ["1"]
         (listed,) = (await page.get("/api/events")).json()["events"]
         assert listed == done
         missing = await page.post("/api/events/0/again", json={})
@@ -92,13 +92,13 @@ async def test_an_api_without_a_key_is_faked_and_serves_a_placeholder_page(
 ) -> None:
     """Guards against a first try that ends where the vendor's checkout page would be."""
     monkeypatch.delenv("STRIPE_API_KEY", raising=False)
-    program = Program(app_db)
+    app = SampleApp(app_db)
 
-    @program.landed.effect(Stripe.api())
+    @app.landed.effect(Stripe.api())
     async def checkout(api, order: int):
         await api.post("/v1/checkout/sessions", data={"client_reference_id": order})
 
-    async with program, program.landed.lifespan():
+    async with app, app.landed.lifespan():
         page = await checkout.now(1, wait=60)
     assert page.value["url"] == "/landed/dev"
     assert "api.stripe.com/v1/checkout/sessions client_reference_id=1" in capsys.readouterr().out
@@ -106,23 +106,23 @@ async def test_an_api_without_a_key_is_faked_and_serves_a_placeholder_page(
 
 async def test_a_test_event_is_resent_as_a_duplicate_or_as_a_new_event(app_db: AppDb) -> None:
     """Guards against a repeat that is no repeat, where an event is known by its bytes too."""
-    program = Program(app_db)
-    paystack = program.landed.webhooks(Paystack())
+    app = SampleApp(app_db)
+    paystack = app.landed.webhooks(Paystack())
 
-    for source in (program.stripe, paystack):
+    for source in (app.stripe, paystack):
 
         @source.on("charge.success", name=f"paid_at_{source.provider.name}")
         def paid(event: ReceivedEvent, db: Session) -> None:
             db.execute(note(event.source))
 
-    async with program, program.landed.lifespan(), page_of(program) as page:
+    async with app, app.landed.lifespan(), page_of(app) as page:
 
         async def send(key: str = "", **wish: Any) -> Any:
             headers = {"idempotency-key": key} if key else {}
-            answer = await page.post("/api/events", json=wish, headers=headers)
-            assert answer.status_code == 200, answer.text
-            await over(page, answer)
-            return answer.json()
+            response = await page.post("/api/events", json=wish, headers=headers)
+            assert response.status_code == 200, response.text
+            await over(page, response)
+            return response.json()
 
         for vendor in ("stripe", "paystack"):
             first = await send(source=vendor, type="charge.success", data={"amount": 5})
@@ -132,7 +132,7 @@ async def test_a_test_event_is_resent_as_a_duplicate_or_as_a_new_event(app_db: A
             assert "no handler ran" in again["description"]
             new = [await send(f"{vendor}-k", **known, fresh=True) for _ in range(2)]
             assert new[0]["id"] == new[1]["id"] != first["id"], "a press that is repeated is one"
-        assert sorted(program.notes()) == ["paystack"] * 2 + ["stripe"] * 2
+        assert sorted(app.notes()) == ["paystack"] * 2 + ["stripe"] * 2
         nobody = await page.post("/api/events", json={"source": "acme", "type": "x", "data": {}})
         assert (nobody.status_code, "stripe, paystack" in nobody.text) == (404, True)
 
@@ -141,7 +141,7 @@ async def test_development_mode_requires_its_token(app_db, monkeypatch, tmp_path
     """Behind a local proxy or a tunnel, a stranger's request comes from the loopback address."""
     monkeypatch.delenv("LANDED_DEV_TOKEN")
     monkeypatch.setenv("HOME", str(tmp_path))
-    async with Program(app_db) as program, page_of(program) as page:
+    async with SampleApp(app_db) as app, page_of(app) as page:
         page.cookies.clear()
         event = {"source": "stripe", "type": "x", "data": {}}
         for query in ("", "?token=", "?token=wrong", "?token=%ff"):
@@ -156,9 +156,9 @@ async def test_development_mode_requires_its_token(app_db, monkeypatch, tmp_path
 
 async def test_development_mode_never_signs_with_a_configured_secret(app_db, monkeypatch):
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "s" * 32)
-    program = Program(app_db)
-    program.landed.webhooks(Paystack("s" * 32))
-    async with program, page_of(program) as page:
+    app = SampleApp(app_db)
+    app.landed.webhooks(Paystack("s" * 32))
+    async with app, page_of(app) as page:
         for provider in ("stripe", "paystack"):
             event = {"source": provider, "type": "x", "data": {}}
             assert (await page.post("/api/events", json=event)).status_code == 409
@@ -172,9 +172,9 @@ async def test_test_events_cannot_be_sent_outside_development(
     """Guards against a payment that anybody at the page can make up."""
     monkeypatch.delenv("LANDED_DEV")
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "s" * 32)
-    program = Program(app_db)
-    transport = httpx.ASGITransport(program.landed.asgi(auth=lambda _request: "ann"))  # type: ignore[arg-type]
-    async with program, httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as page:
+    app = SampleApp(app_db)
+    transport = httpx.ASGITransport(app.landed.asgi(auth=lambda _request: "ann"))  # type: ignore[arg-type]
+    async with app, httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as page:
         assert (await page.get("/api/events")).status_code == 404
         made = await page.post("/api/events", json={"source": "stripe", "type": "x", "data": {}})
         assert made.status_code == 404

@@ -16,7 +16,7 @@ from landed.ops.replays import plans
 from landed.ops.replays.dry_run import preview
 from landed.ops.replays.execution import DeliveryFile, ReplayContext
 from tests.both_databases.conftest import DIGEST_KEY
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 
 @pytest.mark.parametrize(
@@ -26,7 +26,7 @@ from tests.both_databases.programs import Program, note
 )
 async def test_a_dry_run_reports_effects_and_failures(app_db, driver, tmp_path, monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    app = Program(app_db, driver)
+    app = SampleApp(app_db, driver)
 
     @app.landed.effect(app.api, on_unknown="incident")
     async def refund(api, order: int) -> None: ...

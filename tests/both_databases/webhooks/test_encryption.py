@@ -34,7 +34,7 @@ from landed.worker import subscriptions
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_application import on_each_driver
 from tests.support.transactions import read
 
@@ -55,19 +55,19 @@ def _keys(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     payload_keys._HELD.clear()
 
 
-def declared(db: AppDb) -> Program:
+def declared(db: AppDb) -> SampleApp:
     """A program that is told of a person wherever it can be."""
-    program = Program(db)
-    program.answers = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
+    sample_app = SampleApp(db)
+    sample_app.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
 
-    @program.stripe.on("charge.refunded")
+    @sample_app.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
         if event.object["id"] == "ch_bad":
             raise ValueError(f"there is no {event.object['email']}")
         thank.later(db, event.object["id"], to=event.object["email"])
         remember.later(db, event.object["id"], who=event.object["email"])
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def thank(api: Any, charge: str, to: str) -> Any:
         return (await api.post("/mails", json={"to": to})).json()
 
@@ -75,11 +75,11 @@ def declared(db: AppDb) -> Program:
     def thanked(result: Result, db: Session) -> None:
         db.execute(note(f"thanked {result.key} {result.arguments['to'] == PERSON}"))
 
-    @program.landed.job(key="{charge}")
+    @sample_app.landed.job(key="{charge}")
     def remember(db: Session, charge: str, who: str) -> None:
         db.execute(note(f"remembered {charge} {who == PERSON}"))
 
-    return program
+    return sample_app
 
 
 def refund(id: str, **more: Any) -> dict[str, Any]:
@@ -123,36 +123,36 @@ async def test_no_table_contains_a_payload_in_plain_text(
     app_db: AppDb,
 ) -> None:
     """Guards against a column that holds a payload, or quotes one, and was forgotten."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
 
-    def refuse(email: str, db: Session) -> None:
+    def reject(email: str, db: Session) -> None:
         raise Rejected("unknown", f"nobody is called {email}")
 
-    @program.landed.effect(on_unknown="incident")
+    @sample_app.landed.effect(on_unknown="incident")
     def complain(api: Any, about: int, to: str) -> None:
         raise ValueError(f"no mail box {to}")
 
     aside = QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, f"{PERSON} is no number")
     sent = worker_lives.arrival("e", f'"{PERSON}"'.encode(), disposition=aside)
-    async with program:
+    async with sample_app:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
-            assert await program.deliver("charge.refunded", refund(id), event) == 200
-        assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
+            assert await sample_app.deliver("charge.refunded", refund(id), event) == 200
+        assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         app_db.transact(lambda conn: receipts.store_receipts(app_db.on(conn), [sent]))
-        with program.sessions.begin() as db:
+        with sample_app.sessions.begin() as db:
             complain.later(db, 1, to=PERSON)
-        await program.work()
-        assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
+        await sample_app.work()
+        assert sample_app.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         with pytest.raises(Rejected, match=PERSON):
-            program.landed.run_sync(refuse, key="r", email=PERSON)
-        assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
-        assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
+            sample_app.landed.run_sync(reject, key="r", email=PERSON)
+        assert sorted(sample_app.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
+        assert sample_app.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(attempts=9)))
         make_due(app_db)
-        await program.work()
+        await sample_app.work()
         (failing,) = (entry for entry in entries(app_db) if entry["kind"] == "failing")
         assert PERSON in failing["error"]["text"]
         press = ResolutionRequest(
@@ -166,31 +166,31 @@ async def test_no_table_contains_a_payload_in_plain_text(
 
 async def test_a_lost_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None:
     """Guards against a program that repeats what it did, or fails in every corner, for want of a key."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         db.execute(note("ordered"))
         return {"placed_for": email}
 
-    async with program:
-        program.landed.run_sync(order, key="o", email=PERSON)
-        with program.sessions.begin() as db:
-            program.landed._effects["thank"].later(db, "ch_0", to=PERSON)
-            program.landed._jobs["remember"].later(db, "ch_0", who=PERSON)
-        assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
+    async with sample_app:
+        sample_app.landed.run_sync(order, key="o", email=PERSON)
+        with sample_app.sessions.begin() as db:
+            sample_app.landed._effects["thank"].later(db, "ch_0", to=PERSON)
+            sample_app.landed._jobs["remember"].later(db, "ch_0", who=PERSON)
+        assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
         with pytest.raises(Rejected, match="response_expired"):
-            program.landed.run_sync(order, key="o", email=PERSON)
+            sample_app.landed.run_sync(order, key="o", email=PERSON)
         with pytest.raises(Rejected, match="a different request"):
-            program.landed.run_sync(order, key="o", email="bob@example.org")
+            sample_app.landed.run_sync(order, key="o", email="bob@example.org")
         for cents in (None, 5):  # a repeat, and another content
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
-            assert await program.deliver("charge.refunded", event, "evt_1") == 200
-        with program.sessions.begin() as db:
-            assert not program.landed._jobs["remember"].later(db, "ch_0", PERSON).created
-        await program.work()
-        assert (program.notes(), program.asked) == (["ordered"], [])
+            assert await sample_app.deliver("charge.refunded", event, "evt_1") == 200
+        with sample_app.sessions.begin() as db:
+            assert not sample_app.landed._jobs["remember"].later(db, "ch_0", PERSON).created
+        await sample_app.work()
+        assert (sample_app.notes(), sample_app.requested) == (["ordered"], [])
         found = {entry["kind"]: entry for entry in entries(app_db)}
         assert set(found) == {"no_key", "conflict"}
         (name,) = payload_keys.PayloadKeys([ONE])._ciphers
@@ -199,8 +199,8 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None
         hold(TWO, ONE)
         for _ in range(2):
             make_due(app_db)
-            await program.work()
-        assert sorted(program.notes()) == [
+            await sample_app.work()
+        assert sorted(sample_app.notes()) == [
             *("ordered", "remembered ch_0 True", "remembered ch_1 True"),
             *("thanked ch_0 True", "thanked ch_1 True"),
         ]
@@ -212,17 +212,17 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None
     "place", ["tasks.body", "effects.payload", "effects.result", "receipts.body"]
 )
 async def test_a_replaced_payload_is_not_executed(app_db, place: str, forgery: str) -> None:
-    program, executed = Program(app_db), []
+    sample_app, executed = SampleApp(app_db), []
 
-    @program.stripe.on("paid")
+    @sample_app.stripe.on("paid")
     def paid(event: ReceivedEvent, db: Session) -> None:
         executed.append(("receipts.body", event.object))
 
-    @program.landed.job
+    @sample_app.landed.job
     def credit(db: Session, account: int) -> None:
         executed.append(("tasks.body", account))
 
-    @program.landed.effect(program.api)
+    @sample_app.landed.effect(sample_app.api)
     async def charge(api: Any, account: int) -> Any:
         executed.append(("effects.payload", account))
         await api.post("/charges")
@@ -243,14 +243,14 @@ async def test_a_replaced_payload_is_not_executed(app_db, place: str, forgery: s
         forged = type_coerce(bytes(plain if forgery == "plain text" else encrypted), LargeBinary)
         conn.execute(update(column.table).where(id == victim[0]).values({column: forged}))
 
-    async with program:
+    async with sample_app:
         for account in (1, 2):
-            assert await program.deliver("paid", account, f"evt_{account}") == 200
-            with program.sessions.begin() as db:
+            assert await sample_app.deliver("paid", account, f"evt_{account}") == 200
+            with sample_app.sessions.begin() as db:
                 credit.later(db, account)
                 charge.later(db, account)
         if place == "effects.result":
-            await program.landed.worker(queues=["effect:acme"]).run_until_idle()
+            await sample_app.landed.worker(queues=["effect:acme"]).run_until_idle()
         if (place, forgery) == ("effects.payload", "plain text"):
             with pytest.raises(StorageError, match="immutable"):
                 app_db.transact(forge)
@@ -259,28 +259,28 @@ async def test_a_replaced_payload_is_not_executed(app_db, place: str, forgery: s
         if forgery.endswith("re-encrypted"):
             hold(TWO, ONE)
             assert run(["admin", "encrypt", "--database", app_db.url]) == 0
-        await program.work()
+        await sample_app.work()
     assert len([one for one in executed if one[0] == place]) == 1
     assert {entry["kind"] for entry in entries(app_db)} == {"no_key"}
 
 
 async def test_work_from_before_the_key_runs_once_it_is_encrypted(app_db: AppDb) -> None:
     hold()
-    async with declared(app_db) as program:
-        assert await program.deliver("charge.refunded", refund("ch_1")) == 200
+    async with declared(app_db) as sample_app:
+        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
         hold(ONE)
-        await program.work()
+        await sample_app.work()
         assert "landed admin encrypt" in str(entries(app_db))
         assert run(["admin", "encrypt", "--database", app_db.url]) == 0
         make_due(app_db)
-        await program.work()
-    assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
+        await sample_app.work()
+    assert sorted(sample_app.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
     assert entries(app_db) == []
 
 
 async def test_payload_cannot_be_confirmed_by_hashing_a_guess(app_db: AppDb) -> None:
     """Guards against a digest kept for comparing, by which an amount or a name is found by trying."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
     seen: set[bytes] = set()
     monitor = hashlib.sha256
 
@@ -291,14 +291,14 @@ async def test_payload_cannot_be_confirmed_by_hashing_a_guess(app_db: AppDb) -> 
 
     def order(email: str, db: Session) -> None: ...
 
-    async with program:
+    async with sample_app:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(hashlib, "sha256", hashed)
             for cents in (1, 2):
                 event = refund("ch_1", cents=cents)
-                assert await program.deliver("charge.refunded", event, "evt_1") == 200
-            program.landed.run_sync(order, key="o", email=PERSON)
-            await program.work()
+                assert await sample_app.deliver("charge.refunded", event, "evt_1") == 200
+            sample_app.landed.run_sync(order, key="o", email=PERSON)
+            await sample_app.work()
     private = {
         *("landed_receipts.fingerprint", "landed_receipt_conflicts.fingerprint"),
         *("landed_effects.fingerprint", "landed_effects.result_digest"),
@@ -313,7 +313,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against an old key that can never go, and against payloads that its end takes with it."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
@@ -323,12 +323,12 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         return capsys.readouterr().out
 
     hold()
-    async with program:
+    async with sample_app:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
-            assert await program.deliver("charge.refunded", refund(id), event) == 200
-        assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
-        await program.work()
-        program.landed.run_sync(order, key="o", email=PERSON)
+            assert await sample_app.deliver("charge.refunded", refund(id), event) == 200
+        assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
+        await sample_app.work()
+        sample_app.landed.run_sync(order, key="o", email=PERSON)
         assert run(["admin", "encrypt", "--database", app_db.url]) == 2
         assert "LANDED_ENCRYPTION_KEYS" in capsys.readouterr().err
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
@@ -342,9 +342,9 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
             run(["doctor", "--database", app_db.url])
             assert f"payloads need key {newest}\n" in capsys.readouterr().out
         hold(TWO)
-        assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
+        assert sample_app.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         hold(ONE)
-        program.landed.runtime.counters.close()  # otherwise a thread writes them in between
+        sample_app.landed.runtime.counters.close()  # otherwise a thread writes them in between
         before = stored(app_db)
         assert run(["admin", "encrypt", "--database", app_db.url]) == 1
         assert stored(app_db) == before, "what cannot be read is left as it is"
@@ -355,7 +355,7 @@ async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detec
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a place that was forgotten, and against an erasure that makes a repeat a first."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         db.execute(note("ordered"))
@@ -367,16 +367,16 @@ async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detec
         return capsys.readouterr().out
 
     hold()
-    async with program:
+    async with sample_app:
         for id, event in (("ch_1", "evt_1"), ("ch_2", "evt_2")):
-            assert await program.deliver("charge.refunded", refund(id), event) == 200
+            assert await sample_app.deliver("charge.refunded", refund(id), event) == 200
         other = {"id": "ch_3", "email": "bob@example.org"}
-        assert await program.deliver("charge.refunded", other, "evt_3") == 200
-        assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
-        program.answers = lambda _request: httpx.Response(200, json={"ok": True})
-        await program.work()
-        program.landed.run_sync(order, key="o", email=PERSON)
-        done = program.notes()
+        assert await sample_app.deliver("charge.refunded", other, "evt_3") == 200
+        assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
+        sample_app.responses = lambda _request: httpx.Response(200, json={"ok": True})
+        await sample_app.work()
+        sample_app.landed.run_sync(order, key="o", email=PERSON)
+        done = sample_app.notes()
 
         shown = erase()
         assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 response" in shown
@@ -390,28 +390,30 @@ async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detec
         assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
         assert [name for name, kept in left.items() if b"bob@" in b" ".join(kept)]
 
-        assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
+        assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         with pytest.raises(Rejected, match="response_expired"):
-            program.landed.run_sync(order, key="o", email=PERSON)
-        with program.sessions.begin() as db:
-            again = program.landed._effects["thank"].later(db, "ch_1", to=PERSON)
+            sample_app.landed.run_sync(order, key="o", email=PERSON)
+        with sample_app.sessions.begin() as db:
+            again = sample_app.landed._effects["thank"].later(db, "ch_1", to=PERSON)
             assert not again.created
-            assert not program.landed._jobs["remember"].later(db, "ch_1", PERSON).created
-        await program.work()
-        assert program.notes() == done
+            assert not sample_app.landed._jobs["remember"].later(db, "ch_1", PERSON).created
+        await sample_app.work()
+        assert sample_app.notes() == done
     with app_db.engine.connect() as conn:
-        (act,) = conn.execute(select(audit_log).where(audit_log.c.action == "data.erase")).all()
-    assert (act.reason, PERSON in act.subject + act.after) == ("asked to", False)
+        (operation,) = conn.execute(
+            select(audit_log).where(audit_log.c.action == "data.erase")
+        ).all()
+    assert (operation.reason, PERSON in operation.subject + operation.after) == ("asked to", False)
 
 
 async def test_names_option_erases_an_address_used_as_a_key(
     app_db: AppDb,
 ) -> None:
     """Guards against a person who stays in the database as a key, or is greeted again once that is gone."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
     greeted = []
 
-    @program.landed.effect(on_unknown="incident")
+    @sample_app.landed.effect(on_unknown="incident")
     def greet(api: Any, address: str) -> None:
         greeted.append(address)
 
@@ -419,40 +421,40 @@ async def test_names_option_erases_an_address_used_as_a_key(
     def noted(result: Result, db: Session) -> None:
         greet_also.later(db, 7)
 
-    @program.landed.effect(on_unknown="incident")
+    @sample_app.landed.effect(on_unknown="incident")
     def greet_also(api: Any, order: int) -> str:
         return "came of it, and is found with it"
 
     erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
     hold()
-    async with program:
-        with program.sessions.begin() as db:
+    async with sample_app:
+        with sample_app.sessions.begin() as db:
             greet.later(db, PERSON)
-        await program.work()
+        await sample_app.work()
         assert run(erase) == 0
         assert PERSON.encode() in stored(app_db)["landed_effects.effect_key"]
         assert run([*erase, "--names"]) == 0
         left = b" ".join(value for kept in stored(app_db).values() for value in kept)
         assert (PERSON.encode() in left, b"came of it" in left) == (False, False)
-        with program.sessions.begin() as db:
+        with sample_app.sessions.begin() as db:
             assert not greet.later(db, PERSON).created
-        await program.work()
+        await sample_app.work()
     assert greeted == [PERSON]
 
 
 async def test_error_that_mentions_a_subject_is_erased(app_db: AppDb) -> None:
     """Guards against what another system said of a person, about a thing that does not name them."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
     hold()
 
-    @program.landed.effect(on_unknown="incident")
+    @sample_app.landed.effect(on_unknown="incident")
     def thank(api: Any, order: int) -> None:
         raise ValueError(f"no mail box {PERSON}")
 
-    async with program:
-        with program.sessions.begin() as db:
+    async with sample_app:
+        with sample_app.sessions.begin() as db:
             thank.later(db, 7)
-        await program.work()
+        await sample_app.work()
         ended = update(effects).values(state="cancelled")
         app_db.transact(lambda conn: conn.execute(ended))
         assert b"ann.smith" in b" ".join(stored(app_db)["landed_attempts.error"])
@@ -464,20 +466,20 @@ async def test_erasing_one_subject_keeps_the_events_effects_for_others(
     app_db: AppDb,
 ) -> None:
     """Guards against an erasure that takes everybody with it who was paid on the same day."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
 
-    @program.landed.effect(on_unknown="incident")
+    @sample_app.landed.effect(on_unknown="incident")
     def thank(api: Any, customer: int, to: str) -> None: ...
 
-    @program.stripe.on("payout.paid")
+    @sample_app.stripe.on("payout.paid")
     def paid(event: ReceivedEvent, db: Session) -> None:
         thank.later(db, 1, to=PERSON)
         thank.later(db, 2, to="bob@example.org")
 
     hold()
-    async with program:
-        assert await program.deliver("payout.paid", {"id": "po_1"}) == 200
-        await program.work()
+    async with sample_app:
+        assert await sample_app.deliver("payout.paid", {"id": "po_1"}) == 200
+        await sample_app.work()
         assert run(["erase", PERSON, "--database", app_db.url, "--yes"]) == 0
     left = b" ".join(stored(app_db)["landed_effects.payload"])
     assert (b"ann.smith" in left, b"bob@" in left) == (False, True)
@@ -500,14 +502,14 @@ async def test_erasure_reports_payloads_that_it_could_not_search(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a person who is told that everything is erased, while a key is missing."""
-    program = Program(app_db)
+    sample_app = SampleApp(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
 
     erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
-    async with program:
-        program.landed.run_sync(order, key="o", email=PERSON)
+    async with sample_app:
+        sample_app.landed.run_sync(order, key="o", email=PERSON)
         hold(TWO)
         assert run(erase) == 1
         assert "their encryption key is missing: 1 payloads" in capsys.readouterr().out
@@ -519,17 +521,17 @@ async def test_unfinished_work_keeps_its_payload_until_it_finishes(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a charge that is sent without its amount, since its order was erased meanwhile."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
     erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
-    async with program:
-        assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
+    async with sample_app:
+        assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         assert run(erase) == 1
         assert "Unfinished: 1 of these" in capsys.readouterr().out
         for queue_name in ("handle", "effect"):
-            await program.landed.worker(queues=[queue_name]).run_until_idle()
+            await sample_app.landed.worker(queues=[queue_name]).run_until_idle()
         assert run(erase) == 1  # the effect's done function has yet to read its arguments
-        await program.work()
-        assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
+        await sample_app.work()
+        assert sorted(sample_app.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
         assert run(erase) == 0
 
 
@@ -537,13 +539,13 @@ async def test_payload_access_is_audited_and_listed(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a door that shows contents, or errors that quote them, without a trace."""
-    program = declared(app_db)
+    sample_app = declared(app_db)
     place = ["--database", app_db.url]
-    app: Any = program.landed.asgi(auth=lambda request: request.headers["x-staff"])
+    app: Any = sample_app.landed.asgi(auth=lambda request: request.headers["x-staff"])
 
-    async with program:
-        assert await program.deliver("charge.refunded", refund("ch_bad"), "evt_1") == 200
-        await program.work()
+    async with sample_app:
+        assert await sample_app.deliver("charge.refunded", refund("ch_bad"), "evt_1") == 200
+        await sample_app.work()
         assert run(["explain", "evt_1", *place, "--actor", "bob"]) == 0
         assert PERSON in capsys.readouterr().out
         command = ["explain", "evt_1", *place, "--reveal", "--actor", "ann", "--reason", "ticket 7"]
@@ -557,8 +559,8 @@ async def test_payload_access_is_audited_and_listed(
             assert PERSON in (await page.get("/api/find", params={"q": "evt_1"})).text
         assert run(["admin", "audit", "evt_1", *place]) == 0
         lines = capsys.readouterr().out.splitlines()
-        told = [(line.split("  ")[1], line.split("  ")[3]) for line in lines]
-        assert told == [
+        reported = [(line.split("  ")[1], line.split("  ")[3]) for line in lines]
+        assert reported == [
             ("eve", "timeline: viewed in the dashboard"),
             ("ann", "payload: ticket 7"),
             ("ann", "timeline: ticket 7"),
@@ -609,20 +611,20 @@ async def test_async_application_encrypts_and_reads_responses_and_events(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against a driver that stores or gives contents in another way."""
-    program = Program(app_db, driver)
+    sample_app = SampleApp(app_db, driver)
 
-    @program.stripe.on("charge.refunded")
+    @sample_app.stripe.on("charge.refunded")
     async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
         await db.execute(note(str(event.object["email"] == PERSON)))
 
     async def order(email: str, db: AsyncSession) -> dict[str, str]:
         return {"placed_for": email}
 
-    async with program:
-        assert await program.deliver("charge.refunded", refund("ch_1")) == 200
-        await program.work()
+    async with sample_app:
+        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
+        await sample_app.work()
         for _ in range(2):
-            answer = await program.landed.run(order, key="o", email=PERSON)
-            assert answer == {"placed_for": PERSON}
-        assert program.notes() == ["True"]
+            response = await sample_app.landed.run(order, key="o", email=PERSON)
+            assert response == {"placed_for": PERSON}
+        assert sample_app.notes() == ["True"]
     assert not any(b"ann.smith" in value for kept in stored(app_db).values() for value in kept)

@@ -27,7 +27,7 @@ from landed.outbox import Delivered, Unavailable
 from landed.testing import Published, check_broker, check_broker_outage, harness, settle
 from landed.worker import brokers
 from landed.worker.tasks import all_tasks
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.support.broker_peers import STRUCTURED, cloudevent
 
 pytestmark = pytest.mark.usefixtures("digest_key")
@@ -78,7 +78,7 @@ class Line:
     count: int
 
 
-class Warehouse(Program):
+class Warehouse(SampleApp):
     """Writes one note for each event of the types ``placed`` and ``cancelled``."""
 
     def __init__(self, db, broker, driver=None, model: Any = Any, **options) -> None:

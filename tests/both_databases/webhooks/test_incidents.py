@@ -24,7 +24,7 @@ from landed.worker import tasks as outbox
 from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 from tests.support.transactions import read
 
 NOTHING = worker_lives.NOTHING
@@ -57,10 +57,10 @@ def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str,
     return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
 
 
-def doubt(conn: Connection, db: AppDb) -> None:
+def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
     """A charge at an API that promises nothing, so that nothing but a person ends a doubt."""
     contracts.register(db.on(conn), worker_lives.API, NOTHING)
-    worker_lives.doubted(db.on(conn), "k", NOTHING)
+    worker_lives.unknown_effect(db.on(conn), "k", NOTHING)
 
 
 def parked_row(conn: Connection, db: AppDb) -> None:
@@ -81,19 +81,21 @@ def parked_row(conn: Connection, db: AppDb) -> None:
 
 def test_first_of_two_concurrent_operators_wins(app_db: AppDb) -> None:
     """Guards against a charge that one person had done again while another said that it happened."""
-    app_db.transact(lambda conn: doubt(conn, app_db))
+    app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
     (entry,) = listed(app_db)
     with pytest.raises(ReasonMissingError):
         pressed(app_db, entry, "mark-succeeded", reason="")
-    told = worker_lives.together(
+    reported = worker_lives.together(
         lambda: pressed(app_db, entry, "mark-succeeded", actor="ann"),
         lambda: pressed(app_db, entry, "mark-failed", actor="bob"),
     )
-    (refused,) = [str(one) for one in told if isinstance(one, ActionRejectedError)]
-    (done,) = [one for one in told if isinstance(one, dict)]
-    first, do = (("ann", "mark-succeeded"), ("bob", "mark-failed"))[isinstance(told[0], Exception)]
+    (rejected,) = [str(one) for one in reported if isinstance(one, ActionRejectedError)]
+    (done,) = [one for one in reported if isinstance(one, dict)]
+    first, do = (("ann", "mark-succeeded"), ("bob", "mark-failed"))[
+        isinstance(reported[0], Exception)
+    ]
     assert (
-        refused == f"{first} already applied a different resolution. Your action was not applied."
+        rejected == f"{first} already applied a different resolution. Your action was not applied."
     )
     again = pressed(app_db, entry, do, actor=first)
     assert again == done, "a repeated press gets the first answer"
@@ -130,8 +132,8 @@ def parked_again(conn: Connection, db: AppDb) -> None:
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 async def test_commands_escape_control_characters_in_stored_data(app_db, capsys) -> None:
     reference = "77\x1b]52;c;aWQK\x07\x9b2J\u202e\r\nFORGED"
-    async with Program(app_db) as program:
-        assert await program.deliver("paid", {"client_reference_id": reference}) == 200
+    async with SampleApp(app_db) as app:
+        assert await app.deliver("paid", {"client_reference_id": reference}) == 200
     for command in ("incidents list", "incidents show evt_1", "explain evt_1"):
         for options in ([], ["--json"]):
             door_of_cli.run([*command.split(), "--database", app_db.url, *options])
@@ -167,11 +169,11 @@ def test_doctor_and_incidents_exit_with_1_while_an_incident_is_open(
     assert run("incidents", "list") == (0, "No open incidents\n")
     assert run("doctor")[0] == 0
     app_db.transact(lambda conn: parked_row(conn, app_db))
-    code, told = run("incidents", "list")
+    code, reported = run("incidents", "list")
     assert code == 1
-    assert "1 open incident" in told
-    assert "KeyError: 'x'  (paid, in shop.py line 3)" in told
-    assert "landed incidents resolve evt_1 retry" in told
+    assert "1 open incident" in reported
+    assert "KeyError: 'x'  (paid, in shop.py line 3)" in reported
+    assert "landed incidents resolve evt_1 retry" in reported
     assert json.loads(run("incidents", "list", "--json")[1])["total"] == 1
     assert run("doctor")[0] == 1
     assert "KeyError: 'x' (paid, in shop.py line 3)" in run("explain", "evt_1")[1]

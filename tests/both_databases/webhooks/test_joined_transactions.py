@@ -198,25 +198,25 @@ def test_two_transactions_that_request_one_key_share_one_effect(app_db: AppDb, l
         second.begin()
         second.execute(select(bills)).all()  # takes its snapshot
         assert enqueue(made, first)
-        answers: list[Any] = []
+        responses: list[Any] = []
 
-        def ask() -> None:
+        def send() -> None:
             try:
-                answers.append(enqueue(made, second))
+                responses.append(enqueue(made, second))
             except RetryTransactionError as e:
-                answers.append(e)
+                responses.append(e)
 
-        waiting = threading.Thread(target=ask)
+        waiting = threading.Thread(target=send)
         waiting.start()
         wait_for_lock(app_db)
         first.commit()
         waiting.join(60)
         if level == "READ COMMITTED":
-            assert answers == [False]
+            assert responses == [False]
             second.commit()
         else:
-            assert isinstance(answers[0], RetryTransactionError)
-            assert answers[0].__cause__ is not None, "the original is inside"
+            assert isinstance(responses[0], RetryTransactionError)
+            assert responses[0].__cause__ is not None, "the original is inside"
             second.rollback()
             with engine.begin() as again:
                 assert not enqueue(made, again)
@@ -270,7 +270,7 @@ def test_an_immediate_transaction_waits_and_succeeds(app_db: AppDb):
         begun = threading.Event()
         done: list[Any] = []
 
-        def ask() -> None:
+        def send() -> None:
             begun.set()
             with mine.begin() as conn:
                 conn.execute(select(bills)).all()
@@ -278,7 +278,7 @@ def test_an_immediate_transaction_waits_and_succeeds(app_db: AppDb):
 
         with made.engine.begin() as other:
             other.execute(insert(bills).values(id="other", cents=1))
-            waiting = threading.Thread(target=ask)
+            waiting = threading.Thread(target=send)
             waiting.start()
             begun.wait(60)
             assert done == []

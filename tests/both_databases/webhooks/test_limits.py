@@ -18,7 +18,7 @@ from landed.db.tables import tasks as task_rows
 from landed.worker.registry import ReceivedEvent
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 KINDS = ["handler", "job", "done"]
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
@@ -30,7 +30,7 @@ def _digest_key(monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
-class LimitedApp(Program):
+class LimitedApp(SampleApp):
     """An application with one handler, job or ``done`` function that calls ``body(session)``."""
 
     def __init__(
@@ -175,7 +175,7 @@ async def test_concurrency_is_reached_never_exceeded_and_delays_no_other_functio
     app_db, concurrency
 ):
     """The limit covers both event types. Ten is more than the slots that other functions share."""
-    app = Program(app_db, ASYNC_DRIVERS["postgres"])
+    app = SampleApp(app_db, ASYNC_DRIVERS["postgres"])
     total, running, peak, finished = concurrency + 20, 0, 0, 0
     full, other_ran, all_finished = asyncio.Event(), asyncio.Event(), asyncio.Event()
 

@@ -11,7 +11,7 @@ from sqlalchemy.orm import Session
 from landed import ReceivedEvent
 from landed.db.tables import receipts
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 pytestmark = [
     pytest.mark.real_loop,
@@ -23,26 +23,26 @@ HANGS_S = 30.0
 
 
 @pytest.fixture
-def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Program:
+def app(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> SampleApp:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    program = Program(app_db)
+    app = SampleApp(app_db)
 
-    @program.stripe.on(TYPE)
+    @app.stripe.on(TYPE)
     def bill(event: ReceivedEvent, db: Session) -> None: ...
 
-    return program
+    return app
 
 
-def delivery(program: Program, id: str) -> tuple[dict[str, str], bytes]:
-    return program.stripe.provider.sign(TYPE, {"id": "481"}, id)
+def delivery(app: SampleApp, id: str) -> tuple[dict[str, str], bytes]:
+    return app.stripe.provider.sign(TYPE, {"id": "481"}, id)
 
 
-async def test_open_transaction_blocks_only_its_own_event(program: Program):
+async def test_open_transaction_blocks_only_its_own_event(app: SampleApp):
     """Guards against one transaction that, as long as it is open, stops all receiving."""
-    stripe = program.stripe
-    async with program:
-        deliveries = {id: delivery(program, id) for id in ("held", "a", "b", "c", "d")}
-        with program.sessions.begin() as db:
+    stripe = app.stripe
+    async with app:
+        deliveries = {id: delivery(app, id) for id in ("held", "a", "b", "c", "d")}
+        with app.sessions.begin() as db:
             assert stripe.receive_sync(*deliveries["held"], db).status_code == 200
             async with asyncio.timeout(HANGS_S):
                 # The first is alone in its group; the others and a second repeat share the next.
@@ -54,23 +54,23 @@ async def test_open_transaction_blocks_only_its_own_event(program: Program):
             assert [response.status_code for response in later] == [503, 200]
             assert responses[0].headers["retry-after"] == "5"
             assert b"Another open transaction" in responses[0].body
-    async with program:  # a restart, because a receiver remembers a held event for a few seconds
+    async with app:  # a restart, because a receiver remembers a held event for a few seconds
         again = await stripe.receive(*deliveries["held"])
         assert again.headers["landed-disposition"] == "duplicate"
 
 
-async def test_a_transaction_that_would_wait_for_another_one_can_continue(program: Program):
+async def test_a_transaction_that_would_wait_for_another_one_can_continue(app: SampleApp):
     """Guards against a program's own transaction that hangs, or is lost, at an event held by another."""
-    receive = program.stripe.receive_sync
-    async with program:
-        held = delivery(program, "held")
-        with program.sessions.begin() as first, program.sessions.begin() as second:
+    receive = app.stripe.receive_sync
+    async with app:
+        held = delivery(app, "held")
+        with app.sessions.begin() as first, app.sessions.begin() as second:
             assert receive(*held, first).status_code == 200
             before = second.scalar(text("SHOW lock_timeout"))
             async with asyncio.timeout(HANGS_S):
                 rejected = await asyncio.to_thread(receive, *held, second)
             assert (rejected.status_code, rejected.headers["retry-after"]) == (503, "5")
-            assert receive(*delivery(program, "other"), second).status_code == 200
+            assert receive(*delivery(app, "other"), second).status_code == 200
             assert second.scalar(text("SHOW lock_timeout")) == before
-        with program.sessions() as db:
+        with app.sessions() as db:
             assert db.scalar(select(func.count()).select_from(receipts)) == 2

@@ -107,8 +107,8 @@ async def test_undeliverable_alerts_are_bounded_and_block_no_receipt(app_db: App
 
     pager.is_down = False
     app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-    mended = landed.worker(queues=["alert", "housekeeping"])
-    await mended.run_until_idle(rounds_max=50)
+    fixed = landed.worker(queues=["alert", "housekeeping"])
+    await fixed.run_until_idle(rounds_max=50)
     assert [incident["count"] for incident in pager.got] == [events] * len(raised)
     assert alert_age_s() == 0
     invariants(runtime)
@@ -135,21 +135,21 @@ async def test_logs_contain_no_keys_subjects_or_payloads(
     async with billing(app_db, bank, bus, on_event=on_event) as service:
         for number in range(4):
             event = f"{secret}-e{number}"
-            answer = await service.invoice(event, id=f"{secret}-i{number}", subject=secret)
-            assert answer.status_code == 200
+            response = await service.invoice(event, id=f"{secret}-i{number}", subject=secret)
+            assert response.status_code == 200
         await service.invoice(f"{secret}-e0", id=f"{secret}-i9", cents=1)  # a conflict
         await service.invoice(
             f"{secret}-e9", id=f"{secret}-i0", cents=1
         )  # another payload, one key
-        refused = await service.client.post("/shop", content=secret.encode())
-        assert refused.status_code in (400, 401)
+        rejected = await service.client.post("/shop", content=secret.encode())
+        assert rejected.status_code in (400, 401)
         await service.recover()
         assert bank.effects == 4
         assert count(app_db, incidents) >= 2
     out, err = capsys.readouterr()
     assert len(facts) > 20
-    told = [line for line in [*facts, *out.splitlines(), *err.splitlines()] if secret in line]
-    assert told == []
+    reported = [line for line in [*facts, *out.splitlines(), *err.splitlines()] if secret in line]
+    assert reported == []
     # The error of an application's function is logged with the effect's key or the event's id.
     failure = re.compile(
         rf"collect {secret}-i\d: ReadError|shop\.bill/\S+ failed for {secret}-e9: "

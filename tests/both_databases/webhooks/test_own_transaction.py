@@ -19,7 +19,7 @@ from landed._internal.errors import ConfigurationError
 from landed.worker.registry import ReceivedEvent
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note, notes
+from tests.both_databases.sample_app import SampleApp, note, notes
 
 WAYS = [
     ("postgres", "sync"),
@@ -45,7 +45,7 @@ def _settings(monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
-class Reminding(Program):
+class Reminding(SampleApp):
     """One effect, and one handler that does with its session what a test says."""
 
     def __init__(self, db: AppDb, way: str, *, is_pooled: bool = False) -> None:
@@ -83,43 +83,43 @@ class Reminding(Program):
 
 @EACH_WAY
 async def test_handler_rollback_undoes_only_its_own_writes(app_db, way):
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:
-        program.write(db, id)
+        app.write(db, id)
         if id.endswith("neighbour"):
             return
         db.commit()
-        program.remind.later(db, f"dropped by {id}")  # before the session has asked for anything
+        app.remind.later(db, f"dropped by {id}")  # before the session has asked for anything
         if id == "error":
             with pytest.raises(IntegrityError):
                 db.execute(insert(notes), [{"id": 999}] * 2)
         db.close() if id == "close" else db.rollback()
-        program.write(db, f"after {id}")
+        app.write(db, f"after {id}")
 
     kinds = ["rollback", "close", "error"]
-    await program.handle(work, *([f"{kind} neighbour", kind] for kind in kinds))
+    await app.handle(work, *([f"{kind} neighbour", kind] for kind in kinds))
     kept = sorted(
         form.format(kind) for kind in kinds for form in ("{}", "after {}", "{} neighbour")
     )
-    assert sorted(program.notes()) == sorted(program.sent) == kept
+    assert sorted(app.notes()) == sorted(app.sent) == kept
 
 
 @EACH_WAY
 async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(app_db, way):
     """Guards against events that count as handled, and never were. It even swallows the refusal."""
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:
-        program.write(db, id)
+        app.write(db, id)
         if id in ENDS:
             with suppress(Exception):
                 ENDS[id](db)
 
     groups = [[end, f"after {end}"] for end in ENDS]
-    await program.handle(work, *groups)
+    await app.handle(work, *groups)
     kept = sorted(id for ids in groups for id in ids if id not in ENDS)
-    assert sorted(program.notes()) == sorted(program.sent) == kept
+    assert sorted(app.notes()) == sorted(app.sent) == kept
     with app_db.engine.connect() as conn:
         errors = conn.scalars(
             select(all_tasks.c.last_error).where(all_tasks.c.state != "done")
@@ -130,7 +130,7 @@ async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(app_db, w
 @pytest.mark.parametrize(("app_db", "way"), WAYS, indirect=["app_db"])
 async def test_idempotent_function_cannot_end_the_transaction_that_stores_its_response(app_db, way):
     """Guards against rows that are committed without their key, and made again by the retry."""
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
 
     def plain(end: str, db: Session) -> None:
         db.execute(note(end))
@@ -140,25 +140,25 @@ async def test_idempotent_function_cannot_end_the_transaction_that_stores_its_re
     async def awaited(end: str, db: AsyncSession) -> None:
         await db.run_sync(lambda session: plain(end, session))
 
-    pay = program.landed.once(awaited if program.is_async else plain)
-    async with program:
+    pay = app.landed.once(awaited if app.is_async else plain)
+    async with app:
         for end in ("COMMIT", "END", "ROLLBACK"):  # the connection's own methods are held back
             with pytest.raises(ConfigurationError, match=r"db\.commit\(\)"):
-                await program.landed.run(pay, key=end, end=end)
-    assert program.notes() == []
+                await app.landed.run(pay, key=end, end=end)
+    assert app.notes() == []
 
 
 @EACH_WAY
 async def test_effect_is_cancelled_in_the_transaction_that_enqueued_it(app_db, way):
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:
-        program.remind.later(db, id)
+        app.remind.later(db, id)
         if id == "paid":
-            db.execute(note(f"cancelled: {program.remind.cancel(db, id)}"))
+            db.execute(note(f"cancelled: {app.remind.cancel(db, id)}"))
 
-    await program.handle(work, ["a", "paid", "b"])
-    assert (program.notes(), sorted(program.sent)) == (["cancelled: True"], ["a", "b"])
+    await app.handle(work, ["a", "paid", "b"])
+    assert (app.notes(), sorted(app.sent)) == (["cancelled: True"], ["a", "b"])
 
 
 ENTER_TENANT: dict[str, Callable[[Session], Any]] = {
@@ -173,7 +173,7 @@ ENTER_TENANT: dict[str, Callable[[Session], Any]] = {
 
 @ON_POSTGRES
 async def test_a_tenant_selected_by_one_handler_does_not_apply_to_others(app_db, way):
-    program, transactions = Reminding(app_db, way, is_pooled=True), []
+    app, transactions = Reminding(app_db, way, is_pooled=True), []
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql("""
             CREATE SCHEMA tenant; CREATE TABLE tenant.notes (LIKE notes INCLUDING ALL);
@@ -187,8 +187,8 @@ async def test_a_tenant_selected_by_one_handler_does_not_apply_to_others(app_db,
         db.execute(note(id))
 
     others = [f"other {number}" for number in range(6)]
-    await program.handle(work, others[:2], [*ENTER_TENANT, *others[2:4]], others[4:])
-    assert sorted(program.notes()) == others
+    await app.handle(work, others[:2], [*ENTER_TENANT, *others[2:4]], others[4:])
+    assert sorted(app.notes()) == others
     with app_db.engine.connect() as conn:
         assert set(conn.scalars(text("SELECT text FROM tenant.notes"))) == set(ENTER_TENANT)
     assert len(set(transactions)) == len(transactions) == 10
@@ -198,7 +198,7 @@ async def test_a_tenant_selected_by_one_handler_does_not_apply_to_others(app_db,
 @pytest.mark.parametrize("scope", ["LOCAL", "SESSION"])
 async def test_a_role_applies_until_the_commit_but_not_to_landed(app_db, way, scope):
     """The role has no rights on Landed's tables. The deferred trigger runs during the commit."""
-    program, role = Reminding(app_db, way, is_pooled=True), f"tenant_{uuid4().hex}"
+    app, role = Reminding(app_db, way, is_pooled=True), f"tenant_{uuid4().hex}"
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql(f"""
             CREATE ROLE {role}; GRANT ALL ON notes, notes_id_seq TO {role};
@@ -213,13 +213,13 @@ async def test_a_role_applies_until_the_commit_but_not_to_landed(app_db, way, sc
             db.execute(text(f"SET {scope} ROLE {role}"))
         db.execute(note(id))
 
-    await program.handle(work, ["tenant"], ["a", "b"])
-    assert program.notes() == [role, "none", "none"]
+    await app.handle(work, ["tenant"], ["a", "b"])
+    assert app.notes() == [role, "none", "none"]
 
 
 @ON_POSTGRES
 async def test_a_handler_that_lowers_durability_is_committed_durably(app_db, way):
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql("""
             CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -232,58 +232,56 @@ async def test_a_handler_that_lowers_durability_is_committed_durably(app_db, way
         db.execute(text("SET LOCAL synchronous_commit = off"))
         db.execute(note(id))
 
-    await program.handle(work, ["a", "b"])
-    assert program.notes() == ["on", "on"]
+    await app.handle(work, ["a", "b"])
+    assert app.notes() == ["on", "on"]
 
 
 @ON_SQLITE
 async def test_rollback_by_sqlite_fails_one_handler_and_stores_none_of_its_writes(app_db, way):
     """After it, every statement would commit itself."""
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:
         if id.startswith("writes"):
             with suppress(IntegrityError):
                 db.execute(insert(notes).prefix_with("OR ROLLBACK"), [{"id": 999}] * 2)
         if id != "writes no more":
-            program.write(db, id)
+            app.write(db, id)
 
-    await program.handle(work, ["a", "writes on", "b"], ["c", "writes no more"])
-    assert sorted(program.notes()) == sorted(program.sent) == ["a", "b", "c"]
+    await app.handle(work, ["a", "writes on", "b"], ["c", "writes no more"])
+    assert sorted(app.notes()) == sorted(app.sent) == ["a", "b", "c"]
 
 
 @ON_SQLITE
 async def test_handler_gets_the_applications_connection_settings(app_db, way):
-    program = Reminding(app_db, way)
-    engine = program.sessions.kw["bind"]
+    app = Reminding(app_db, way)
+    engine = app.sessions.kw["bind"]
 
     @events.listens_for(getattr(engine, "sync_engine", engine), "connect")
     def prepare(connection: Any, _: object) -> None:
         connection.cursor().execute("PRAGMA foreign_keys = ON")
 
-    await program.handle(
-        lambda db, _: db.execute(note(db.scalar(text("PRAGMA foreign_keys")))), ["a"]
-    )
-    assert program.notes() == ["1"]
+    await app.handle(lambda db, _: db.execute(note(db.scalar(text("PRAGMA foreign_keys")))), ["a"])
+    assert app.notes() == ["1"]
 
 
 @ON_SQLITE
 async def test_a_listener_sees_one_commit_although_another_handler_fails(app_db, way):
-    program, heard = Reminding(app_db, way), []
+    app, heard = Reminding(app_db, way), []
 
     def work(db: Session, id: str) -> None:
         assert id != "fails"
         events.listen(db, "after_commit", lambda _: heard.append(id))
 
-    await program.handle(work, ["a", "fails"])
+    await app.handle(work, ["a", "fails"])
     assert heard == ["a"]
 
 
 @EACH_WAY
 async def test_a_session_that_chooses_its_engine_stays_in_the_transaction(app_db, way, monkeypatch):
     """As Flask-SQLAlchemy's does, and one that routes to replicas."""
-    program = Reminding(app_db, way)
-    engine = program.sessions.kw["bind"]
+    app = Reminding(app_db, way)
+    engine = app.sessions.kw["bind"]
     engines = {None: getattr(engine, "sync_engine", engine), "other": create_engine("sqlite://")}
     create = f"CREATE TABLE {note(way).table.name} (id, text)"
     events.listen(engines["other"], "connect", lambda conn, _: conn.execute(create))
@@ -294,56 +292,56 @@ async def test_a_session_that_chooses_its_engine_stays_in_the_transaction(app_db
         db.commit()
         db.execute(note(id) if id == "elsewhere" else select(1), bind_arguments={"to": "other"})
 
-    await program.handle(work, ["a", "elsewhere", "b"])
-    assert sorted(program.notes()) == ["a", "b"]
+    await app.handle(work, ["a", "elsewhere", "b"])
+    assert sorted(app.notes()) == ["a", "b"]
 
 
 @pytest.mark.parametrize(("app_db", "way"), WAYS[3:], indirect=["app_db"])
 async def test_unawaited_enqueue_is_dropped_when_the_session_closes(app_db, way):
-    async with Reminding(app_db, way) as program, program.sessions() as db:
-        program.remind.later(db, "dropped")
+    async with Reminding(app_db, way) as app, app.sessions() as db:
+        app.remind.later(db, "dropped")
         await db.close()
-        program.remind.later(db, "kept")
+        app.remind.later(db, "kept")
         await db.commit()
-        await program.work()
-    assert program.sent == ["kept"]
+        await app.work()
+    assert app.sent == ["kept"]
 
 
 @pytest.mark.parametrize(("app_db", "way"), WAYS[1::2], indirect=["app_db"])
 async def test_unawaited_enqueue_survives_a_later_savepoint_rollback(app_db, way):
     """Guards against rows that are committed without their effect."""
-    async with Reminding(app_db, way) as program, program.sessions() as db:
+    async with Reminding(app_db, way) as app, app.sessions() as db:
         await db.execute(note("order"))
-        program.remind.later(db, "kept")
+        app.remind.later(db, "kept")
         outer = await db.begin_nested()
         async with db.begin_nested():
-            program.remind.later(db, "dropped")
+            app.remind.later(db, "dropped")
         await outer.rollback()
-        program.remind.later(db, "cancelled")
+        app.remind.later(db, "cancelled")
         async with db.begin_nested():
-            program.remind.cancel(db, "cancelled")
+            app.remind.cancel(db, "cancelled")
         await db.commit()
-        await program.work()
-    assert program.sent == ["kept"]
+        await app.work()
+    assert app.sent == ["kept"]
 
 
 @ON_SQLITE
 async def test_a_handler_may_use_a_session_without_autobegin(app_db, way):
-    program = Reminding(app_db, way)
-    program.sessions.configure(autobegin=False)
+    app = Reminding(app_db, way)
+    app.sessions.configure(autobegin=False)
 
     def work(db: Session, id: str) -> None:
         with db.begin():
-            program.write(db, id)
+            app.write(db, id)
 
-    await program.handle(work, ["a", "b"])
-    assert sorted(program.notes()) == sorted(program.sent) == ["a", "b"]
+    await app.handle(work, ["a", "b"])
+    assert sorted(app.notes()) == sorted(app.sent) == ["a", "b"]
 
 
 @pytest.mark.parametrize(("app_db", "way"), WAYS[2:], indirect=["app_db"])
 async def test_an_idempotent_function_may_use_a_session_without_autobegin(app_db, way):
-    program = Reminding(app_db, way)
-    program.sessions.configure(autobegin=False)
+    app = Reminding(app_db, way)
+    app.sessions.configure(autobegin=False)
 
     def plain(db: Session) -> None:
         with db.begin():
@@ -352,11 +350,11 @@ async def test_an_idempotent_function_may_use_a_session_without_autobegin(app_db
     async def awaited(db: AsyncSession) -> None:
         await db.run_sync(plain)
 
-    pay = program.landed.once(awaited if program.is_async else plain)
-    async with program:
+    pay = app.landed.once(awaited if app.is_async else plain)
+    async with app:
         for _ in range(2):
-            await program.landed.run(pay, key="k")
-    assert program.notes() == ["paid"]
+            await app.landed.run(pay, key="k")
+    assert app.notes() == ["paid"]
 
 
 @pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")
@@ -364,11 +362,11 @@ async def test_an_idempotent_function_may_use_a_session_without_autobegin(app_db
 @pytest.mark.parametrize("autocommit", [False, True])
 async def test_applications_begin_hooks_do_not_affect_landeds_transactions(app_db, way, autocommit):
     """SQLAlchemy's manual sets it in a listener."""
-    program = Reminding(app_db, way)
+    app = Reminding(app_db, way)
 
-    @events.listens_for(program.sessions.kw["bind"], "connect")
+    @events.listens_for(app.sessions.kw["bind"], "connect")
     def prepare(connection: Any, _: object) -> None:
         connection.autocommit = autocommit
 
-    await program.handle(program.write, ["a"])
-    assert program.notes() == program.sent == ["a"]
+    await app.handle(app.write, ["a"])
+    assert app.notes() == app.sent == ["a"]

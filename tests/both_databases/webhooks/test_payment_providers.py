@@ -16,7 +16,7 @@ from landed import ConfigurationError, ReceivedEvent
 from landed.cli.app import run
 from landed.ops.replays import execution
 from landed.providers import Adyen, Braintree, Mollie, Paddle, PayPal, Webhook, paypal
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.support import payments
 from tests.support.payments import CERTIFICATE_URL, OTHER_SECRET, SECRET, Delivery, adyen_item
 
@@ -78,7 +78,7 @@ def downloads(monkeypatch):
     return host
 
 
-class Shop(Program):
+class Shop(SampleApp):
     """Receives one provider's webhooks, and keeps the events that its handler commits."""
 
     def __init__(self, db, provider, *types, **options):
@@ -340,7 +340,7 @@ APIS = {
 
 async def call(db, api, responses, *, path=REFUND, tokens=(), driver=None):
     """Run one effect against scripted responses. Return its state and its writes."""
-    program, writes, issued = Program(db, driver), [], []
+    app, writes, issued = SampleApp(db, driver), [], []
     responses, tokens = list(responses), list(tokens)
 
     def respond(request):
@@ -362,16 +362,16 @@ async def call(db, api, responses, *, path=REFUND, tokens=(), driver=None):
         return await api.post(path, json={})
 
     api.transport = httpx.MockTransport(respond)
-    effect = program.landed.effect(api, backoff=0.001)(refund_async if driver else refund)
-    async with program, program.landed.lifespan():
+    effect = app.landed.effect(api, backoff=0.001)(refund_async if driver else refund)
+    async with app, app.landed.lifespan():
         result = await effect.now(1, wait=0)
-        while result.state not in ("confirmed", "rejected") and not await has_incident(program):
+        while result.state not in ("confirmed", "rejected") and not await has_incident(app):
             result = await effect.now(1, wait=0.05)
     return result.state, writes
 
 
-async def has_incident(program) -> bool:
-    return bool((await Shop.http(program, "GET", "/api/incidents")).json()["incidents"])
+async def has_incident(app) -> bool:
+    return bool((await Shop.http(app, "GET", "/api/incidents")).json()["incidents"])
 
 
 @on_sqlite

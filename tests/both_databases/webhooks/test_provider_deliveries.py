@@ -13,7 +13,7 @@ from landed.inbox.provider import Provider
 from landed.providers.services import SendGrid, Slack, Twilio
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 
 @pytest.fixture(autouse=True)
@@ -22,24 +22,24 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def deliver(
-    program: Program, vendor: Provider, body: bytes, headers: Mapping[str, str] | None = None
+    app: SampleApp, vendor: Provider, body: bytes, headers: Mapping[str, str] | None = None
 ) -> httpx.Response:
     headers = vendor.signature(body) if headers is None else headers
-    transport = httpx.ASGITransport(program.landed.asgi())  # type: ignore[arg-type]
+    transport = httpx.ASGITransport(app.landed.asgi())  # type: ignore[arg-type]
     async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
         return await client.post(f"/{vendor.name}", content=body, headers=headers)
 
 
 async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb) -> None:
     """Guards against an address that Slack does not accept, or that repeats what anybody says."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
-    program.landed.webhooks(slack)
+    app.landed.webhooks(slack)
     question = b'{"token":"Jhj5","challenge":"3eZbrw1aB","type":"url_verification"}'
-    async with program:
-        asked = await deliver(program, slack, question)
-        assert (asked.status_code, asked.text) == (200, "3eZbrw1aB")
-        forged = await deliver(program, slack, question, {"x-slack-signature": "v0=00"})
+    async with app:
+        requested = await deliver(app, slack, question)
+        assert (requested.status_code, requested.text) == (200, "3eZbrw1aB")
+        forged = await deliver(app, slack, question, {"x-slack-signature": "v0=00"})
         assert forged.status_code in (400, 401)
         assert "3eZbrw1aB" not in forged.text
 
@@ -48,9 +48,9 @@ async def test_a_malformed_member_of_a_batch_does_not_affect_the_others(
     app_db: AppDb,
 ) -> None:
     """Guards against events that are lost, or handled twice, because they came with a bad or a known one."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
     sendgrid = SendGrid(SendGrid().with_test_secret()["SENDGRID_WEBHOOK_SECRET"])
-    source = program.landed.webhooks(sendgrid)
+    source = app.landed.webhooks(sendgrid)
 
     @source.on("open", "click")
     def opened(event: ReceivedEvent, db: Session) -> None:
@@ -61,41 +61,39 @@ async def test_a_malformed_member_of_a_batch_does_not_affect_the_others(
             [{"email": "ann@example.org", "event": type, "sg_event_id": id} for type, id in events]
         ).encode()
 
-    async with program:
-        bad = await deliver(program, sendgrid, batch(("open", "a"), ("click", "")))
-        await program.work()
-        assert (bad.status_code, program.notes()) == (200, ["open a ann@example.org"])
+    async with app:
+        bad = await deliver(app, sendgrid, batch(("open", "a"), ("click", "")))
+        await app.work()
+        assert (bad.status_code, app.notes()) == (200, ["open a ann@example.org"])
         for _ in range(2):
-            good = await deliver(program, sendgrid, batch(("open", "a"), ("click", "b")))
+            good = await deliver(app, sendgrid, batch(("open", "a"), ("click", "b")))
             assert (good.status_code, good.content) == (200, b"")
-        more = await deliver(
-            program, sendgrid, batch(("open", "a"), ("bounce", "c"), ("open", "d"))
-        )
+        more = await deliver(app, sendgrid, batch(("open", "a"), ("bounce", "c"), ("open", "d")))
         assert more.status_code == 200
-        await program.work()
-        told = ["click b ann@example.org", "open a ann@example.org", "open d ann@example.org"]
-        assert sorted(program.notes()) == told
+        await app.work()
+        reported = ["click b ann@example.org", "open a ann@example.org", "open d ann@example.org"]
+        assert sorted(app.notes()) == reported
         # SendGrid collects events up to 768 kB.
         full = batch(*(("delivered", f"{number:0300}") for number in range(2_000)))
-        assert (await deliver(program, sendgrid, full)).status_code == 200
+        assert (await deliver(app, sendgrid, full)).status_code == 200
 
 
 async def test_sms_is_handled_once_and_acknowledged_without_a_reply(
     app_db: AppDb,
 ) -> None:
     """Guards against a customer who is sent our acknowledgement as a text message."""
-    program = Program(app_db)
+    app = SampleApp(app_db)
     twilio = Twilio("1c892n40nd03kdnc0112slzkl3091j20", url="https://shop.example/landed/twilio")
 
-    @program.landed.webhooks(twilio).on("message.received")
+    @app.landed.webhooks(twilio).on("message.received")
     def heard(event: ReceivedEvent, db: Session) -> None:
         db.execute(note(event.data["Body"]))
 
     form = b"MessageSid=SM1&SmsStatus=received&From=%2B49171&Body=Where+is+my+order%3F"
-    async with program:
+    async with app:
         for _ in range(2):
-            answer = await deliver(program, twilio, form)
-            assert answer.status_code == 200
-            assert (answer.headers["content-type"], answer.text) == ("text/xml", "<Response/>")
-        await program.work()
-        assert program.notes() == ["Where is my order?"]
+            response = await deliver(app, twilio, form)
+            assert response.status_code == 200
+            assert (response.headers["content-type"], response.text) == ("text/xml", "<Response/>")
+        await app.work()
+        assert app.notes() == ["Where is my order?"]

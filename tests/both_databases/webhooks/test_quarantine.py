@@ -37,7 +37,7 @@ def routes(_event):
     return ("bill",)
 
 
-def act(reason="looked at it", actor="ann", id=None):
+def perform(reason="looked at it", actor="ann", id=None):
     return actions.Action(action_id=id or uuid4(), actor=actor, reason=reason)
 
 
@@ -52,7 +52,7 @@ def release(db, receipt_id, action=None, source_config=SHOP, engine=None):
     return transact(
         engine or db.engine,
         lambda conn: actions.release_quarantine(
-            db.on(conn), action or act(), receipt_id, source_config=source_config, routes=routes
+            db.on(conn), action or perform(), receipt_id, source_config=source_config, routes=routes
         ),
     )
 
@@ -82,11 +82,13 @@ def test_concurrent_release_and_reject_actions_result_in_one_decision(app_db):
     receipt_id = set_aside(app_db)
     engines = [app_db.open() for _ in range(3)]
     results = worker_lives.together(
-        lambda: release(app_db, receipt_id, act(actor="ann"), engine=engines[0]),
-        lambda: release(app_db, receipt_id, act(actor="bob"), engine=engines[1]),
+        lambda: release(app_db, receipt_id, perform(actor="ann"), engine=engines[0]),
+        lambda: release(app_db, receipt_id, perform(actor="bob"), engine=engines[1]),
         lambda: transact(
             engines[2],
-            lambda conn: actions.reject_quarantine(app_db.on(conn), act(actor="cid"), receipt_id),
+            lambda conn: actions.reject_quarantine(
+                app_db.on(conn), perform(actor="cid"), receipt_id
+            ),
         ),
     )
     assert sorted(type(r).__name__ for r in results) == [
@@ -124,7 +126,7 @@ def test_a_released_event_reuses_an_effect_that_another_event_caused(app_db):
 
 def test_concurrent_duplicates_of_an_action_are_applied_once(app_db):
     receipt_id = set_aside(app_db)
-    action = act()
+    action = perform()
     engines = [app_db.open() for _ in range(4)]
     results = worker_lives.together(
         *(
@@ -141,12 +143,12 @@ def test_concurrent_duplicates_of_an_action_are_applied_once(app_db):
 def test_action_needs_an_actor_and_a_reason(app_db, actor, reason):
     receipt_id = set_aside(app_db)
     with pytest.raises(ActionRejectedError, match="an actor and a reason"):
-        release(app_db, receipt_id, act(reason, actor))
+        release(app_db, receipt_id, perform(reason, actor))
 
 
 def test_rejected_event_is_completed_and_stays_a_duplicate(app_db):
     receipt_id = set_aside(app_db)
-    app_db.transact(lambda conn: actions.reject_quarantine(app_db.on(conn), act(), receipt_id))
+    app_db.transact(lambda conn: actions.reject_quarantine(app_db.on(conn), perform(), receipt_id))
     again = app_db.transact(
         lambda conn: receipts.store_receipts(app_db.on(conn), [worker_lives.arrival("e")])
     )
@@ -158,7 +160,7 @@ def test_rejected_event_is_completed_and_stays_a_duplicate(app_db):
 def test_reading_a_payload_is_audited(app_db):
     receipt_id = set_aside(app_db)
     body = app_db.transact(
-        lambda conn: looking.reveal(app_db.on(conn), act(), "receipt", receipt_id)
+        lambda conn: looking.reveal(app_db.on(conn), perform(), "receipt", receipt_id)
     )
     assert body == [b'{"cents": 1200}']
     with app_db.engine.connect() as conn:

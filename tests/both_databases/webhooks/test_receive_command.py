@@ -31,7 +31,7 @@ from landed.worker import pauses
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.delivering import SECRET, TYPE, sign
-from tests.both_databases.webhooks.test_incidents import doubt
+from tests.both_databases.webhooks.test_incidents import create_unknown_outcome
 from tests.support import forked
 from tests.support.async_drivers import async_url
 from tests.support.lines import next_line
@@ -174,8 +174,8 @@ def test_a_quarantined_event_is_shown_retried_and_explained(
     assert cli("incidents", "resolve", "i2", "discard", *database, "--reason", "a test")[0] == 0
     code, _, err = cli("incidents", "resolve", "i1", "discard", *database, "--reason", "late")
     assert (code, "no open incident" in err) == (2, True)
-    (story,) = cli.json("explain", "i1", *database)
-    words = [line["text"] for line in story["lines"]]
+    (timeline,) = cli.json("explain", "i1", *database)
+    words = [line["text"] for line in timeline["lines"]]
     assert words[1] == "The event was quarantined"
     assert {"An operator released it", "The incident was closed"} <= set(words)
     assert cli("incidents", "list", *database)[:2] == (0, "No open incidents\n")
@@ -198,9 +198,9 @@ def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, app_db: AppDb):
     listed = cli.json("incidents", "list", "--unknown", *database)
     assert [(row["effect"], row["state"]) for row in listed] == [(effect_id, "unknown")]
     assert cli("incidents", "resolve", effect_id, "lookup", *database)[0] == 0
-    (told,) = cli.json("explain", effect_id, *database)
-    assert any("lookup" in way for way in told["resolvable_by"])
-    assert "An operator requested a lookup" in [line["text"] for line in told["lines"]]
+    (reported,) = cli.json("explain", effect_id, *database)
+    assert any("lookup" in way for way in reported["resolvable_by"])
+    assert "An operator requested a lookup" in [line["text"] for line in reported["lines"]]
 
 
 @pytest.mark.parametrize(
@@ -214,7 +214,7 @@ def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, app_db: AppDb):
 def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_none(
     cli: Cli, app_db: AppDb, resolution: list[str], approval: list[str], state: str
 ):
-    app_db.transact(lambda conn: doubt(conn, app_db))
+    app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
     resolve = ["incidents", "resolve", "collect/k", *resolution, "--app", cli.target]
     resolve += ["--actor", "bob"]
     reason = ["--reason", "statement 12"]
@@ -261,12 +261,12 @@ def test_doctor_names_a_session_whose_transaction_stays_open(cli: Cli, app_db: A
     cli("migrate", "--app", cli.target)  # the application has started
     with app_db.engine.connect() as held:
         pid = held.execute(text("SELECT pg_backend_pid()")).scalar_one()
-        (told,) = cli.json("doctor", "--database", cli.url, "--open-seconds", "0")["settings"]
-        assert told.startswith(f"session {pid} of ")
-        assert "is idle in transaction" in told
+        (reported,) = cli.json("doctor", "--database", cli.url, "--open-seconds", "0")["settings"]
+        assert reported.startswith(f"session {pid} of ")
+        assert "is idle in transaction" in reported
         assert cli.json("doctor", "--database", cli.url)["settings"] == [], "a minute is not over"
-    told = cli.json("doctor", "--database", cli.url, "--open-seconds", "0")["settings"]
-    assert told == []
+    reported = cli.json("doctor", "--database", cli.url, "--open-seconds", "0")["settings"]
+    assert reported == []
 
 
 def test_paused_replay_is_resumed_with_a_reason(cli: Cli, tmp_path: Path, app_db):
@@ -434,7 +434,7 @@ def test_receive_command_prints_its_address_and_exits_cleanly(cli: Cli, tmp_path
         assert found, line
         delivery = json.loads(stored("i1"))
         with httpx.Client(base_url=found[1]) as client:
-            answers = [
+            responses = [
                 client.post("/shop", content=delivery["body"], headers=delivery["headers"])
                 for _ in range(2)
             ]
@@ -444,7 +444,10 @@ def test_receive_command_prints_its_address_and_exits_cleanly(cli: Cli, tmp_path
     finally:
         process.kill()
         process.wait(60)
-    assert [answer.headers["landed-disposition"] for answer in answers] == ["accepted", "duplicate"]
+    assert [response.headers["landed-disposition"] for response in responses] == [
+        "accepted",
+        "duplicate",
+    ]
     assert unsigned.status_code == 400
     assert process.returncode == 0, err
     assert "Traceback" not in err

@@ -64,11 +64,11 @@ def one(db: AppDb, table):
 
 async def test_a_signed_event_is_stored_durably_before_it_is_acknowledged(app_db: AppDb):
     async with door(app_db) as at:
-        answer = await at.post(at.webhook(INVOICE))
-        assert answer.status_code == 200
-        assert answer.headers["landed-disposition"] == "accepted"
+        response = await at.post(at.webhook(INVOICE))
+        assert response.status_code == 200
+        assert response.headers["landed-disposition"] == "accepted"
         held = one(app_db, receipts)
-        assert str(held.receipt_id) == answer.headers["landed-receipt"]
+        assert str(held.receipt_id) == response.headers["landed-receipt"]
         assert (held.source, held.event_source, held.event_id) == ("shop", "shop", "msg_1")
         assert (held.auth_key_id, held.identity_rule) == ("shop-1", "field")
         assert at.counts() == {"receipts": 1, "tasks": 1}
@@ -91,14 +91,14 @@ async def test_unauthenticated_delivery_is_not_stored(app_db: AppDb):
         spaced = b'{ "type": "invoice.finalized" }'
         unsigned = at.webhook(INVOICE)
         del unsigned["headers"]["webhook-signature"]
-        refused = [
+        rejected = [
             await at.post(at.webhook(INVOICE, key=b"another secret altogether")),
             await at.post(at.webhook(INVOICE, key=NEXT_KEY.secret)),
             await at.post(at.webhook(spaced) | {"content": json.dumps(json.loads(spaced))}),
         ]
-        assert [answer.status_code for answer in refused] == [401, 401, 401]
+        assert [response.status_code for response in rejected] == [401, 401, 401]
         assert (await at.post(unsigned)).status_code == 400, "a header that the scheme needs"
-        assert refused[0].headers["content-type"] == "application/problem+json"
+        assert rejected[0].headers["content-type"] == "application/problem+json"
         assert at.counts() == {}
 
 
@@ -178,12 +178,15 @@ async def test_unknown_type_is_quarantined_with_all_its_records(
     app_db: AppDb,
 ):
     async with door(app_db, cloudevents()) as at:
-        answer = await at.post(at.cloudevent(type="acme.unknown.v1"))
-        assert (answer.status_code, answer.headers["landed-disposition"]) == (200, "quarantined")
+        response = await at.post(at.cloudevent(type="acme.unknown.v1"))
+        assert (response.status_code, response.headers["landed-disposition"]) == (
+            200,
+            "quarantined",
+        )
         aside = one(app_db, quarantine)
         assert (aside.reason, aside.owner) == ("unsupported_type", "team-billing")
         assert json.loads(one(app_db, receipts).body)["data"] == {"cents": 1200}
-        assert one(app_db, incidents).subject_id == answer.headers["landed-receipt"]
+        assert one(app_db, incidents).subject_id == response.headers["landed-receipt"]
         assert "unsupported_type" in one(app_db, alerts).dedupe_key
         assert one(app_db, all_tasks).kind == "alert"
 
@@ -216,8 +219,8 @@ async def test_invalid_or_ambiguous_payload_is_quarantined(app_db: AppDb):
 
 async def test_an_ignored_type_is_stored_without_work(app_db: AppDb):
     async with door(app_db) as at:
-        answer = await at.post(at.webhook({"type": "invoice.viewed"}))
-        assert answer.headers["landed-disposition"] == "ignored"
+        response = await at.post(at.webhook({"type": "invoice.viewed"}))
+        assert response.headers["landed-disposition"] == "ignored"
         assert at.counts() == {"receipts": 1}
         again = await at.post(at.webhook({"type": "invoice.viewed"}))
         assert again.headers["landed-disposition"] == "duplicate"
@@ -228,10 +231,10 @@ async def test_conflicting_delivery_is_stored_once(app_db: AppDb):
     async with door(app_db) as at:
         first = await at.post(at.webhook(INVOICE))
         other = INVOICE | {"data": {"id": "481", "cents": 9900}}
-        answers = [await at.post(at.webhook(other)) for _ in range(10)]
-        assert {answer.status_code for answer in answers} == {200}
-        assert {answer.headers["landed-disposition"] for answer in answers} == {"conflict"}
-        assert {answer.headers["landed-receipt"] for answer in answers} == {
+        responses = [await at.post(at.webhook(other)) for _ in range(10)]
+        assert {response.status_code for response in responses} == {200}
+        assert {response.headers["landed-disposition"] for response in responses} == {"conflict"}
+        assert {response.headers["landed-receipt"] for response in responses} == {
             first.headers["landed-receipt"]
         }
         kept = one(app_db, receipt_conflicts)
@@ -249,12 +252,12 @@ async def test_volatile_member_causes_no_conflict(app_db: AppDb):
 
     async with door(app_db, Counting(whsec())) as at:
         for attempt in (1, 2):
-            answer = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": attempt}}))
-        assert answer.headers["landed-disposition"] == "duplicate"
+            response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": attempt}}))
+        assert response.headers["landed-disposition"] == "duplicate"
     # The declaration of the first receipt decides, not the one of today.
     async with door(app_db) as at:
-        answer = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 3}}))
-        assert answer.headers["landed-disposition"] == "duplicate"
+        response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 3}}))
+        assert response.headers["landed-disposition"] == "duplicate"
 
 
 async def test_source_cannot_deliver_under_another_name(app_db: AppDb):
@@ -314,8 +317,8 @@ async def test_every_mode_of_one_event_has_one_identity_and_one_fingerprint(app_
         made = at.webhook(
             json.dumps(batch).encode(), content_type="application/cloudevents-batch+json"
         )
-        answer = await at.post(made)
-        assert answer.status_code == 200
+        response = await at.post(made)
+        assert response.status_code == 200
         assert dispositions(app_db) == {"e1": "accepted", "e2": "accepted", "e3": "quarantined"}
         assert "receipt_conflicts" not in at.counts()
 
@@ -357,16 +360,16 @@ async def test_discovery_document_describes_only_the_requested_source(
     bank.on(TYPE)(ignore)
     async with door(app_db, landed=landed) as at:
         for name in ("shop", "bank"):
-            answer = await at.client.get(f"/.well-known/landed?source={name}")
-            assert answer.json()["source"] == name
-            assert ("shop" in answer.text, "bank" in answer.text) == (
+            response = await at.client.get(f"/.well-known/landed?source={name}")
+            assert response.json()["source"] == name
+            assert ("shop" in response.text, "bank" in response.text) == (
                 name == "shop",
                 name == "bank",
             )
         for unknown in ("", "?source=nobody", "?source=%ff"):
-            answer = await at.client.get(f"/.well-known/landed{unknown}")
-            assert answer.status_code == 404
-            assert "shop" not in answer.text
+            response = await at.client.get(f"/.well-known/landed{unknown}")
+            assert response.status_code == 404
+            assert "shop" not in response.text
 
 
 async def test_signature_is_verified_over_the_raw_body(app_db: AppDb, signed_time):
@@ -458,15 +461,15 @@ async def test_an_id_in_the_body_is_used_verbatim(app_db: AppDb):
 
 async def test_other_endpoints_and_too_many_deliveries_are_rejected(app_db: AppDb):
     async with door(app_db, rate_limit=2.0) as at:
-        refused = [
+        rejected = [
             await at.post(at.webhook(INVOICE), "nobody"),
             *[await at.post(at.webhook(INVOICE, id=f"m{n}")) for n in range(8)],
         ]
-        statuses = [answer.status_code for answer in refused]
+        statuses = [response.status_code for response in rejected]
         assert statuses[:2] == [403, 200]
         assert 429 in statuses
         assert set(statuses) <= STATUSES | {200}
-        assert refused[statuses.index(429)].headers["retry-after"] == "1"
+        assert rejected[statuses.index(429)].headers["retry-after"] == "1"
         assert (await at.client.get("/shop")).status_code == 405
         assert (await at.client.get("/")).status_code == 404
         assert (await at.client.get("/readyz")).json() == {"status": "ok"}
@@ -475,14 +478,14 @@ async def test_other_endpoints_and_too_many_deliveries_are_rejected(app_db: AppD
 async def test_webhook_handshake_allows_only_configured_origins(app_db: AppDb):
     async with door(app_db, cloudevents(origins=["hooks.acme.example"])) as at:
 
-        async def ask(origin):
+        async def send(origin):
             return await at.client.options("/shop", headers={"WebHook-Request-Origin": origin})
 
-        agreed = await ask("hooks.acme.example")
+        agreed = await send("hooks.acme.example")
         assert agreed.status_code == 200
         assert agreed.headers["webhook-allowed-origin"] == "hooks.acme.example"
         assert agreed.headers["webhook-allowed-rate"] == "*"
-        denied = await ask("elsewhere.example")
+        denied = await send("elsewhere.example")
         assert denied.status_code == 403
         assert "webhook-allowed-origin" not in denied.headers
 

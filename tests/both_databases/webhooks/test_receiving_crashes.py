@@ -42,11 +42,11 @@ def is_whole(db: AppDb) -> bool:
 def test_fifty_deliveries_to_four_processes_create_one_event(app_db: AppDb, lives: Receivers):
     events = [{"id": "e1"}] * 13
     results = lives.live(app_db.url, events, processes=4, at_once=True)
-    answers = [answer for result in results for answer in result["answers"]]
-    assert len(answers) == 52
-    assert {answer["status"] for answer in answers} == {200}
-    assert len({answer["receipt"] for answer in answers}) == 1
-    assert sorted(a["disposition"] for a in answers).count("accepted") == 1
+    responses = [response for result in results for response in result["answers"]]
+    assert len(responses) == 52
+    assert {response["status"] for response in responses} == {200}
+    assert len({response["receipt"] for response in responses}) == 1
+    assert sorted(a["disposition"] for a in responses).count("accepted") == 1
     assert rows(app_db, receipts) == 1
     assert handled(app_db) == ["e1"]
     assert handled(app_db) == []
@@ -69,7 +69,7 @@ def test_retry_after_a_kill_before_the_response_creates_one_receipt(
     assert died == {"answers": [], "signal": -signal.SIGKILL}
     assert rows(app_db, receipts) == is_kept
     (lived,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e1"}])
-    dispositions = [answer["disposition"] for answer in lived["answers"]]
+    dispositions = [response["disposition"] for response in lived["answers"]]
     assert dispositions == ["duplicate" if is_kept else "accepted", "duplicate"]
     assert rows(app_db, receipts) == rows(app_db, all_tasks) == rows(app_db, task_rows) == 1
     assert is_whole(app_db)
@@ -114,7 +114,7 @@ def test_kill_during_a_group_commit_stores_all_or_nothing(app_db: AppDb, lives: 
         # Timing decides which deliveries share a commit, so the number kept is not fixed.
         assert len(died["answers"]) <= kept == rows(app_db, all_tasks) == rows(app_db, task_rows)
     (lived,) = lives.live(app_db.url, events, at_once=True)
-    assert {answer["status"] for answer in lived["answers"]} == {200}
+    assert {response["status"] for response in lived["answers"]} == {200}
     assert rows(app_db, receipts) == rows(app_db, all_tasks) == 5
     assert is_whole(app_db)
 
@@ -123,7 +123,7 @@ def test_duplicate_changes_no_row_after_all_processes_were_killed(app_db: AppDb,
     lives.live(app_db.url, [{"id": "e1"}], point="crash-4")
     before = [rows(app_db, table) for table in (receipts, all_tasks, task_rows, quarantine)]
     (lived,) = lives.live(app_db.url, [{"id": "e1"}] * 2)
-    assert [answer["disposition"] for answer in lived["answers"]] == ["duplicate"] * 2
+    assert [response["disposition"] for response in lived["answers"]] == ["duplicate"] * 2
     after = [rows(app_db, table) for table in (receipts, all_tasks, task_rows, quarantine)]
     assert after == before
 

@@ -89,14 +89,14 @@ async def test_concurrent_deliveries_share_one_commit(app_db: AppDb):
         while len(at.intake._groups._waiting) < 20:
             await asyncio.sleep(0)
         gate.open()
-        answers = await asyncio.gather(*posting)
+        responses = await asyncio.gather(*posting)
         assert gate.commits == 2
-        words = [answer.headers["landed-disposition"] for answer in answers]
+        words = [response.headers["landed-disposition"] for response in responses]
         assert words.count("accepted") == 15
         assert words.count("duplicate") == 6
         by_id = {}
-        for n, answer in enumerate(answers):
-            by_id.setdefault(n % 15, set()).add(answer.headers["landed-receipt"])
+        for n, response in enumerate(responses):
+            by_id.setdefault(n % 15, set()).add(response.headers["landed-receipt"])
         assert all(len(found) == 1 for found in by_id.values())
 
 
@@ -121,8 +121,8 @@ async def test_unstorable_event_does_not_fail_its_group(app_db: AppDb, monkeypat
         while len(at.intake._groups._waiting) < 20:
             await asyncio.sleep(0)
         gate.open()
-        answers = [answer.status_code for answer in await asyncio.gather(*posting)]
-        assert answers == [503 if n == 7 else 200 for n in range(20)]
+        responses = [response.status_code for response in await asyncio.gather(*posting)]
+        assert responses == [503 if n == 7 else 200 for n in range(20)]
         assert (await first).status_code == 200
         assert at.counts()["receipts"] == 20
 
@@ -132,9 +132,9 @@ async def test_lost_commit_response_is_not_acknowledged(app_db: AppDb, takes_pla
     async with door(app_db) as at:
         await ready(at)
         with lost_commit(at, takes_place=takes_place):
-            answer = await at.post(at.webhook(INVOICE))
-        assert answer.status_code == 503
-        assert answer.headers["retry-after"] == "1"
+            response = await at.post(at.webhook(INVOICE))
+        assert response.status_code == 503
+        assert response.headers["retry-after"] == "1"
         again = await at.post(at.webhook(INVOICE))
         expected = "duplicate" if takes_place else "accepted"
         assert (again.status_code, again.headers["landed-disposition"]) == (200, expected)
@@ -176,7 +176,7 @@ async def test_receiver_returns_503_when_its_queue_is_full(app_db: AppDb):
                 await asyncio.sleep(0)
         assert (await at.post(at.webhook(INVOICE, id="m3"))).status_code == 503
         gate.open()
-        assert {answer.status_code for answer in await asyncio.gather(*posting)} == {200}
+        assert {response.status_code for response in await asyncio.gather(*posting)} == {200}
 
 
 async def test_a_slow_signature_check_blocks_no_other_request(app_db: AppDb):

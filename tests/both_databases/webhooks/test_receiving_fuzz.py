@@ -103,7 +103,7 @@ def test_arbitrary_request_gets_a_documented_response(app_db: AppDb, provider):
     async def run(drawn: Any) -> None:
         async with door(app_db, provider) as at:
 
-            async def ask(raw, content) -> int:
+            async def send_request(raw, content) -> int:
                 scope = {
                     "type": "http",
                     "method": "POST",
@@ -123,13 +123,13 @@ def test_arbitrary_request_gets_a_documented_response(app_db: AppDb, provider):
 
             for raw, content in drawn:
                 before = count(app_db)
-                status = await ask(raw, content)
+                status = await send_request(raw, content)
                 assert status in STATUSES - {503}
                 assert count(app_db) == before
                 signed = at.webhook(content)["headers"]
                 kept = [(n, v) for n, v in raw if n.lower() not in signed or n == "content-type"]
                 own = [(n, v) for n, v in signed.items() if n != "content-type"]
-                status = await ask([*kept, *own], content)
+                status = await send_request([*kept, *own], content)
                 assert status in STATUSES - {503} | {200}
 
     @settings(

@@ -85,8 +85,8 @@ async def test_quarantined_event_is_retained_until_it_is_resolved(app_db: AppDb)
             at.webhook({"type": "later"}, id="ev-1"),
             at.webhook(INVOICE, id="ev-2"),
         ):
-            answer = await at.post(made)
-            assert answer.headers["landed-disposition"] == "duplicate"
+            response = await at.post(made)
+            assert response.headers["landed-disposition"] == "duplicate"
         assert during.headers["landed-disposition"] == "duplicate"
         assert await handle(at) == 0
 

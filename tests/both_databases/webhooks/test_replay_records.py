@@ -140,14 +140,14 @@ def test_replay_counts_only_new_effects(app_db):
     replay_id = running(app_db, plan())
     cause = Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", replay_id))
 
-    def ask(key):
+    def send(key):
         return app_db.transact(
             lambda conn: effects.request(app_db.on(conn), worker_lives.intent(key, cause=cause))
         )
 
     for key in ("a", "b", "a", "c"):
-        ask(key)
-    assert not ask("c").is_created
+        send(key)
+    assert not send("c").is_created
     assert loaded(app_db, replay_id)["new_effects"] == 3
     with app_db.engine.connect() as conn:
         assert worker_lives.counts(conn)["landed_effects"] == 3
@@ -189,12 +189,12 @@ def test_the_replay_rate_limit_is_shared_and_survives_a_restart(app_db):
 def test_finished_replay_cannot_be_restarted(app_db):
     replay_id = running(app_db)
     app_db.transact(lambda conn: plans.complete(app_db.on(conn), replay_id))
-    for act in (
+    for operation in (
         lambda conn: plans.start(app_db.on(conn), replay_id),
         lambda conn: plans.abort(app_db.on(conn), replay_id, because="x"),
     ):
         with pytest.raises(ActionRejectedError, match="is completed"):
-            app_db.transact(act)
+            app_db.transact(operation)
 
 
 def test_gaps_are_measured_exactly_with_a_manifest_and_not_without_one(app_db):

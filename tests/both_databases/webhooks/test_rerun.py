@@ -19,7 +19,7 @@ from landed.ops.replays.dry_run import Preview, preview
 from landed.ops.replays.execution import BATCH, HandledEvents, ReplayContext, run_replay
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 from tests.support.async_drivers import ASYNC_DRIVERS
 
@@ -36,33 +36,33 @@ async def test_rerun_uses_the_fixed_handler_and_repeats_no_effect(
     app_db: AppDb, driver: str | None
 ) -> None:
     """Guards against a week of wrong rows that can be put right only by hand."""
-    program = Program(app_db, driver)
-    said = "wrong"
+    app = SampleApp(app_db, driver)
+    output = "wrong"
 
-    @program.landed.effect(program.api)
+    @app.landed.effect(app.api)
     async def tell(api: Any, customer: str) -> None:
         await api.post(f"/mails/{customer}")
 
     if driver is None:
 
-        @program.stripe.on("charge.refunded")
+        @app.stripe.on("charge.refunded")
         def refunded(event: ReceivedEvent, db: Session) -> None:
-            db.execute(note(f"{event.id} {said}"))
-            tell.later(db, f"{said}-{event.id}")
+            db.execute(note(f"{event.id} {output}"))
+            tell.later(db, f"{output}-{event.id}")
 
     else:
 
-        @program.stripe.on("charge.refunded", name="refunded")
+        @app.stripe.on("charge.refunded", name="refunded")
         async def refunded_async(event: ReceivedEvent, db: AsyncSession) -> None:
-            await db.execute(note(f"{event.id} {said}"))
-            await tell.later(db, f"{said}-{event.id}")
+            await db.execute(note(f"{event.id} {output}"))
+            await tell.later(db, f"{output}-{event.id}")
 
-    async with program:
+    async with app:
         for id in ("evt_1", "evt_2"):
-            await program.deliver("charge.refunded", {}, id)
-        await program.work()
-        assert (len(program.notes()), len(program.asked)) == (2, 2)
-        app_runtime = program.landed.runtime
+            await app.deliver("charge.refunded", {}, id)
+        await app.work()
+        assert (len(app.notes()), len(app.requested)) == (2, 2)
+        app_runtime = app.landed.runtime
         context = app_runtime.app_context
         replay_context = ReplayContext(
             database=Database(app_runtime.engine, context), registry=app_runtime.registry
@@ -75,10 +75,10 @@ async def test_rerun_uses_the_fixed_handler_and_repeats_no_effect(
             replay_context.database, "stripe", selection, not_after=context.new_id()
         )
         assert await preview(replay_context, plan, source) == Preview({"events": 2}, (), (), ())
-        said = "right"
+        output = "right"
         foreseen = await preview(replay_context, plan, source)
         assert foreseen == Preview({"events": 2}, ("tell/right-evt_1", "tell/right-evt_2"), (), ())
-        assert len(program.notes()) == 2, "a dry run keeps nothing"
+        assert len(app.notes()) == 2, "a dry run keeps nothing"
 
         def approved(conn: Connection) -> Any:
             replay_id = plans.create(context.on(conn), plan, by="ann", why="wrong rows")
@@ -86,19 +86,19 @@ async def test_rerun_uses_the_fixed_handler_and_repeats_no_effect(
             return replay_id
 
         replay_id = app_db.transact(approved)
-        await program.work()  # the approval was the last thing that a person had to do
+        await app.work()  # the approval was the last thing that a person had to do
         assert (await run_replay(replay_context, replay_id, source)).state == "completed", (
             "no harm is done"
         )
-        assert sorted(program.notes()[2:]) == ["evt_1 right", "evt_2 right"]
-        assert len(program.asked) == 4, "only what is new is asked for"
+        assert sorted(app.notes()[2:]) == ["evt_1 right", "evt_2 right"]
+        assert len(app.requested) == 4, "only what is new is asked for"
 
 
 async def test_rerun_skips_only_erased_and_discarded_events(app_db: AppDb, monkeypatch, capsys):
-    program, handled, is_fixed = Program(app_db), [], False
+    app, handled, is_fixed = SampleApp(app_db), [], False
     ids = [f"evt_{number:03}" for number in range(BATCH + 4)]
 
-    @program.stripe.on("paid", retries=0)
+    @app.stripe.on("paid", retries=0)
     def paid(event: ReceivedEvent, db: Session) -> None:
         assert is_fixed or event.id != ids[-1]
         handled.append(event.id)
@@ -107,12 +107,12 @@ async def test_rerun_skips_only_erased_and_discarded_events(app_db: AppDb, monke
         assert await asyncio.to_thread(run, [*words, "--app", "rerun_shop:landed", "--json"]) == 0
         return json.loads(capsys.readouterr().out)
 
-    monkeypatch.setitem(sys.modules, "rerun_shop", program)
-    async with program:
+    monkeypatch.setitem(sys.modules, "rerun_shop", app)
+    async with app:
         for id in ids:
-            await program.deliver("paid", {}, id)
-        await program.work()
-        page = page_of(program)
+            await app.deliver("paid", {}, id)
+        await app.work()
+        page = page_of(app)
         (incident,) = (await page.get("/api/incidents")).json()["incidents"]
         assert (await press(page, incident, "discard", "fraud")).status_code == 200
         is_fixed = True
@@ -120,10 +120,10 @@ async def test_rerun_skips_only_erased_and_discarded_events(app_db: AppDb, monke
         since = ("--kind", "rerun", "--since", "2020-01-01", "--reason", "a fix")
         draft = await cli("replay", "create", "stripe", *since)
         await cli("replay", "approve", draft["replay_id"], "--plan", draft["plan_digest"])
-        await program.landed.worker(queues=["replay"]).run_until_idle(rounds_max=1)
-        await program.landed.worker(queues=["handle"]).run_until_idle()
+        await app.landed.worker(queues=["replay"]).run_until_idle(rounds_max=1)
+        await app.landed.worker(queues=["handle"]).run_until_idle()
         assert len(handled) == BATCH
         for erased in (ids[0], ids[-2]):
             await cli("erase", erased, "--yes")
-        await program.work()
+        await app.work()
         assert sorted(handled) == ids[:-2]

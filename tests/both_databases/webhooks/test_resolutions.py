@@ -55,7 +55,7 @@ Make = Callable[[Connection, AppDb], object]
 # --- How each comes about ---------------------------------------------------------------------------
 
 
-def effect_after(*answers: Any, contract: Any = NOTHING, **delays: Any) -> Make:
+def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Make:
     """An effect at an API that promises nothing, so that nothing but a person ends a doubt."""
 
     def make(conn: Connection, db: AppDb) -> Any:
@@ -64,25 +64,25 @@ def effect_after(*answers: Any, contract: Any = NOTHING, **delays: Any) -> Make:
         id = effects.request(
             context.on(conn), worker_lives.intent("k", contract=contract)
         ).effect_id
-        for answer in answers:
-            told = settle.Delays(**delays)
-            worker_lives.attempted(context.on(conn), id, answer, contract, told)
+        for response in responses:
+            reported = settle.Delays(**delays)
+            worker_lives.attempted(context.on(conn), id, response, contract, reported)
         return effect_actions.EffectToChange(id, contract, worker_lives.DELAYS)
 
     return make
 
 
-def by_hand(conn: Connection, db: AppDb, make: Make, act: Any, **more: Any) -> Any:
+def by_hand(conn: Connection, db: AppDb, make: Make, operation: Any, **more: Any) -> Any:
     target = make(conn, db)
     action = actions.Action(action_id=db.app_context.new_id(), actor="bob", reason="their list")
-    act(db.on(conn), action, target, **more)
+    operation(db.on(conn), action, target, **more)
     return target
 
 
 def did_not_happen(conn: Connection, db: AppDb) -> Any:
-    doubt = effect_after(Ambiguous("reset"))
-    said = {"has_acted": False, "evidence": "their list"}
-    return by_hand(conn, db, doubt, effect_actions.resolve_manually, **said)
+    unknown = effect_after(Ambiguous("reset"))
+    output = {"has_acted": False, "evidence": "their list"}
+    return by_hand(conn, db, unknown, effect_actions.resolve_manually, **output)
 
 
 def mismatched(conn: Connection, db: AppDb) -> None:
@@ -123,13 +123,13 @@ def row_that(kind: str, of: str, state: str) -> Make:
         else:
             is_skipping = state == "cancelled"
             outbox.park(context.on(conn), id, error="KeyError", is_skipping=is_skipping)
-        told = {
+        reported = {
             "subject_kind": "task",
             "subject_id": str(id),
             "severity": "warning",
             "description": "",
         }
-        reviews.open_incident(context.on(conn), reviews.NewIncident(kind=kind, **told))
+        reviews.open_incident(context.on(conn), reviews.NewIncident(kind=kind, **reported))
 
     return make
 

@@ -67,14 +67,14 @@ def handled_event(db, id="e", key="invoice/1", **more):
     def work(conn):
         kept = receipts.store_receipts(db.on(conn), [worker_lives.arrival(id, **more)])[0]
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
-        asked = effects.request(db.on(conn), worker_lives.intent(key, cause=cause))
-        worker_lives.attempted(db.on(conn), asked.effect_id, Success(b"ok", "ref-7", "200"))
+        requested = effects.request(db.on(conn), worker_lives.intent(key, cause=cause))
+        worker_lives.attempted(db.on(conn), requested.effect_id, Success(b"ok", "ref-7", "200"))
         rows = conn.execute(
             select(all_tasks.c.task_id).where(all_tasks.c.cause_id == kept.receipt_id)
         )
         done = rows.scalars().all()
         outbox.mark_delivered(db.on(conn), dict.fromkeys(done, ""))
-        return kept.receipt_id, asked.effect_id
+        return kept.receipt_id, requested.effect_id
 
     return db.transact(work)
 
@@ -123,12 +123,14 @@ def test_data_that_is_still_needed_is_never_erased(app_db):
                 )
             ],
         )
-        doubted = receipts.store_receipts(
+        unknown = receipts.store_receipts(
             app_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
         )[0]
-        cause = Cause(kind="receipt", id=str(doubted.receipt_id))
-        asked = effects.request(app_context.on(conn), worker_lives.intent("doubted", cause=cause))
-        worker_lives.attempted(app_context.on(conn), asked.effect_id, Ambiguous("reset"))
+        cause = Cause(kind="receipt", id=str(unknown.receipt_id))
+        requested = effects.request(
+            app_context.on(conn), worker_lives.intent("doubted", cause=cause)
+        )
+        worker_lives.attempted(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
         for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
             reviews.open_incident(
                 app_context.on(conn),
@@ -177,7 +179,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(app_db):
     def work(conn):
         kept, set_aside = receipts.store_receipts(app_context.on(conn), [arrival, aside])
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
-        asked = effects.request(
+        requested = effects.request(
             app_context.on(conn),
             worker_lives.intent(
                 f"user/{secret}",
@@ -186,11 +188,11 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(app_db):
             ),
         )
         worker_lives.attempted(
-            app_context.on(conn), asked.effect_id, Ambiguous(f"{secret} hung up")
+            app_context.on(conn), requested.effect_id, Ambiguous(f"{secret} hung up")
         )
         reconcile.record_lookup(
             app_context.on(conn),
-            worker_lives.seen(conn, asked.effect_id),
+            worker_lives.seen(conn, requested.effect_id),
             worker_lives.REPLAYS,
             Present(secret.encode(), secret),
             evidence=reconcile.Evidence(method=Method.LOOKUP, text=secret),
@@ -214,7 +216,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(app_db):
             actions.Action(action_id=uuid4(), actor="ann", reason="not ours"),
             set_aside.receipt_id,
         )
-        return kept.receipt_id, asked.effect_id
+        return kept.receipt_id, requested.effect_id
 
     receipt_id, effect_id = app_db.transact(work)
 

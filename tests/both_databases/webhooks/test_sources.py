@@ -26,7 +26,7 @@ from landed.ops.replays.execution import HandledEvents
 from landed.providers.services import GitHub, Shopify, Slack, Stripe, Twilio
 from landed.providers.standards import CloudEvents, Svix
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import SECRET, Program, note
+from tests.both_databases.sample_app import SECRET, SampleApp, note
 
 KEY = "whsec_" + "QUJD" * 8
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
@@ -56,7 +56,7 @@ class LenientCharge:
     cents: int | str
 
 
-class Shop(Program):
+class Shop(SampleApp):
     """One release of an application, with a source named ``in`` and an operator."""
 
     def __init__(
@@ -326,8 +326,10 @@ async def test_binary_cloudevents_are_quarantined_until_they_are_allowed(app_db)
             ("/till", Charge(cents=5))
         ]
         for origin, status in (("a.example", 200), ("b.example", 403)):
-            asked = await binary.http("OPTIONS", "/in", headers={"webhook-request-origin": origin})
-            assert asked.status_code == status
+            requested = await binary.http(
+                "OPTIONS", "/in", headers={"webhook-request-origin": origin}
+            )
+            assert requested.status_code == status
 
 
 # --- Providers ---

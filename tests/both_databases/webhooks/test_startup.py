@@ -30,7 +30,7 @@ from landed.outbox.sinks import LogSink
 from tests.both_databases.conftest import APP_NAME, AppDb
 from tests.both_databases.declarations import ACME, Charge, shop
 from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare
-from tests.both_databases.programs import Program
+from tests.both_databases.sample_app import SampleApp
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 
@@ -207,7 +207,7 @@ def test_an_invalid_key_or_argument_is_rejected_before_any_write(app_db: AppDb):
 
 
 async def test_a_charge_and_a_refund_with_one_key_each_execute_once(app_db: AppDb):
-    app = Program(app_db)
+    app = SampleApp(app_db)
 
     async def post(api, key: str):
         await api.post("/", json={"key": api.key})
@@ -219,7 +219,7 @@ async def test_a_charge_and_a_refund_with_one_key_each_execute_once(app_db: AppD
                 for effect in both:
                     effect.later(db, "order/1")
             await app.work()
-        assert len(app.asked) == len({request.content for request in app.asked}) == 2
+        assert len(app.requested) == len({request.content for request in app.requested}) == 2
         assert [(await effect.get("order/1")).state for effect in both] == ["confirmed"] * 2
         assert await both[0].get("order/2") is None
 
@@ -238,9 +238,9 @@ def test_a_connection_in_use_at_the_close_is_closed_when_it_is_returned(app_db: 
 @pytest.mark.parametrize("by", ["webhook", "session"])
 async def test_a_commit_wakes_the_worker_of_its_process(app_db: AppDb, by: str):
     """The worker is idle and polls once an hour, so only the commit can wake it."""
-    app, sent = Program(app_db), asyncio.Event()
+    app, sent = SampleApp(app_db), asyncio.Event()
     effect = app.landed.effect(app.api)(collect)
-    app.answers = lambda _request: sent.set() or httpx.Response(200)
+    app.responses = lambda _request: sent.set() or httpx.Response(200)
 
     @app.stripe.on(TYPE)
     def bill(event: ReceivedEvent, db: Session):

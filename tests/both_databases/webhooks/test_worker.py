@@ -104,7 +104,7 @@ async def test_all_queues_together_complete_the_enqueued_work(app_db):
     with fake_apis(faults=deque(faults)) as far:
         contract = replace(worker_lives.REPLAYS, lookup=None)
         async with workers.acme(app_db, far, contract=contract) as acme:
-            ids = acme.ask_many(f"k{n}" for n in range(20))
+            ids = acme.enqueue_many(f"k{n}" for n in range(20))
             worker = Worker(
                 create_loops(acme.worker_context),
                 acme.worker_context.database,
@@ -124,7 +124,7 @@ async def test_all_queues_together_complete_the_enqueued_work(app_db):
 async def test_the_worker_runs_until_no_task_is_due(app_db):
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
-            acme.ask_many(f"k{n}" for n in range(3))
+            acme.enqueue_many(f"k{n}" for n in range(3))
             worker = Worker(
                 [acme.executor, acme.reconciler],
                 acme.worker_context.database,
@@ -192,7 +192,7 @@ def test_breaker_opens_after_consecutive_failures_allows_one_probe_and_closes_on
 
     clock = workers.Turned()
     hosts = flow_of(clock)
-    for answer in (
+    for response in (
         NotSent(),
         Ambiguous(),
         RejectedByApi(),
@@ -201,7 +201,7 @@ def test_breaker_opens_after_consecutive_failures_allows_one_probe_and_closes_on
         NotExecuted(),
     ):
         assert hosts.take_some(1)
-        hosts.record_outcome(answer)
+        hosts.record_outcome(response)
     assert not hosts.is_open, "an answer in between shows that it lives"
     for _ in range(3):
         assert hosts.take_some(1)
@@ -238,7 +238,7 @@ def test_lookups_back_off_up_to_a_cap(app_db):
         rng=random.Random(3),
         worker_settings=WorkerSettings(lookup_us=1_000, lookup_max_us=100_000),
     )
-    effect = app_db.transact(lambda conn: worker_lives.doubted(app_db.on(conn), "k"))
+    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     for questions, low, high in ((0, 500, 1_000), (3, 4_000, 8_000), (40, 50_000, 100_000)):
         delays = {
             delays_of(worker_context, structs.replace(effect, lookup_count=questions)).lookup_us
@@ -333,7 +333,7 @@ with Session(engine) as db, db.begin():
 
 
 @pytest.mark.parametrize(
-    ("target", "says"),
+    ("target", "message"),
     [
         ("nothing", "module:attribute"),
         ("no_such_module:landed", "There is no module no_such_module"),
@@ -341,12 +341,12 @@ with Session(engine) as db, db.begin():
         ("json:JSONDecoder", "not a Landed application"),
     ],
 )
-def test_missing_application_is_a_one_line_error(target, says, capsys):
+def test_missing_application_is_a_one_line_error(target, message, capsys):
     from landed.cli.app import run as run_command
 
     assert run_command(["worker", target]) == 2
     err = capsys.readouterr().err
-    assert says in err
+    assert message in err
     assert err.count("\n") == 1
 
 

@@ -25,7 +25,7 @@ from tests.both_databases.fake_api import fake_apis
 pytestmark = pytest.mark.real_loop
 
 NOTHING_SENT = {"crash-13", "crash-14", "crash-15", "crash-16"}
-ACTED = {"crash-18", "crash-19", "crash-20"}
+EXECUTED = {"crash-18", "crash-19", "crash-20"}
 LEFT = {
     "crash-13": EffectState.PENDING,
     "crash-14": EffectState.PENDING,
@@ -46,7 +46,7 @@ async def test_a_worker_killed_anywhere_leaves_one_effect(app_db, point):
             assert len(acme.attempts(effect_id)) == (0 if left.state is EffectState.PENDING else 1)
             if point in NOTHING_SENT:
                 assert far.requests == []
-            assert far.effects == (1 if point in ACTED else 0)
+            assert far.effects == (1 if point in EXECUTED else 0)
             effect = await _recovered(acme, effect_id)
             assert effect.state is EffectState.CONFIRMED
             assert far.effects == 1
@@ -70,7 +70,7 @@ async def test_without_a_key_a_killed_worker_never_executes_an_effect_twice(
         async with workers.acme(app_db, far, contract=contract) as acme:
             effect_id = acme.ask("k1")
             assert killed_at(point, app_db, far, contract) == -9
-            acted = far.effects
+            executed = far.effects
             effect = await _recovered(acme, effect_id)
             if has_lookup:
                 assert effect.state is EffectState.CONFIRMED
@@ -78,7 +78,7 @@ async def test_without_a_key_a_killed_worker_never_executes_an_effect_twice(
             else:
                 assert effect.state is EffectState.UNKNOWN
                 assert acme.reviews() == [("unknown_outcome", "warning")]
-                assert far.effects == acted
+                assert far.effects == executed
                 assert len(acme.attempts(effect_id)) == 1
             assert _broken(app_db) == []
 
@@ -112,12 +112,14 @@ async def test_lookup_or_recovery_is_repeated_after_a_worker_is_killed(
                 acme.db.transact(lambda conn: conn.execute(flag))
             assert killed_at(point, app_db, far, contract) == -9
             assert acme.see(effect_id).state is left
-            sealed_before = set(far.sealed)
+            tombstoned_before = set(far.tombstoned)
             effect = await _recovered(acme, effect_id)
             assert effect.state is state
             assert far.effects == (0 if state is EffectState.CANCELLED else 1)
             if point == "crash-24":
-                assert sealed_before == {str(effect.idempotency_key)}, "the seal stands, unrecorded"
+                assert tombstoned_before == {str(effect.idempotency_key)}, (
+                    "the seal stands, unrecorded"
+                )
             assert _settlements(app_db) == 1
             assert _broken(app_db) == []
 

@@ -69,8 +69,8 @@ PROVEN = {
 
 @pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.__name__)
 async def test_only_listed_errors_prove_that_nothing_was_sent(kind):
-    answer = await send_failing(kind("it failed"))
-    assert isinstance(answer, NotSent if kind in PROVEN else Ambiguous)
+    response = await send_failing(kind("it failed"))
+    assert isinstance(response, NotSent if kind in PROVEN else Ambiguous)
 
 
 @pytest.mark.parametrize(
@@ -89,8 +89,8 @@ async def test_unknown_host_and_unsupported_scheme_count_as_not_sent(url):
 @pytest.mark.real_loop
 async def test_tls_that_fails_before_the_request_is_not_sent():
     with fake_apis() as far:
-        answer = await send(far.url.replace("http:", "https:"))
-        assert isinstance(answer, NotSent)
+        response = await send(far.url.replace("http:", "https:"))
+        assert isinstance(response, NotSent)
         assert far.requests == []
 
 
@@ -98,8 +98,8 @@ async def test_tls_that_fails_before_the_request_is_not_sent():
 @pytest.mark.parametrize("fault", ["drop", "half", "wait"])
 async def test_failure_after_connecting_is_ambiguous_and_sent_once(fault):
     with fake_apis(fault=fault) as far:
-        answer = await send(far.url + "/effects", timeout_s=2.0)
-        assert isinstance(answer, Ambiguous)
+        response = await send(far.url + "/effects", timeout_s=2.0)
+        assert isinstance(response, Ambiguous)
         assert len(far.requests) == 1
 
 
@@ -126,8 +126,8 @@ async def test_truncated_response_counts_as_no_response():
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
     async with server:
-        answer = await send(f"http://127.0.0.1:{port}/")
-    assert isinstance(answer, Ambiguous)
+        response = await send(f"http://127.0.0.1:{port}/")
+    assert isinstance(response, Ambiguous)
 
 
 @pytest.mark.real_loop

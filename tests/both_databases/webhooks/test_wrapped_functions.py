@@ -11,7 +11,7 @@ from sqlalchemy.orm import Session
 from landed import ConfigurationError, ReceivedEvent
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.programs import Program, note
+from tests.both_databases.sample_app import SampleApp, note
 
 pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
@@ -30,7 +30,7 @@ def logged(function: Any) -> Any:
 
 
 def test_a_generator_is_rejected_at_startup(app_db: AppDb) -> None:
-    program = Program(app_db)
+    app = SampleApp(app_db)
 
     def paid(event: ReceivedEvent, db: Session) -> Any:
         yield
@@ -39,22 +39,22 @@ def test_a_generator_is_rejected_at_startup(app_db: AppDb) -> None:
         yield
 
     with pytest.raises(ConfigurationError, match="paid is a generator"):
-        program.stripe.on("paid")(paid)
+        app.stripe.on("paid")(paid)
     with pytest.raises(ConfigurationError, match="expire is a generator"):
-        program.landed.job(logged(expire))
+        app.landed.job(logged(expire))
 
 
 async def test_a_coroutine_that_a_sync_handler_returns_is_a_failure(app_db: AppDb) -> None:
-    program = Program(app_db)
+    app = SampleApp(app_db)
 
-    @program.stripe.on("paid", retries=0)
+    @app.stripe.on("paid", retries=0)
     @logged
     async def paid(event: ReceivedEvent, db: Session) -> None:
         db.execute(note("paid"))
 
-    async with program:
-        await program.deliver("paid", {})
-        await program.work()
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
     with app_db.engine.connect() as conn:
         query = select(all_tasks.c.state, all_tasks.c.last_error).where(all_tasks.c.kind != "alert")
         state, error = conn.execute(query).one()
@@ -65,14 +65,14 @@ async def test_a_coroutine_that_a_sync_handler_returns_is_a_failure(app_db: AppD
 async def test_a_coroutine_that_an_async_handler_or_its_decorator_returns_is_awaited(
     app_db: AppDb,
 ) -> None:
-    program = Program(app_db, "sqlite+aiosqlite")
+    app = SampleApp(app_db, "sqlite+aiosqlite")
 
-    @program.stripe.on("paid")
+    @app.stripe.on("paid")
     @logged
     async def paid(event: ReceivedEvent, db: AsyncSession) -> Any:
         return db.execute(note("paid"))
 
-    async with program:
-        await program.deliver("paid", {})
-        await program.work()
-    assert program.notes() == ["paid"]
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+    assert app.notes() == ["paid"]

@@ -64,12 +64,12 @@ class Shop:
                 env={**os.environ, **self._environment},
             )
         try:
-            until(self._answers, 200)
+            until(self._is_up, 200)
         except BaseException:
             self.stop(signal.SIGKILL)
             raise
 
-    def _answers(self) -> bool:
+    def _is_up(self) -> bool:
         assert self.process.poll() is None, self.errors()
         try:
             with urllib.request.urlopen(self.url, timeout=5):
@@ -93,8 +93,8 @@ class Shop:
             data=None if body is None else json.dumps(body).encode(),
             headers={"Content-Type": "application/json"},
         )
-        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
-            return json.load(answer)
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as response:
+            return json.load(response)
 
     def log(self, name: str) -> list[dict[str, Any]]:
         return self.ask("/log", name=name)

@@ -103,9 +103,9 @@ async def change(request: Request) -> dict[str, list[str]]:
 @app.get("/asked")
 async def held_up() -> list[str]:
     """And forget it."""
-    told = asked[:]
+    reported = asked[:]
     asked.clear()
-    return told
+    return reported
 
 
 @app.get("/stock")

@@ -77,9 +77,9 @@ class Firefox:
             "const tell = arguments[0];"
             f"(async () => {{ {script} }})().then((found) => tell({{ found }}), (e) => tell({{ error: String(e) }}))"
         )
-        told = self.ask("WebDriver:ExecuteAsyncScript", script=wrapped, args=[], sandbox=None)
-        assert "error" not in told["value"], told["value"]["error"]
-        return told["value"].get("found")
+        reported = self.ask("WebDriver:ExecuteAsyncScript", script=wrapped, args=[], sandbox=None)
+        assert "error" not in reported["value"], reported["value"]["error"]
+        return reported["value"].get("found")
 
     def kill(self) -> None:
         self.process.send_signal(signal.SIGKILL)

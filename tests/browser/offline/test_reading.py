@@ -234,10 +234,10 @@ def test_of_an_event_that_may_have_been_deleted_with_its_aggregate_nobody_knows(
     tab.retry()
     until(lambda: tab.status()["lastError"] == "confirming a rejection")
     page.clock.fast_forward(16_000)
-    (refused,) = until(lambda: tab.status()["rejected"])
-    assert (refused["code"], refused["event"]["data"]) == ("outcome_unknown", {"what": "milk"})
+    (rejected,) = until(lambda: tab.status()["rejected"])
+    assert (rejected["code"], rejected["event"]["data"]) == ("outcome_unknown", {"what": "milk"})
     assert shop.has(name) == ["anew"]
     tab.save("milk again")
-    assert tab.page.evaluate("(seq) => queue.drop(seq)", refused["seq"]) is True
+    assert tab.page.evaluate("(seq) => queue.drop(seq)", rejected["seq"]) is True
     tab.is_sent()
     assert shop.has(name) == ["anew", "milk again"]

@@ -49,7 +49,7 @@ def test_an_answer_that_is_lost_doubles_nothing(shop, device, name, shows_what_l
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [
         {"status": 200, "content_type": "text/html", "body": "<h1>Welcome to our hotel</h1>"},
         {"status": 200, "content_type": "application/json", "body": '{"landed": 99, "version": 9}'},
@@ -62,11 +62,11 @@ def test_an_answer_that_is_lost_doubles_nothing(shop, device, name, shows_what_l
     ],
     ids=lambda answer: str(answer["status"]) + answer.get("content_type", "")[-4:],
 )
-def test_the_answer_of_a_stranger_changes_nothing(shop, device, name, answer):
+def test_the_answer_of_a_stranger_changes_nothing(shop, device, name, response):
     """Guards against a hotel's portal, a proxy or a login form that is taken for the log's word."""
     ann = device()
     tab = ann.tab(name)
-    ann.context.route("**/offline/events", lambda route: route.fulfill(**answer))
+    ann.context.route("**/offline/events", lambda route: route.fulfill(**response))
     tab.save("milk")
     until(lambda: tab.status()["lastError"])
     assert tab.status()["waiting"] == 1
@@ -85,13 +85,13 @@ def test_a_refused_event_stops_its_name_alone_until_the_page_decides(shop, devic
         "(name) => queue.saveAll(['milk', 'wine', 'bread'].map((what) => ({ name, type: 'added', data: { what } })))",
         name,
     )
-    refused = until(lambda: tab.status()["rejected"])[0]
-    assert refused["code"] == "not_sold"
-    assert refused["event"]["data"] == {"what": "wine"}
+    rejected = until(lambda: tab.status()["rejected"])[0]
+    assert rejected["code"] == "not_sold"
+    assert rejected["event"]["data"] == {"what": "wine"}
     assert shop.has(name) == ["milk"]
     tab.save("nails", name=f"{name}2")
     until(lambda: shop.has(f"{name}2") == ["nails"])
-    assert tab.page.evaluate("(seq) => queue.drop(seq)", refused["seq"]) is True
+    assert tab.page.evaluate("(seq) => queue.drop(seq)", rejected["seq"]) is True
     tab.is_sent()
     assert shop.has(name) == ["milk", "bread"]
 
@@ -264,7 +264,7 @@ def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
 def test_what_no_server_would_take_is_refused_before_it_is_saved(device, name):
     """Guards against an event that holds up everything behind it for ever."""
     tab = device().tab(name)
-    refused = tab.page.evaluate(
+    rejected = tab.page.evaluate(
         """async (name) => {
           const cyclic = {}; cyclic.self = cyclic;
           const wrong = [
@@ -277,5 +277,5 @@ def test_what_no_server_would_take_is_refused_before_it_is_saved(device, name):
         }""",
         name,
     )
-    assert None not in refused
+    assert None not in rejected
     assert tab.status()["waiting"] == 0

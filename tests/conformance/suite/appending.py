@@ -70,24 +70,24 @@ async def one_write_is_one_version_however_many_events(trial: EngineUnderTest) -
 
 
 @requirement(max_request_size=1000)
-async def a_write_larger_than_any_request_is_refused_wherever_it_comes_from(
+async def an_oversized_write_is_rejected_from_any_source(
     trial: EngineUnderTest,
 ) -> None:
-    answer = await trial.ask(write(key(), 1, value=bytes(1_000)))
-    assert expect(TooLarge, answer).allowed == 1_000
+    response = await trial.ask(write(key(), 1, value=bytes(1_000)))
+    assert expect(TooLarge, response).allowed == 1_000
     assert await trial.land(write(key(), 1, value=bytes(500))) == 1
 
 
 @requirement()
-async def a_write_of_more_events_than_any_request_has_is_refused_likewise(
+async def a_write_with_too_many_events_is_rejected(
     trial: EngineUnderTest,
 ) -> None:
-    answer = await trial.ask(write(key(), *[0] * (EVENTS_MAX + 1), enforce=False))
-    assert expect(TooLarge, answer) == TooLarge(EVENTS_MAX + 1, EVENTS_MAX, "events")
+    response = await trial.ask(write(key(), *[0] * (EVENTS_MAX + 1), enforce=False))
+    assert expect(TooLarge, response) == TooLarge(EVENTS_MAX + 1, EVENTS_MAX, "events")
 
 
 @requirement()
-async def the_log_numbers_events_whatever_the_writer_says(trial: EngineUnderTest) -> None:
+async def the_log_numbers_events_regardless_of_the_writer(trial: EngineUnderTest) -> None:
     nonsense = tuple(event._replace(event_seq=77) for event in events(1, 2))
     await trial.land(Write(A, (Part(key(), nonsense, ANY, True, True),)))
     (batch,) = await trial.batches(key())
@@ -97,29 +97,31 @@ async def the_log_numbers_events_whatever_the_writer_says(trial: EngineUnderTest
 @requirement()
 async def a_write_learns_the_version_of_each_part(trial: EngineUnderTest) -> None:
     await trial.land(write(key(1), 1))
-    answer = await trial.ask(Write(A, (part(key(1), 2), part(key(2), 1))))
-    assert answer == Appended((2, 1))
+    response = await trial.ask(Write(A, (part(key(1), 2), part(key(2), 1))))
+    assert response == Appended((2, 1))
 
 
 @requirement()
 async def unguarded_writers_leave_no_gap(trial: EngineUnderTest) -> None:
     writers = [UUID(int=100 + n) for n in range(50)]
-    answers = await trial.ask_all(
+    responses = await trial.submit_all(
         Write.to(key(), events(1), client_id=writer, expected_version=ANY) for writer in writers
     )
-    assert sorted(expect(Appended, answer).versions[0] for answer in answers) == list(range(1, 51))
+    assert sorted(expect(Appended, response).versions[0] for response in responses) == list(
+        range(1, 51)
+    )
     assert await trial.versions(key()) == list(range(1, 51))
 
 
 @requirement(num_shards=8)
 async def many_aggregates_do_not_mix(trial: EngineUnderTest) -> None:
     keys = [key(n) for n in range(24)]
-    answers = await trial.ask_all(
+    responses = await trial.submit_all(
         write(each, version + 1, at=version, value=b"%d" % n)
         for version in range(10)
         for n, each in enumerate(keys)
     )
-    assert count(Appended, answers) == 240
+    assert count(Appended, responses) == 240
     for n, each in enumerate(keys):
         batches = await trial.batches(each)
         assert [batch.version for batch in batches] == list(range(1, 11))
@@ -157,7 +159,7 @@ async def the_largest_numbers_survive(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def all_three_parts_of_a_key_tell_aggregates_apart(trial: EngineUnderTest) -> None:
+async def all_three_parts_of_a_key_distinguish_aggregates(trial: EngineUnderTest) -> None:
     keys = [key(), key(org=9), key(type=9), key(9), key(0, type=0, org=0)]
     for n, each in enumerate(keys, 1):
         await trial.land(write(each, n, client=B, value=b"%d" % n))
@@ -167,7 +169,7 @@ async def all_three_parts_of_a_key_tell_aggregates_apart(trial: EngineUnderTest)
 
 
 @requirement()
-async def a_read_after_the_answer_sees_the_write(trial: EngineUnderTest) -> None:
+async def a_read_after_the_response_sees_the_write(trial: EngineUnderTest) -> None:
     for seq in range(1, 21):
         version = await trial.land(write(key(), seq))
         page = await trial.ask(Read(key()))
@@ -175,20 +177,20 @@ async def a_read_after_the_answer_sees_the_write(trial: EngineUnderTest) -> None
 
 
 @requirement()
-async def whatever_is_asked_from_within_the_answer_sees_the_write(trial: EngineUnderTest) -> None:
+async def a_request_from_the_response_callback_sees_the_write(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     seen: list[asyncio.Future[LogResponse]] = []
 
-    def answered(answer: LogResponse) -> None:
-        assert answer == Appended((2,))
+    def responded(response: LogResponse) -> None:
+        assert response == Appended((2,))
         seen.append(trial.ask(GetDetails(key())))
         seen.append(trial.ask(Read(key(), ReadFilters(2))))
         seen.append(trial.ask(write(key(), 2)))
         seen.append(trial.ask(FeedRead(trial.engine.position - 1)))
 
-    trial.engine.submit(write(key(), 2), answered)
+    trial.engine.submit(write(key(), 2), responded)
     await trial.land(write(key(2), 1))
-    details, page, again, feed = [await answer for answer in seen]
+    details, page, again, feed = [await response for response in seen]
     assert expect(Details, details).version == 2
     assert [batch.version for batch in expect(Page, page).batches] == [2]
     assert again == SequenceTaken(key(), 2, 2)

@@ -173,19 +173,19 @@ async def a_final_delete_and_a_write_on_one_version_exclude_each_other(
     for n, delete_first in ((1, True), (2, False)):
         await trial.land(write(key(n), 1))
         racers: list[Request] = [delete(key(n), at=1), write(key(n), 2, at=1)]
-        answers = await trial.ask_all(racers if delete_first else racers[::-1])
+        responses = await trial.submit_all(racers if delete_first else racers[::-1])
         if delete_first:
-            assert answers == [Deleted(), AggregateClosed(key(n))]
+            assert responses == [Deleted(), AggregateClosed(key(n))]
         else:
-            assert answers == [Appended((2,)), VersionConflict(key(n), 1, 2)]
+            assert responses == [Appended((2,)), VersionConflict(key(n), 1, 2)]
 
 
 @requirement(num_shards=4)
-async def a_delete_over_two_shards_is_refused(trial: EngineUnderTest) -> None:
+async def a_delete_over_two_shards_is_rejected(trial: EngineUnderTest) -> None:
     await trial.land(write(key(1), 1))
     await trial.land(write(key(2), 1))
-    refusal = expect(Misrouted, await trial.ask(delete(key(1), key(2))))
-    assert (refusal.is_nothing, refusal.num_shards) == (False, 4)
+    rejection = expect(Misrouted, await trial.ask(delete(key(1), key(2))))
+    assert (rejection.is_nothing, rejection.num_shards) == (False, 4)
     assert await trial.versions(key(1)) == await trial.versions(key(2)) == [1]
 
 
@@ -198,9 +198,9 @@ async def a_tombstone_records_what_was_in_flight_before_it(trial: EngineUnderTes
         delete(key(), recreate=True, go_on=True),
         write(key(), 4),
     ]
-    answers = trial.ask_all(changes)
+    responses = trial.submit_all(changes)
     trial.release()
-    assert await answers == [Appended((2,)), Deleted(), Appended((3,))]
+    assert await responses == [Appended((2,)), Deleted(), Appended((3,))]
     (batch,) = await trial.batches(key(), 3)
     assert [event.event_seq for event in batch.events] == [4]
 
@@ -215,9 +215,9 @@ async def a_delete_that_failed_to_flush_deleted_nothing(trial: EngineUnderTest) 
 
 
 @requirement(controls=(EngineControl.RECLAIM, EngineControl.RESTART))
-async def reclaiming_dead_data_changes_no_answer(trial: EngineUnderTest) -> None:
+async def reclaiming_dead_data_changes_no_response(trial: EngineUnderTest) -> None:
     for n in range(1, 7):
-        await trial.ask_all(write(key(n), seq, value=bytes(100)) for seq in range(1, 6))
+        await trial.submit_all(write(key(n), seq, value=bytes(100)) for seq in range(1, 6))
     await trial.trim(key(1), 4)
     await trial.delete(key(2))
     await trial.delete(key(3), recreate=True)
@@ -226,13 +226,13 @@ async def reclaiming_dead_data_changes_no_answer(trial: EngineUnderTest) -> None
     await trial.land(write(key(4), 6))
     await trial.delete(key(5), recreate=True)
 
-    async def answers() -> list[object]:
+    async def responses() -> list[object]:
         requests = [Read(key(n)) for n in range(1, 7)]
         details = [GetDetails(key(n)) for n in range(1, 7)]
-        return [*await trial.ask_all([*requests, *details]), await trial.entries()]
+        return [*await trial.submit_all([*requests, *details]), await trial.entries()]
 
-    before = await answers()
+    before = await responses()
     await trial.reclaim()
-    assert await answers() == before
+    assert await responses() == before
     await trial.restart()
-    assert await answers() == before
+    assert await responses() == before

@@ -28,8 +28,8 @@ async def a_failed_flush_leaves_the_old_state_and_free_numbers(trial: EngineUnde
     assert await trial.ask(write(key(2), 1)) == SequenceInFlight(key(2), 1, 1), "both are accepted"
     trial.fail_next()
     trial.release()
-    for answer in failed:
-        expect(Unknown, await answer)
+    for response in failed:
+        expect(Unknown, await response)
     assert await trial.details(key()) == before
     assert await trial.versions(key()) == [1]
     assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
@@ -45,14 +45,14 @@ async def a_failed_flush_leaves_the_old_state_and_free_numbers(trial: EngineUnde
 async def what_was_accepted_on_top_of_a_failed_flush_fails_with_it(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
-    failing = trial.ask_all(write(key(), seq, at=seq - 1) for seq in (2, 3, 4))
+    failing = trial.submit_all(write(key(), seq, at=seq - 1) for seq in (2, 3, 4))
     trial.fail_next()
     trial.release()
     first, *others = await failing
     expect(Unknown, first)
-    for answer in others:
+    for response in others:
         # An engine that judges a group only when the one before has settled finds a conflict.
-        assert isinstance(answer, Unknown | VersionConflict)
+        assert isinstance(response, Unknown | VersionConflict)
     assert await trial.versions(key()) == [1]
     assert await trial.land(write(key(), 2, at=1)) == 2
     assert trial.engine.is_stopped is False
@@ -68,12 +68,12 @@ async def many_flushes_may_fail_one_after_another(trial: EngineUnderTest) -> Non
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def answers_come_in_the_order_of_the_changes(trial: EngineUnderTest) -> None:
+async def responses_come_in_the_order_of_the_changes(trial: EngineUnderTest) -> None:
     order: list[int] = []
 
     def note(n: int) -> None:
-        def done(answer: LogResponse) -> None:
-            assert isinstance(answer, Appended)
+        def done(response: LogResponse) -> None:
+            assert isinstance(response, Appended)
             order.append(n)
 
         trial.engine.submit(write(key(n % 5), n), done)
@@ -104,7 +104,7 @@ async def placement_is_frozen_by_the_first_start(trial: EngineUnderTest) -> None
 
 @requirement()
 async def closing_finishes_what_was_submitted(trial: EngineUnderTest) -> None:
-    pending = trial.ask_all([*(write(key(), seq) for seq in (1, 2, 3)), Read(key(2))])
+    pending = trial.submit_all([*(write(key(), seq) for seq in (1, 2, 3)), Read(key(2))])
     await trial.engine.close()
     await trial.engine.close()
     assert await pending == [

@@ -8,8 +8,8 @@ from tests.conformance.suite.trial import A, EngineUnderTest, delete, expect, ke
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def the_feed_tells_every_change_once_in_one_order(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(n), seq) for seq in (1, 2, 3) for n in range(5))
+async def the_feed_returns_every_change_once_in_one_order(trial: EngineUnderTest) -> None:
+    await trial.submit_all(write(key(n), seq) for seq in (1, 2, 3) for n in range(5))
     await trial.ask(Write(A, (part(key(0), 4), part(key(1), 4))))
     await trial.trim(key(0), 2)
     await trial.delete(key(4))
@@ -24,8 +24,8 @@ async def the_feed_tells_every_change_once_in_one_order(trial: EngineUnderTest) 
         (FeedKind.DELETED, key(4), 3),
     ]
     for n in range(1, 4):
-        told = [e.batch for e in entries if e.key == key(n) and e.kind is FeedKind.WRITTEN]
-        assert told == await trial.batches(key(n))
+        reported = [e.batch for e in entries if e.key == key(n) and e.kind is FeedKind.WRITTEN]
+        assert reported == await trial.batches(key(n))
     gone = [e for e in entries if e.key == key(4) and e.kind is FeedKind.WRITTEN]
     assert gone == []
     await trial.restart()
@@ -34,7 +34,7 @@ async def the_feed_tells_every_change_once_in_one_order(trial: EngineUnderTest) 
 
 @requirement(max_response_size=2000)
 async def the_feed_pages_without_loss_or_repetition(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(n % 7), n + 1, value=bytes(300)) for n in range(50))
+    await trial.submit_all(write(key(n % 7), n + 1, value=bytes(300)) for n in range(50))
     whole = await trial.entries()
     assert [entry.batch.events[0].client_seq for entry in whole if entry.batch] == list(
         range(1, 51)
@@ -47,7 +47,7 @@ async def the_feed_pages_without_loss_or_repetition(trial: EngineUnderTest) -> N
 
 
 @requirement()
-async def the_end_of_the_feed_is_told(trial: EngineUnderTest) -> None:
+async def the_end_of_the_feed_is_reported(trial: EngineUnderTest) -> None:
     assert await trial.ask(FeedRead(0)) == FeedPage((), 0, True)
     await trial.land(write(key(), 1))
     end = trial.engine.position
@@ -59,7 +59,7 @@ async def the_end_of_the_feed_is_told(trial: EngineUnderTest) -> None:
 
 @requirement()
 async def a_cursor_moves_past_entries_that_are_gone(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(), seq) for seq in range(1, 11))
+    await trial.submit_all(write(key(), seq) for seq in range(1, 11))
     await trial.delete(key())
     page = expect(FeedPage, await trial.ask(FeedRead(0)))
     assert [entry.kind for entry in page.entries] == [FeedKind.DELETED]
@@ -83,12 +83,12 @@ async def a_feed_read_waits_for_the_next_entry(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def a_feed_read_waits_no_longer_than_asked(trial: EngineUnderTest) -> None:
+async def a_feed_read_waits_no_longer_than_requested(trial: EngineUnderTest) -> None:
     assert await trial.ask(FeedRead(0, wait_ms=20)) == FeedPage((), 0, True)
 
 
 @requirement(controls=(EngineControl.FAIL, EngineControl.RESTART))
-async def a_failed_flush_is_never_told_by_the_feed(trial: EngineUnderTest) -> None:
+async def a_failed_flush_never_appears_in_the_feed(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     end = trial.engine.position
     waiting = trial.ask(FeedRead(end, wait_ms=30_000))

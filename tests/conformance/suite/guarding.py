@@ -36,7 +36,7 @@ from tests.conformance.suite.trial import (
 
 
 @requirement()
-async def a_malformed_part_is_refused_before_any_state_is_looked_at(trial: EngineUnderTest) -> None:
+async def a_malformed_part_is_rejected_before_any_state_is_read(trial: EngineUnderTest) -> None:
     assert await trial.ask(write(key())) == NoEvents(key())
     reserved = Event.new(0, b"", client_seq=6, event_id=None)
     bad = Write.to(key(), (reserved,), client_id=A, expected_version=5)
@@ -83,25 +83,25 @@ async def an_unguarded_write_succeeds_at_any_version(trial: EngineUnderTest) -> 
 @requirement()
 async def of_writers_with_one_expected_version_one_succeeds(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
-    answers = await trial.ask_all(
+    responses = await trial.submit_all(
         Write.to(
             key(), write(key(), 1).parts[0].events, client_id=UUID(int=50 + n), expected_version=1
         )
         for n in range(16)
     )
-    assert (count(Appended, answers), count(VersionConflict, answers)) == (1, 15)
+    assert (count(Appended, responses), count(VersionConflict, responses)) == (1, 15)
     assert await trial.versions(key()) == [1, 2]
 
 
 @requirement()
 async def of_creators_one_succeeds(trial: EngineUnderTest) -> None:
-    answers = await trial.ask_all(
+    responses = await trial.submit_all(
         Write.to(
             key(), write(key(), 1).parts[0].events, client_id=UUID(int=50 + n), expected_version=0
         )
         for n in range(16)
     )
-    assert (count(Appended, answers), count(VersionConflict, answers)) == (1, 15)
+    assert (count(Appended, responses), count(VersionConflict, responses)) == (1, 15)
     (batch,) = await trial.batches(key())
     assert (batch.version, len(batch.events)) == (1, 1)
 
@@ -138,7 +138,7 @@ async def the_expected_version_looks_at_what_is_in_flight(trial: EngineUnderTest
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
-async def a_refusal_that_rests_on_a_failed_delete_is_withdrawn(trial: EngineUnderTest) -> None:
+async def a_rejection_that_depends_on_a_failed_delete_is_withdrawn(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
     gone = trial.ask(delete(key()))
@@ -153,7 +153,7 @@ async def a_refusal_that_rests_on_a_failed_delete_is_withdrawn(trial: EngineUnde
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_refusal_that_rests_on_a_queued_delete_holds_once_it_is_durable(
+async def a_rejection_that_depends_on_a_queued_delete_holds_once_it_is_durable(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 1))
@@ -168,7 +168,7 @@ async def a_refusal_that_rests_on_a_queued_delete_holds_once_it_is_durable(
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_write_nobody_waits_for_is_carried_to_its_end(trial: EngineUnderTest) -> None:
+async def a_write_completes_after_its_caller_stops_waiting(trial: EngineUnderTest) -> None:
     trial.hold()
     trial.ask(write(key(), 1)).cancel()
     behind = trial.ask(write(key(2), 1))
@@ -187,7 +187,7 @@ async def routing_is_checked_before_anything_else(trial: EngineUnderTest) -> Non
 
 
 @requirement()
-async def a_key_named_twice_is_refused_and_changes_nothing(trial: EngineUnderTest) -> None:
+async def a_key_named_twice_is_rejected_and_changes_nothing(trial: EngineUnderTest) -> None:
     expect(Misrouted, await trial.ask(Write(A, (part(key(), 1), part(key(), 2)))))
     assert await trial.ask(GetDetails(key())) == AggregateMissing(key())
     await trial.land(write(key(), 1))
@@ -196,14 +196,14 @@ async def a_key_named_twice_is_refused_and_changes_nothing(trial: EngineUnderTes
 
 
 @requirement(controls=(EngineControl.HOLD,), queued_writes_max=3)
-async def above_the_queue_bound_the_answer_is_busy_and_nothing_is_accepted(
+async def a_full_queue_responds_busy_and_accepts_nothing(
     trial: EngineUnderTest,
 ) -> None:
     trial.hold()
     accepted = [trial.ask(write(key(), seq)) for seq in (1, 2, 3)]
     assert await trial.ask(write(key(), 4)) == Busy()
     trial.release()
-    assert [await answer for answer in accepted] == [Appended((n,)) for n in (1, 2, 3)]
+    assert [await response for response in accepted] == [Appended((n,)) for n in (1, 2, 3)]
     assert await trial.land(write(key(), 4)) == 4
     assert await trial.versions(key()) == [1, 2, 3, 4]
 

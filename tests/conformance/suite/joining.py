@@ -55,23 +55,23 @@ async def a_stale_part_keeps_every_part_from_landing(trial: EngineUnderTest) -> 
 async def of_two_writes_racing_for_one_part_one_lands_whole(trial: EngineUnderTest) -> None:
     shared, left, right = key(1), key(2), key(3)
     await trial.land(write(shared, 1))
-    answers = await trial.ask_all(
+    responses = await trial.submit_all(
         Write(A, (part(other, seq, at=0), part(shared, seq, at=1)))
         for other, seq in ((left, 2), (right, 3))
     )
-    assert answers == [Appended((1, 2)), VersionConflict(shared, 1, 2)]
+    assert responses == [Appended((1, 2)), VersionConflict(shared, 1, 2)]
     assert await trial.written(shared) == [(A, 1), (A, 2)]
     assert await trial.written(left) == [(A, 2)]
     assert await trial.ask(GetDetails(right)) == AggregateMissing(right)
 
 
 @requirement(num_shards=8)
-async def keys_on_different_shards_are_refused_and_keys_on_one_are_not(
+async def keys_on_different_shards_are_rejected_and_keys_on_one_are_not(
     trial: EngineUnderTest,
 ) -> None:
     apart = Write(A, (part(key(1), 1), part(key(2), 1)))
-    refusal = expect(Misrouted, await trial.ask(apart))
-    assert (refusal.is_nothing, refusal.num_shards) == (False, 8)
+    rejection = expect(Misrouted, await trial.ask(apart))
+    assert (rejection.is_nothing, rejection.num_shards) == (False, 8)
     for each in (key(1), key(2)):
         assert await trial.ask(GetDetails(each)) == AggregateMissing(each)
     together = Write(A, (part(key(1), 1), part(key(9), 1), part(key(17), 1)))
@@ -110,15 +110,15 @@ async def of_writers_that_expect_what_the_other_changes_one_succeeds(
 ) -> None:
     await trial.land(write(HERE, 1))
     await trial.land(write(THERE, 1))
-    answers = await trial.ask_all(
+    responses = await trial.submit_all(
         Write(A, (part(changed, 2, at=1), Part(guarded, (), 1, False, False)))
         for changed, guarded in ((HERE, THERE), (THERE, HERE))
     )
-    assert (count(Appended, answers), count(VersionConflict, answers)) == (1, 1)
+    assert (count(Appended, responses), count(VersionConflict, responses)) == (1, 1)
 
 
 @requirement()
-async def the_first_failing_part_is_the_answer(trial: EngineUnderTest) -> None:
+async def the_first_failing_part_determines_the_response(trial: EngineUnderTest) -> None:
     await trial.land(write(HERE, 1))
     await trial.land(write(THERE, 1))
     taken_then_stale = Write(A, (part(HERE, 1), part(THERE, 2, at=0)))
@@ -128,7 +128,7 @@ async def the_first_failing_part_is_the_answer(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def every_version_that_is_not_as_expected_is_told_at_once(trial: EngineUnderTest) -> None:
+async def all_version_conflicts_are_reported_at_once(trial: EngineUnderTest) -> None:
     await trial.land(write(HERE, 1))
     await trial.land(write(THERE, 1))
     parts = part(HERE, 2, at=0), part(key(3), 2, at=0), Part(THERE, (), 7, False, False)
@@ -153,8 +153,8 @@ async def parts_become_visible_together(trial: EngineUnderTest) -> None:
         pending = trial.ask(Write(A, (part(HERE, seq), part(THERE, seq))))
 
         async def there_shows_it(seq: int = seq) -> bool:
-            answer = await trial.ask(GetDetails(THERE))
-            return isinstance(answer, Details) and answer.version == seq
+            response = await trial.ask(GetDetails(THERE))
+            return isinstance(response, Details) and response.version == seq
 
         await trial.until(there_shows_it)
         assert (await trial.details(HERE)).version == seq
@@ -175,7 +175,7 @@ async def parts_fail_together(trial: EngineUnderTest) -> None:
 @requirement()
 async def a_write_of_many_parts_lands_whole(trial: EngineUnderTest) -> None:
     keys = [key(n) for n in range(200)]
-    answer = await trial.ask(Write(A, tuple(part(each, 1, 2, at=0) for each in keys)))
-    assert answer == Appended((1,) * 200)
-    answers = await trial.ask_all(write(each, 2) for each in keys)
-    assert count(SequenceTaken, answers) == 200
+    response = await trial.ask(Write(A, tuple(part(each, 1, 2, at=0) for each in keys)))
+    assert response == Appended((1,) * 200)
+    responses = await trial.submit_all(write(each, 2) for each in keys)
+    assert count(SequenceTaken, responses) == 200

@@ -39,7 +39,7 @@ async def an_unknown_key_is_missing_for_every_request(trial: EngineUnderTest) ->
 
 @requirement()
 async def a_range_is_cut_to_what_there_is(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(), seq) for seq in range(1, 11))
+    await trial.submit_all(write(key(), seq) for seq in range(1, 11))
     expected = {
         (3, 6): [3, 4, 5, 6],
         (8, 99): [8, 9, 10],
@@ -56,7 +56,7 @@ async def a_range_is_cut_to_what_there_is(trial: EngineUnderTest) -> None:
 
 @requirement(max_response_size=MIB)
 async def pages_are_bounded_and_lose_nothing(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(), seq, value=bytes(65_536)) for seq in range(1, 41))
+    await trial.submit_all(write(key(), seq, value=bytes(65_536)) for seq in range(1, 41))
     pages = await trial.pages(key(), ReadFilters())
     assert len(pages) > 1
     for page in pages:
@@ -93,7 +93,7 @@ async def the_last_page_has_no_cursor(trial: EngineUnderTest) -> None:
 async def paging_while_a_writer_appends_gives_a_prefix_without_a_gap(
     trial: EngineUnderTest,
 ) -> None:
-    await trial.ask_all(write(key(), seq, value=bytes(300)) for seq in range(1, 21))
+    await trial.submit_all(write(key(), seq, value=bytes(300)) for seq in range(1, 21))
     seen: list[int] = []
     seq = 20
     version: int | None = 1
@@ -126,8 +126,8 @@ async def what_is_in_flight_is_not_visible(trial: EngineUnderTest) -> None:
     assert trial.engine.position == position
     assert await trial.entries(position) == []
     trial.release()
-    for answer in pending:
-        await answer
+    for response in pending:
+        await response
     assert await trial.versions(key(), 2) == [2]
     assert await trial.versions(key(2)) == [1]
 
@@ -185,7 +185,7 @@ async def server_time_never_goes_back(trial: EngineUnderTest) -> None:
 
 @requirement()
 async def versions_keep_their_numbers_after_a_trim(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(), seq) for seq in range(1, 7))
+    await trial.submit_all(write(key(), seq) for seq in range(1, 7))
     await trial.trim(key(), 4)
     assert await trial.versions(key(), 4) == [4, 5, 6]
     assert await trial.ask(_range(3)) == BelowFirstVersion(3, 4)

@@ -59,7 +59,7 @@ async def highest_sequences_survive_a_recreate_that_starts_again(trial: EngineUn
 async def the_oldest_of_many_clients_is_remembered(trial: EngineUnderTest) -> None:
     for n in range(24):
         await trial.land(write(key(), 1, client=_client(n)))
-        await trial.ask_all(write(key(1_000 + 20 * n + m), 1) for m in range(20))
+        await trial.submit_all(write(key(1_000 + 20 * n + m), 1) for m in range(20))
     await trial.restart()
     assert await trial.ask(write(key(), 1, client=_client(0))) == SequenceTaken(key(), 1, 1)
     assert await trial.land(write(key(), 2, client=_client(0))) == 25
@@ -71,10 +71,10 @@ async def cold_resends_of_many_clients_at_once_are_all_taken(trial: EngineUnderT
         return [write(key(n % 4), seq, client=_client(n)) for n in range(32)]
 
     for seq in (1, 2, 3):
-        assert count(Appended, await trial.ask_all(wave(seq))) == 32
+        assert count(Appended, await trial.submit_all(wave(seq))) == 32
     await trial.restart()
-    answers = await trial.ask_all(wave(3))
-    assert answers == [SequenceTaken(key(n % 4), 3, 3) for n in range(32)]
+    responses = await trial.submit_all(wave(3))
+    assert responses == [SequenceTaken(key(n % 4), 3, 3) for n in range(32)]
     assert await trial.land(write(key(0), 1, client=_client(99))) == 25
     for n in range(32):
         batches = await trial.batches(key(n % 4), include_client=_client(n))
@@ -84,17 +84,17 @@ async def cold_resends_of_many_clients_at_once_are_all_taken(trial: EngineUnderT
 @requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
 async def early_clients_are_remembered_behind_much_data(trial: EngineUnderTest) -> None:
     early = [write(key(n), 1, client=_client(n)) for n in range(8)]
-    await trial.ask_all(early)
+    await trial.submit_all(early)
     for n in range(40):
-        await trial.ask_all(
+        await trial.submit_all(
             write(key(100 + n), seq, value=bytes(2_000), enforce=False) for seq in range(1, 6)
         )
         await trial.trim(key(100 + n), 5)
     await trial.reclaim()
     taken = [SequenceTaken(key(n), 1, 1) for n in range(8)]
-    assert await trial.ask_all(early) == taken
+    assert await trial.submit_all(early) == taken
     await trial.restart()
-    assert await trial.ask_all(early) == taken
+    assert await trial.submit_all(early) == taken
 
 
 @requirement(controls=(EngineControl.RESTART,))
@@ -119,19 +119,19 @@ async def an_unenforced_write_raises_a_highest_sequence_that_was_never_looked_up
     await trial.land(write(key(), 3))
     await trial.restart()
     writes = [write(key(), 8, enforce=False), write(key(), 8), write(key(), 9)]
-    first, second, third = await trial.ask_all(writes)
+    first, second, third = await trial.submit_all(writes)
     assert (first, third) == (Appended((2,)), Appended((3,)))
     assert second == SequenceInFlight(key(), 8, 8)
     assert await trial.ask(write(key(), 8)) == SequenceTaken(key(), 9, 8)
 
 
 @requirement(cached_heads_max=2, cached_sequences_max=2)
-async def small_caches_change_no_answer(trial: EngineUnderTest) -> None:
+async def small_caches_change_no_response(trial: EngineUnderTest) -> None:
     for seq in (1, 2, 3):
         for n in range(10):
             at = seq - 1 if n % 2 else ANY
             assert await trial.land(write(key(n), seq, at=at)) == seq
-    resent = await trial.ask_all(write(key(n), 2) for n in range(10))
+    resent = await trial.submit_all(write(key(n), 2) for n in range(10))
     assert resent == [SequenceTaken(key(n), 3, 2) for n in range(10)]
     for n in range(10):
         assert await trial.versions(key(n)) == [1, 2, 3]
@@ -140,9 +140,9 @@ async def small_caches_change_no_answer(trial: EngineUnderTest) -> None:
 
 @requirement(cached_sequences_max=4)
 async def a_new_client_id_a_request_is_legal(trial: EngineUnderTest) -> None:
-    answers = await trial.ask_all(write(key(), 1, client=_client(n)) for n in range(200))
-    assert answers == [Appended((n,)) for n in range(1, 201)]
-    again = await trial.ask_all(write(key(), 1, client=_client(n)) for n in range(200))
+    responses = await trial.submit_all(write(key(), 1, client=_client(n)) for n in range(200))
+    assert responses == [Appended((n,)) for n in range(1, 201)]
+    again = await trial.submit_all(write(key(), 1, client=_client(n)) for n in range(200))
     assert count(SequenceTaken, again) == 200
 
 

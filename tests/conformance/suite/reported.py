@@ -49,8 +49,8 @@ async def writes_that_overlap_repeat_or_disorder_their_sequences(trial: EngineUn
     assert await trial.land(write(one, 12, 11)) == 4
     assert await trial.land(write(one, 13, 15)) == 5
     assert await trial.ask(write(one, 14)) == SequenceTaken(one, 15, 14)
-    refused = Write(A, (part(one, 16), part(two, 3)))
-    assert await trial.ask(refused) == SequenceTaken(two, 3, 3)
+    rejected = Write(A, (part(one, 16), part(two, 3)))
+    assert await trial.ask(rejected) == SequenceTaken(two, 3, 3)
     assert (await trial.details(one)).version == 5
     assert await trial.land(write(one, 16, at=5)) == 6
 
@@ -75,7 +75,7 @@ async def a_write_after_a_delete_is_never_acknowledged_and_invisible(
 
 
 @requirement()
-async def a_reader_below_the_first_version_is_told_and_skips_nothing(
+async def a_read_below_the_first_version_is_rejected_and_skips_nothing(
     trial: EngineUnderTest,
 ) -> None:
     for seq in range(1, 11):
@@ -103,8 +103,8 @@ async def neighbours_in_a_group_neither_complete_nor_undo_each_other(
         pending.append(trial.ask(Write(A, (part(key(n), 1, at=0), second))))
         if n % 5 == 0:
             await trial.reclaim()
-    answers = [await answer for answer in pending]
-    assert (count(Appended, answers), count(SequenceTaken, answers)) == (10, 10)
+    responses = [await response for response in pending]
+    assert (count(Appended, responses), count(SequenceTaken, responses)) == (10, 10)
     for _ in range(2):
         for n in range(20):
             if n % 2:

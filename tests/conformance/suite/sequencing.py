@@ -37,7 +37,7 @@ async def unenforced_writes_raise_the_highest_sequence_too(trial: EngineUnderTes
 
 
 @requirement()
-async def unenforced_writes_are_never_refused_and_never_lower_the_highest_sequence(
+async def unenforced_writes_are_never_rejected_and_never_lower_the_highest_sequence(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 10))
@@ -68,7 +68,7 @@ async def a_write_is_checked_by_its_lowest_and_recorded_by_its_highest(
 
 
 @requirement()
-async def a_refused_write_leaves_its_sequence_free(trial: EngineUnderTest) -> None:
+async def a_rejected_write_leaves_its_sequence_free(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     assert await trial.ask(write(key(), 2, at=0)) == VersionConflict(key(), 0, 1)
     assert await trial.land(write(key(), 2, at=1)) == 2
@@ -76,9 +76,9 @@ async def a_refused_write_leaves_its_sequence_free(trial: EngineUnderTest) -> No
 
 @requirement()
 async def of_copies_of_one_sequence_one_succeeds(trial: EngineUnderTest) -> None:
-    answers = await trial.ask_all(write(key(), 1) for _ in range(16))
-    assert count(Appended, answers) == 1
-    assert count(SequenceTaken, answers) + count(SequenceInFlight, answers) == 15
+    responses = await trial.submit_all(write(key(), 1) for _ in range(16))
+    assert count(Appended, responses) == 1
+    assert count(SequenceTaken, responses) + count(SequenceInFlight, responses) == 15
     assert await trial.written(key()) == [(A, 1)]
 
 
@@ -96,14 +96,14 @@ async def a_sequence_in_flight_is_not_called_taken(trial: EngineUnderTest) -> No
 @requirement(controls=(EngineControl.HOLD,))
 async def a_client_may_pipeline_rising_sequences(trial: EngineUnderTest) -> None:
     trial.hold()
-    answers = trial.ask_all(write(key(), seq) for seq in (5, 6, 7))
+    responses = trial.submit_all(write(key(), seq) for seq in (5, 6, 7))
     trial.release()
-    assert await answers == [Appended((1,)), Appended((2,)), Appended((3,))]
+    assert await responses == [Appended((1,)), Appended((2,)), Appended((3,))]
     assert await trial.written(key()) == [(A, 5), (A, 6), (A, 7)]
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_resend_after_a_lost_answer_does_not_double(trial: EngineUnderTest) -> None:
+async def a_resend_after_a_lost_response_is_not_duplicated(trial: EngineUnderTest) -> None:
     trial.hold()
     trial.ask(write(key(), 1)).cancel()
     assert await trial.ask(write(key(), 1)) == SequenceInFlight(key(), 1, 1)
@@ -115,7 +115,7 @@ async def a_resend_after_a_lost_answer_does_not_double(trial: EngineUnderTest) -
 
 
 @requirement()
-async def replicas_with_one_client_id_can_tell_whose_sequence_it_was(
+async def replicas_with_one_client_id_can_identify_the_owner_of_a_sequence(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 1))
@@ -136,7 +136,7 @@ async def zero_is_no_sequence(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def an_enforced_zero_is_refused_while_a_batch_of_the_pair_is_in_flight(
+async def an_enforced_zero_is_rejected_while_a_batch_of_the_pair_is_in_flight(
     trial: EngineUnderTest,
 ) -> None:
     trial.hold()
@@ -235,16 +235,16 @@ async def a_highest_sequence_is_not_poisoned_by_one_absurd_number(trial: EngineU
 @requirement(controls=(EngineControl.HOLD,), client_seq_jump_max=100)
 async def a_jump_is_measured_from_what_is_in_flight(trial: EngineUnderTest) -> None:
     trial.hold()
-    answers = trial.ask_all(write(key(), seq) for seq in (100, 200, 301))
+    responses = trial.submit_all(write(key(), seq) for seq in (100, 200, 301))
     trial.release()
-    assert await answers == [Appended((1,)), Appended((2,)), SequenceJump(key(), 200, 301)]
+    assert await responses == [Appended((1,)), Appended((2,)), SequenceJump(key(), 200, 301)]
 
 
 @requirement()
 async def every_part_has_its_own_highest_sequence(trial: EngineUnderTest) -> None:
     await trial.land(write(key(1), 5))
-    answer = await trial.ask(Write(A, (part(key(1), 6), part(key(2), 1))))
-    assert answer == Appended((2, 1))
+    response = await trial.ask(Write(A, (part(key(1), 6), part(key(2), 1))))
+    assert response == Appended((2, 1))
     assert await trial.ask(write(key(1), 6)) == SequenceTaken(key(1), 6, 6)
     assert await trial.ask(write(key(2), 1)) == SequenceTaken(key(2), 1, 1)
     assert await trial.land(write(key(2), 2)) == 2

@@ -54,7 +54,7 @@ class ControlledEngine(Engine, Protocol):
 Opener = Callable[[Limits], Awaitable[ControlledEngine]]
 """Open the log on trial; called again after a close, it must open the same data."""
 
-_Answer = TypeVar("_Answer", bound=LogResponse)
+_Response = TypeVar("_Response", bound=LogResponse)
 
 
 class EngineUnderTest:
@@ -102,7 +102,7 @@ class EngineUnderTest:
         """Submit now, await later."""
         return submit_request(self.engine, request)
 
-    def ask_all(self, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
+    def submit_all(self, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
         """Submit all now, in order."""
         return submit_all(self.engine, list(requests))
 
@@ -213,12 +213,12 @@ def delete(
     return Delete(A, tuple(DeletePart(each, at, recreate, go_on) for each in keys))
 
 
-def expect(kind: type[_Answer], answer: LogResponse) -> _Answer:
+def expect(kind: type[_Response], response: LogResponse) -> _Response:
     """Return the answer, which must be of this kind."""
-    assert isinstance(answer, kind), f"expected {kind.__name__}, got {answer}"
-    return answer
+    assert isinstance(response, kind), f"expected {kind.__name__}, got {response}"
+    return response
 
 
-def count(kind: type[LogResponse], answers: Iterable[LogResponse]) -> int:
+def count(kind: type[LogResponse], responses: Iterable[LogResponse]) -> int:
     """How many answers are of a kind."""
-    return sum(isinstance(answer, kind) for answer in answers)
+    return sum(isinstance(response, kind) for response in responses)

@@ -21,8 +21,8 @@ from tests.conformance.suite.trial import A, B, EngineUnderTest, delete, expect,
 
 
 async def _ten(trial: EngineUnderTest) -> None:
-    answers = await trial.ask_all(write(key(), seq, value=b"%d" % seq) for seq in range(1, 11))
-    assert answers == [Appended((n,)) for n in range(1, 11)]
+    responses = await trial.submit_all(write(key(), seq, value=b"%d" % seq) for seq in range(1, 11))
+    assert responses == [Appended((n,)) for n in range(1, 11)]
 
 
 @requirement()
@@ -74,8 +74,10 @@ async def a_first_version_survives_writes_reclaim_and_restart(trial: EngineUnder
 
 
 @requirement(max_response_size=600)
-async def a_trim_between_pages_is_told_with_where_to_go_on(trial: EngineUnderTest) -> None:
-    await trial.ask_all(write(key(), seq, value=bytes(200)) for seq in range(1, 11))
+async def a_trim_between_pages_is_reported_with_the_version_to_resume_at(
+    trial: EngineUnderTest,
+) -> None:
+    await trial.submit_all(write(key(), seq, value=bytes(200)) for seq in range(1, 11))
     first = expect(Page, await trial.ask(Read(key())))
     assert first.next_version is not None
     assert first.next_version < 8
@@ -89,14 +91,14 @@ async def a_trim_between_pages_is_told_with_where_to_go_on(trial: EngineUnderTes
 async def a_trim_is_bounded_by_what_is_in_flight(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
-    answers = trial.ask_all([write(key(), 2), Trim(key(), 2, A), Trim(key(), 3, A)])
+    responses = trial.submit_all([write(key(), 2), Trim(key(), 2, A), Trim(key(), 3, A)])
     trial.release()
-    assert await answers == [Appended((2,)), Trimmed(), TrimBeyondEnd(3, 2)]
+    assert await responses == [Appended((2,)), Trimmed(), TrimBeyondEnd(3, 2)]
     assert await trial.versions(key(), 2) == [2]
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
-async def a_trim_without_effect_is_answered_only_when_its_first_version_is_durable(
+async def a_trim_without_effect_returns_only_when_its_first_version_is_durable(
     trial: EngineUnderTest,
 ) -> None:
     await _ten(trial)

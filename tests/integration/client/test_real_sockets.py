@@ -114,12 +114,12 @@ async def test_a_node_that_closes_without_reading_is_unknown_unless_nothing_was_
 async def test_a_node_that_refuses_connections_is_skipped():
     with socket.socket() as placeholder:
         placeholder.bind((HERE, 0))
-        refusing = f"{HERE}:{placeholder.getsockname()[1]}"
+        rejecting = f"{HERE}:{placeholder.getsockname()[1]}"
         healthy = node()
         await healthy.start()
-        async with pool_of(refusing, healthy) as pool:
+        async with pool_of(rejecting, healthy) as pool:
             assert await pool.write(write()) == Appended((1,))
-        async with pool_of(refusing) as pool:
+        async with pool_of(rejecting) as pool:
             with pytest.raises(ConnectFailedError):
                 await pool.write(write())
         await healthy.stop()

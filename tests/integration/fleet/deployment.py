@@ -28,7 +28,7 @@ POLICY: Final = (
 )
 PATIENCE_S: Final = 3.5
 """A caller waits so long for an answer: a little more than a replica takes to give one."""
-ANSWERED_WITHIN_S: Final = 90.0
+RESPONSE_WITHIN_S: Final = 90.0
 CALLERS: Final = 6
 ACCOUNTS: Final = tuple(UUID(int=number) for number in (1, 2, 3))
 
@@ -130,7 +130,7 @@ class Load:
     async def until_acknowledged(self, count: int) -> None:
         """Wait for so many more successes."""
         wanted = len(self._recorder.acknowledged) + count
-        async with asyncio.timeout(ANSWERED_WITHIN_S):
+        async with asyncio.timeout(RESPONSE_WITHIN_S):
             while len(self._recorder.acknowledged) < wanted:
                 await asyncio.sleep(0.01)
 
@@ -152,35 +152,35 @@ class Load:
     async def settle(self) -> None:
         """When all is calm, everything that was ever asked for is asked for once more."""
         requests = iter(list(self._recorder.history.requests))
-        await asyncio.gather(*[self._ask_again(requests) for _ in range(CALLERS)])
+        await asyncio.gather(*[self._repeat_request(requests) for _ in range(CALLERS)])
         for replica in self._deployment.replicas:
             for account in self._recorder.accounts:
-                look = await self._recorder.look(replica, account, timeout_s=ANSWERED_WITHIN_S)
+                look = await self._recorder.look(replica, account, timeout_s=RESPONSE_WITHIN_S)
                 assert look is not None
 
-    async def _ask_again(self, requests: Iterable[CallerRequest]) -> None:
+    async def _repeat_request(self, requests: Iterable[CallerRequest]) -> None:
         for request in requests:
             on = self._rng.choice(self._deployment.replicas)
-            await self._recorder.call(on, request, timeout_s=ANSWERED_WITHIN_S, is_last=True)
+            await self._recorder.call(on, request, timeout_s=RESPONSE_WITHIN_S, is_last=True)
 
     async def _call(self) -> None:
         rng, recorder = self._rng, self._recorder
         while not self._is_over:
             request = recorder.request(UUID(int=rng.getrandbits(127) | 1), self.orders())
-            async with asyncio.timeout(ANSWERED_WITHIN_S):
-                await self._until_answered(request)
+            async with asyncio.timeout(RESPONSE_WITHIN_S):
+                await self._until_final_response(request)
             if rng.random() < self.looks:
                 on = rng.choice(self._deployment.replicas)
                 await recorder.look(on, rng.choice(recorder.accounts), timeout_s=PATIENCE_S)
 
-    async def _until_answered(self, request: CallerRequest) -> None:
+    async def _until_final_response(self, request: CallerRequest) -> None:
         """Now and then a caller does not hear the answer, or asks again although it did."""
         while True:
             on = self._rng.choice(self._deployment.replicas)
             patience = self._rng.choice((0.02, PATIENCE_S, PATIENCE_S, PATIENCE_S))
             call = await self._recorder.call(on, request, timeout_s=patience)
-            is_answered = call.outcome is not None and not call.outcome.is_retryable
-            if is_answered and self._rng.random() < 0.8:
+            has_response = call.outcome is not None and not call.outcome.is_retryable
+            if has_response and self._rng.random() < 0.8:
                 return
             await asyncio.sleep(0.01)
 

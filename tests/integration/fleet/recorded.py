@@ -37,7 +37,7 @@ from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, acc
 from tests.simulation.fleet.checks import INVARIANTS
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 
-Told = CommandOutcome[AccountResponse, int]
+ReportLine = CommandOutcome[AccountResponse, int]
 SHOWN_MAX: Final = 10
 """Of the sentences about what is wrong; the first is the cause."""
 
@@ -67,7 +67,7 @@ class Recorder:
         path, body = _http_of(request.order)
         call = self.history.begin(request, on.url, is_last=is_last)
         try:
-            answer = await self._http.post(
+            response = await self._http.post(
                 f"{on.url}{path}",
                 json=body,
                 headers={"Idempotency-Key": str(request.event_id)},
@@ -75,7 +75,7 @@ class Recorder:
             )
         except httpx.HTTPError:
             return call
-        call.outcome = _outcome_of(request.order, answer)
+        call.outcome = _outcome_of(request.order, response)
         call.ended_at = self.history.now()
         if call.done is not None:
             self.acknowledged.add(request.number)
@@ -85,22 +85,22 @@ class Recorder:
         """Read a balance through one replica; None if it was not told."""
         began_at = self.history.now()
         try:
-            answer = await self._http.get(
+            response = await self._http.get(
                 f"{on.url}/api/accounts/{account}/balance", timeout=timeout_s
             )
         except httpx.HTTPError:
             return None
-        if answer.status_code != 200:
-            assert answer.json()["retryable"] is True, answer.text
+        if response.status_code != 200:
+            assert response.json()["retryable"] is True, response.text
             return None
-        told = msgspec.json.decode(answer.content, type=AccountResponse)
+        reported = msgspec.json.decode(response.content, type=AccountResponse)
         look = PlainRead(
             account_key(account),
             on.url,
             began_at,
             self.history.now(),
-            told.balance_cents,
-            told.aggregate_version,
+            reported.balance_cents,
+            reported.aggregate_version,
         )
         self.history.looks.append(look)
         return look
@@ -119,7 +119,7 @@ class Recorder:
                 feed += entries
         self.history.truth = Truth(batches, tuple(feed))
 
-    def judge(self, excused: Collection[int] = ()) -> None:
+    def verify(self, excused: Collection[int] = ()) -> None:
         """The checkers of the simulator, each with its own question, and none may find an answer.
 
         Args:
@@ -136,12 +136,12 @@ class Recorder:
 
     def landed_ids(self) -> dict[AggregateKey, list[tuple[int, UUID | None]]]:
         """Version and event id of everything that the log tells, to be held against its rows."""
-        told: dict[AggregateKey, list[tuple[int, UUID | None]]] = defaultdict(list)
+        reported: dict[AggregateKey, list[tuple[int, UUID | None]]] = defaultdict(list)
         for key, batches in self.history.truth.batches.items():
-            told[key] += [
+            reported[key] += [
                 (batch.version, event.event_id) for batch in batches for event in batch.events
             ]
-        return told
+        return reported
 
     def counts(self) -> str:
         """What happened, in numbers."""
@@ -151,17 +151,17 @@ class Recorder:
             or (isinstance(call.outcome, Unresolved) and call.outcome.applied is Applied.UNKNOWN)
             for call in calls
         )
-        refused = sum(isinstance(call.outcome, Unavailable | Conflicted) for call in calls)
+        rejected = sum(isinstance(call.outcome, Unavailable | Conflicted) for call in calls)
         return (
             f"{len(self.history.requests)} requests, {len(self.acknowledged)} acknowledged, "
             f"{len(calls) - len(self.history.requests)} retried, {unknown} calls unknown, "
-            f"{refused} not applied"
+            f"{rejected} not applied"
         )
 
 
-def tell(request: pytest.FixtureRequest, text: str) -> None:
+def add_summary(request: pytest.FixtureRequest, text: str) -> None:
     """Say it at the end of the run."""
-    request.node.user_properties.append(("told", text))
+    request.node.user_properties.append(("summary", text))
 
 
 def _http_of(order: BankOrder) -> tuple[str, dict[str, object]]:
@@ -180,23 +180,23 @@ class _Both(msgspec.Struct):
     to: AccountResponse
 
 
-def _outcome_of(order: BankOrder, answer: httpx.Response) -> Told:
+def _outcome_of(order: BankOrder, response: httpx.Response) -> ReportLine:
     """From what HTTP says back to what the loop said."""
-    if answer.status_code == 200:
+    if response.status_code == 200:
         if isinstance(order, Transfer):
-            both = msgspec.json.decode(answer.content, type=_Both)
+            both = msgspec.json.decode(response.content, type=_Both)
             results: tuple[AccountResponse, ...] = (both.from_, both.to)
         else:
-            results = (msgspec.json.decode(answer.content, type=AccountResponse),)
-        how = ResponseSource(answer.headers["Idempotency-Result"])
+            results = (msgspec.json.decode(response.content, type=AccountResponse),)
+        how = ResponseSource(response.headers["Idempotency-Result"])
         return Done(results, tuple([one.aggregate_version for one in results]), how)
-    problem = answer.json()
+    problem = response.json()
     outcome = _problem_of(problem["code"], Applied(problem["outcome"]), problem["detail"])
-    assert outcome.is_retryable is problem["retryable"], answer.text
+    assert outcome.is_retryable is problem["retryable"], response.text
     return outcome
 
 
-def _problem_of(code: str, applied: Applied, detail: str) -> Told:
+def _problem_of(code: str, applied: Applied, detail: str) -> ReportLine:
     match code:
         case "CONFLICT":
             return Conflicted()

@@ -46,6 +46,6 @@ def of_postgres(conninfo: str) -> Rows:
     return rows
 
 
-def packed(told: dict[AggregateKey, list[tuple[int, UUID | None]]]) -> Rows:
+def packed(reported: dict[AggregateKey, list[tuple[int, UUID | None]]]) -> Rows:
     """What the log itself told, in the same form."""
-    return {key.packed: events for key, events in told.items()}
+    return {key.packed: events for key, events in reported.items()}

@@ -69,13 +69,13 @@ class Ground:
                 "extra_groups": [],
             }
             os.chown(home, postgres.NOBODY, postgres.NOBODY)
-        self.programs = postgres.programs_for(home)
+        self.binaries = postgres.binaries_for(home)
         self.environment = {**os.environ, "LC_ALL": "C", "HOME": str(home)}
 
     def run(self, program: str, *arguments: str) -> None:
         """Run one of PostgreSQL's programs to its end."""
         postgres._run(
-            [self.programs / program, *arguments], env=self.environment, cwd=self.home, **self.user
+            [self.binaries / program, *arguments], env=self.environment, cwd=self.home, **self.user
         )
 
 
@@ -119,7 +119,7 @@ class Server:
             "synchronous_standby_names": standby_names,
         }
         flags = [part for name, value in settings.items() for part in ("-c", f"{name}={value}")]
-        program = str(self._ground.programs / "postgres")
+        program = str(self._ground.binaries / "postgres")
         with (self._ground.home / f"{self.name}.log").open("ab") as log:
             self._watcher = subprocess.Popen(
                 ["/bin/sh", "-c", _WATCH, "watch", program, "-D", str(self._data), *flags],

@@ -29,15 +29,15 @@ from tests.integration.accounts_process import Process
 from tests.integration.fleet import rows
 from tests.integration.fleet.deployment import (
     ACCOUNTS,
-    ANSWERED_WITHIN_S,
     PATIENCE_S,
+    RESPONSE_WITHIN_S,
     WINDOW_S,
     Deployment,
     Layout,
     Load,
     live,
 )
-from tests.integration.fleet.recorded import Recorder, tell
+from tests.integration.fleet.recorded import Recorder, add_summary
 from tests.integration.fleet.servers import Pair, ground
 from tests.simulation.fleet.bank.domain import Deposit
 from tests.simulation.fleet.history import RecordedCall
@@ -66,11 +66,11 @@ async def audit(
     """What the new primary holds, told by the log and by its rows, against all that was answered."""
     await recorder.read_log(deployment.log)
     assert rows.packed(recorder.landed_ids()) == rows.of_postgres(pair.primary.conninfo)
-    recorder.judge(excused)
+    recorder.verify(excused)
 
 
 async def fail_over_and_over(
-    layout: Layout, folder: Path, *, replicas: int, rounds: int, told: pytest.FixtureRequest
+    layout: Layout, folder: Path, *, replicas: int, rounds: int, test: pytest.FixtureRequest
 ) -> None:
     rng = random.Random(f"{layout}/{rounds}")
     with pair_of(is_strict=True) as pair:
@@ -91,14 +91,14 @@ async def fail_over_and_over(
             between=FEW if rounds == 1 else MANY,
         )
         await audit(recorder, deployment, pair)
-    tell(told, f"{layout}, {replicas} replicas, {dict(struck)}: {recorder.counts()}")
+    add_summary(test, f"{layout}, {replicas} replicas, {dict(struck)}: {recorder.counts()}")
 
 
 async def test_a_standby_takes_over_and_no_acknowledged_write_is_lost_or_duplicated(
     tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     await fail_over_and_over(
-        Layout("postgres", "postgres"), tmp_path, replicas=2, rounds=1, told=request
+        Layout("postgres", "postgres"), tmp_path, replicas=2, rounds=1, test=request
     )
 
 
@@ -110,10 +110,10 @@ async def test_a_standby_takes_over_and_no_acknowledged_write_is_lost_or_duplica
 async def test_ten_failovers_lose_and_duplicate_nothing(
     layout: Layout, replicas: int, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    await fail_over_and_over(layout, tmp_path, replicas=replicas, rounds=ROUNDS, told=request)
+    await fail_over_and_over(layout, tmp_path, replicas=replicas, rounds=ROUNDS, test=request)
 
 
-async def sleep_through(layout: Layout, folder: Path, told: pytest.FixtureRequest) -> None:
+async def sleep_through(layout: Layout, folder: Path, test: pytest.FixtureRequest) -> None:
     """The primary stands still, is succeeded, wakes, and is fenced at last."""
     rng = random.Random(f"{layout}/asleep")
     # Without strict mode, as it is usual: the new primary acknowledges alone until it has a standby.
@@ -130,10 +130,10 @@ async def sleep_through(layout: Layout, folder: Path, told: pytest.FixtureReques
                 deployment.lead_to(f"127.0.0.1:{pair.primary.port}")
                 deployment.replicas = [await deployment.replica()]
                 await load.until_acknowledged(FEW)
-                asked = await ask_pinned(recorder, pinned, rng)
+                requested = await send_pinned(recorder, pinned, rng)
                 await asyncio.to_thread(old.thaw)
                 await load.until_acknowledged(FEW)
-                asked += await ask_pinned(recorder, pinned, rng)
+                requested += await send_pinned(recorder, pinned, rng)
                 # It knows nothing of what happened since; a read from it shows that.
                 count = "SELECT count(*) FROM landed.landed_log_entries"
                 assert old.ask(count) < pair.primary.ask(count)
@@ -141,15 +141,15 @@ async def sleep_through(layout: Layout, folder: Path, told: pytest.FixtureReques
                 deployment.replicas += pinned
                 await load.until_acknowledged(FEW)
             await load.settle()
-        await audit(recorder, deployment, pair, {call.number for call in asked})
-    heard = Counter(type(call.outcome).__name__ for call in asked)
-    tell(
-        told,
+        await audit(recorder, deployment, pair, {call.number for call in requested})
+    heard = Counter(type(call.outcome).__name__ for call in requested)
+    add_summary(
+        test,
         f"{layout}, a primary that slept: {recorder.counts()}; its replicas said {dict(heard)}",
     )
 
 
-async def ask_pinned(
+async def send_pinned(
     recorder: Recorder, pinned: list[Process], rng: random.Random
 ) -> list[RecordedCall]:
     """Ask replicas that hold connections to the old primary for something new.
@@ -161,10 +161,10 @@ async def ask_pinned(
         recorder.request(UUID(int=rng.getrandbits(127) | 1), Deposit(account, 1))
         for account in ACCOUNTS
     ]
-    asked = [
+    requested = [
         recorder.call(on, request, timeout_s=PATIENCE_S) for request in requests for on in pinned
     ]
-    calls = await asyncio.gather(*asked)
+    calls = await asyncio.gather(*requested)
     for call in calls:
         assert not isinstance(call.outcome, CommandRejected | KeyReused), call
     return calls
@@ -197,7 +197,7 @@ async def loaded(
 async def test_a_primary_that_was_paused_during_failover_acknowledges_nothing(
     layout: Layout, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    async with asyncio.timeout(2 * ANSWERED_WITHIN_S):
+    async with asyncio.timeout(2 * RESPONSE_WITHIN_S):
         await sleep_through(layout, tmp_path, request)
 
 
@@ -245,4 +245,4 @@ async def test_without_a_synchronous_standby_the_checkers_find_what_a_failover_l
         pair.swap()
         await recorder.read_log(deployment.log)
         with pytest.raises(AssertionError, match=r"is in the log|it has .* versions"):
-            recorder.judge()
+            recorder.verify()

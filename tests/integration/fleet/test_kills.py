@@ -14,7 +14,7 @@ import pytest
 from landed.log.aggregates import CommandRejected, Done, Reject
 from tests.integration.fleet import rows
 from tests.integration.fleet.deployment import LAYOUTS, Blow, Deployment, Layout, live
-from tests.integration.fleet.recorded import Recorder, tell
+from tests.integration.fleet.recorded import Recorder, add_summary
 from tests.integration.fleet.servers import Server, ground
 from tests.simulation.fleet.history import Truth
 
@@ -64,7 +64,7 @@ async def suffer(
     *,
     replicas: int,
     rounds: int,
-    told: pytest.FixtureRequest,
+    test: pytest.FixtureRequest,
 ) -> None:
     rng = random.Random(f"{layout}/{rounds}")
     hosts = f"127.0.0.1:{server.port}" if server else ""
@@ -81,17 +81,17 @@ async def suffer(
         found = rows.of_postgres(server.conninfo)
         await recorder.read_log(deployment.log)
     assert rows.packed(recorder.landed_ids()) == found
-    recorder.judge()
+    recorder.verify()
     check_the_checkers(recorder)
-    tell(told, f"{layout}, {replicas} replicas, {dict(struck)}: {recorder.counts()}")
+    add_summary(test, f"{layout}, {replicas} replicas, {dict(struck)}: {recorder.counts()}")
 
 
 def check_the_checkers(recorder: Recorder) -> None:
     """Of the very history that they found nothing wrong with, each of these changes is noticed."""
     history = recorder.history
     done = next(call for call in history.calls if call.is_last and call.done is not None)
-    told, answer = done.outcome, done.done
-    assert answer is not None
+    reported, response = done.outcome, done.done
+    assert response is not None
     key = done.request.targets[0]
     truth, batches = history.truth, history.truth.batches[key]
     at = next(
@@ -102,14 +102,16 @@ def check_the_checkers(recorder: Recorder) -> None:
     for changed in (batches[:at] + batches[at + 1 :], (*batches, batches[at])):
         history.truth = Truth({**truth.batches, key: changed}, truth.feed)
         with pytest.raises(AssertionError):
-            recorder.judge()
+            recorder.verify()
     history.truth = truth
-    wrong = msgspec.structs.replace(answer.result, balance_cents=answer.result.balance_cents + 1)
-    for lie in (Done((wrong, *answer.results[1:]), answer.versions, answer.source), None):
+    wrong = msgspec.structs.replace(
+        response.result, balance_cents=response.result.balance_cents + 1
+    )
+    for lie in (Done((wrong, *response.results[1:]), response.versions, response.source), None):
         done.outcome = lie or CommandRejected(Reject("insufficient_funds", ""), ())
         with pytest.raises(AssertionError):
-            recorder.judge()
-    done.outcome = told
+            recorder.verify()
+    done.outcome = reported
 
 
 @pytest.mark.parametrize(
@@ -123,7 +125,7 @@ def check_the_checkers(recorder: Recorder) -> None:
 async def test_kills_of_replicas_and_databases_lose_and_duplicate_nothing(
     layout: Layout, server: Server, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    await suffer(layout, server, tmp_path, replicas=2, rounds=3, told=request)
+    await suffer(layout, server, tmp_path, replicas=2, rounds=3, test=request)
 
 
 @pytest.mark.long
@@ -133,4 +135,4 @@ async def test_twenty_rounds_of_kills_lose_and_duplicate_nothing(
     layout: Layout, replicas: int, server: Server, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     of_layout = server if "postgres" in layout else None
-    await suffer(layout, of_layout, tmp_path, replicas=replicas, rounds=ROUNDS, told=request)
+    await suffer(layout, of_layout, tmp_path, replicas=replicas, rounds=ROUNDS, test=request)

@@ -334,7 +334,7 @@ def test_cost_of_a_log_request_is_linear():
     async def send(requests: list[Write]) -> None:
         async with running() as scene, dial(scene.port) as peer:
             await peer.send(*requests)
-            assert all(type(one) is Appended for one in await peer.answers(len(requests)))
+            assert all(type(one) is Appended for one in await peer.responses(len(requests)))
 
     async def send_garbage(data: bytes) -> None:
         """Send a valid request whose payload of the same length is replaced, in small pieces."""

@@ -65,9 +65,9 @@ class Cluster:
                     f"landed.{self.name}.nodes", b"", lambda _reply: False, within_s=0.2
                 )
             )
-            for told in map(json.loads, (reply.data for reply in replies)):
-                if told["writes"]:
-                    return self.ports.index(int(told["address"].rpartition(":")[2]))
+            for reported in map(json.loads, (reply.data for reply in replies)):
+                if reported["writes"]:
+                    return self.ports.index(int(reported["address"].rpartition(":")[2]))
 
     async def leader(self) -> int:
         """The server that leads the log's stream; waits until there is one."""

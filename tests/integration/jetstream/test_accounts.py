@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.fleet.deployment import Deployment, Layout, live
-from tests.integration.fleet.recorded import tell
+from tests.integration.fleet.recorded import add_summary
 from tests.integration.fleet.test_kills import blows_on
 from tests.integration.jetstream.faults import ALL, Cluster
 from tests.integration.jetstream.one_node import store_on
@@ -56,5 +56,5 @@ async def test_kills_of_replicas_nodes_and_servers_lose_and_duplicate_nothing(
         await asyncio.to_thread(store.follow)
         await asyncio.to_thread(store.close)
     await recorder.read_log(f"sqlite:///{file}")
-    recorder.judge()
-    tell(request, f"seed {seed}, {dict(struck)}: {recorder.counts()}")
+    recorder.verify()
+    add_summary(request, f"seed {seed}, {dict(struck)}: {recorder.counts()}")

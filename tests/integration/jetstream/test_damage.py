@@ -52,8 +52,8 @@ def lacking(servers: NatsServers, name: str) -> list[int]:
     """The messages that a stream's leader cannot read."""
 
     def is_there(sequence: int) -> bool:
-        asked = json.dumps({"seq": sequence}).encode()
-        reply = servers.connection.request(f"$JS.API.STREAM.MSG.GET.{name}", asked, within_s=5)
+        requested = json.dumps({"seq": sequence}).encode()
+        reply = servers.connection.request(f"$JS.API.STREAM.MSG.GET.{name}", requested, within_s=5)
         return reply is not None and "message" in json.loads(reply.data)
 
     return [sequence for sequence in range(1, WRITES + 1) if not is_there(sequence)]
@@ -61,9 +61,9 @@ def lacking(servers: NatsServers, name: str) -> list[int]:
 
 def lead(servers: NatsServers, name: str, at: int) -> None:
     """Make one server the leader of a stream."""
-    asked = json.dumps({"placement": {"preferred": f"n{at}"}}).encode()
+    requested = json.dumps({"placement": {"preferred": f"n{at}"}}).encode()
     until = time.monotonic() + 60
     while leader(servers, name) != at:
         assert time.monotonic() < until
-        servers.connection.request(f"$JS.API.STREAM.LEADER.STEPDOWN.{name}", asked, within_s=2)
+        servers.connection.request(f"$JS.API.STREAM.LEADER.STEPDOWN.{name}", requested, within_s=2)
         time.sleep(0.3)

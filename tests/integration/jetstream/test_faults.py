@@ -35,7 +35,7 @@ class Callers:
         self.log = log
         self.pause_s = pause_s
         self.is_ending = False
-        self.told: dict[str, int] = {}
+        self.reported: dict[str, int] = {}
         self.watched: list[tuple[int, str]] = []
         self.failures: Counter[str] = Counter()
 
@@ -44,7 +44,7 @@ class Callers:
     ) -> None:
         event = Event.new(1, value.encode(), client_seq=seq, event_id=uuid4())
         request = Write.to(to, [event], client_id=me, expected_version=at)
-        self.told[value] = (await self.log.write(request, timeout_s=5)).versions[0]
+        self.reported[value] = (await self.log.write(request, timeout_s=5)).versions[0]
 
     async def alone(self, number: int) -> None:
         """One who asks again until it is known, with an aggregate of his own."""
@@ -52,11 +52,11 @@ class Callers:
         while not self.is_ending:
             seq += 1
             value = f"own {number} {seq}"
-            while value not in self.told:
+            while value not in self.reported:
                 try:
                     await self.write(key(number), me, seq, value, ANY)
                 except SequenceTakenError:
-                    self.told[value] = 0
+                    self.reported[value] = 0
                 except LandedError as error:
                     await self.failed(error)
             await asyncio.sleep(self.pause_s)
@@ -72,7 +72,7 @@ class Callers:
                 except AggregateMissingError:
                     version = 0
                 await self.write(to, me, seq, f"rival {number} {seq}", version)
-                assert self.told[f"rival {number} {seq}"] == version + 1
+                assert self.reported[f"rival {number} {seq}"] == version + 1
             except VersionConflictError:
                 pass
             except LandedError as error:
@@ -123,9 +123,9 @@ async def run(cluster: Cluster, faults: list[Fault], pause_s: float) -> Callers:
 
 async def progress(callers: Callers) -> None:
     """Every fault is over in time, and nobody had to help."""
-    wanted = len(callers.told) + 2 * WRITERS
+    wanted = len(callers.reported) + 2 * WRITERS
     async with asyncio.timeout(90):
-        while len(callers.told) < wanted:
+        while len(callers.reported) < wanted:
             await asyncio.sleep(0.05)
 
 
@@ -150,15 +150,15 @@ def check(cluster: Cluster, callers: Callers) -> str:
     assert all(other == feed for other in feeds[1:])
     landed = {value: version for _, _, version, value in feed}
     assert len(landed) == len(feed), "something is there twice"
-    assert [] == [value for value in callers.told if value not in landed]
-    assert [] == [value for value, at in callers.told.items() if at and landed[value] != at]
+    assert [] == [value for value in callers.reported if value not in landed]
+    assert [] == [value for value, at in callers.reported.items() if at and landed[value] != at]
     versions: defaultdict[AggregateKey, list[int]] = defaultdict(list)
     for _, of, version, _ in feed:
         versions[of].append(version)
     assert all(found == list(range(1, len(found) + 1)) for found in versions.values())
     seen = [(position, value) for position, _, _, value in feed]
     assert callers.watched == seen[: len(callers.watched)]
-    return f"{len(callers.told)} acknowledged, {len(feed)} in the log, {dict(callers.failures)}"
+    return f"{len(callers.reported)} acknowledged, {len(feed)} in the log, {dict(callers.failures)}"
 
 
 async def test_no_acknowledged_write_is_lost_or_duplicated_when_writers_die_or_pause(
@@ -167,8 +167,8 @@ async def test_no_acknowledged_write_is_lost_or_duplicated_when_writers_die_or_p
     """Guards against a failover that loses a write, repeats one, or needs a person."""
     cluster = Cluster(nats_cluster, tmp_path)
     callers = await run(cluster, list(CHEAP), pause_s=0.2)
-    told = await asyncio.to_thread(check, cluster, callers)
-    request.node.user_properties.append(("told", told))
+    reported = await asyncio.to_thread(check, cluster, callers)
+    request.node.user_properties.append(("summary", reported))
 
 
 @pytest.mark.long
@@ -181,5 +181,5 @@ async def test_nothing_acknowledged_is_lost_or_duplicated_by_any_fault(
     with nats_servers() as servers:
         cluster = Cluster(servers, tmp_path)
         callers = await run(cluster, draw.choices(ALL, k=FAULTS), pause_s=0.01)
-        told = await asyncio.to_thread(check, cluster, callers)
-    request.node.user_properties.append(("told", f"{FAULTS} faults of seed {seed}: {told}"))
+        reported = await asyncio.to_thread(check, cluster, callers)
+    request.node.user_properties.append(("summary", f"{FAULTS} faults of seed {seed}: {reported}"))

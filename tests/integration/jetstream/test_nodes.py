@@ -62,8 +62,8 @@ async def start(
 
 
 def address_of(servers: NatsServers, name: str, file: Path, **options: object) -> StreamAddress:
-    told = {"file": file, "monitor": servers.monitor, "lease_s": LEASE_S, **options}
-    return parse_address(servers.address(name), told)
+    reported = {"file": file, "monitor": servers.monitor, "lease_s": LEASE_S, **options}
+    return parse_address(servers.address(name), reported)
 
 
 @asynccontextmanager
@@ -116,10 +116,10 @@ async def test_a_deposed_writer_returns_neither_a_stale_version_nor_an_unknown_o
         assert first.engine.not_leader is None, "it does not know yet"
         assert await submit_request(first.engine, GetDetails(key())) == NotLeader(None)
         assert await submit_request(first.engine, write(key(), 3, at=7)) == NotLeader(None)
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             *(submit_request(first.engine, write(key(), n)) for n in (4, 5))
         )
-        assert answers == [NotLeader(second.address)] * 2
+        assert responses == [NotLeader(second.address)] * 2
         assert (await submit_request(second.engine, GetDetails(key()))).version == 2
 
 
@@ -145,18 +145,21 @@ async def test_a_new_node_does_not_write_while_another_is_ahead_of_the_stream(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a log that begins anew although a node still has what the servers lost."""
-    noted: list[str] = []
+    recorded: list[str] = []
     name = nats_cluster.new_name()
     connection = nats_cluster.connection
-    told = b'{"address": "a:1", "writes": false, "position": 7, "file": "/var/lib/orders.db"}'
-    connection.serve(f"landed.{name}.nodes", lambda: told)
+    reported = b'{"address": "a:1", "writes": false, "position": 7, "file": "/var/lib/orders.db"}'
+    connection.serve(f"landed.{name}.nodes", lambda: reported)
     node = await start(
-        nats_cluster, name, tmp_path / "1.db", lambda what, fields: noted.append(f"{what} {fields}")
+        nats_cluster,
+        name,
+        tmp_path / "1.db",
+        lambda what, fields: recorded.append(f"{what} {fields}"),
     )
     until = time.monotonic() + 60
-    while not noted and time.monotonic() < until:
+    while not recorded and time.monotonic() < until:
         await asyncio.sleep(0.01)
-    assert "/var/lib/orders.db has changes that the stream lacks" in noted[0]
+    assert "/var/lib/orders.db has changes that the stream lacks" in recorded[0]
     assert node.engine.not_leader is not None
     await node.close()
 
@@ -186,16 +189,16 @@ async def test_the_leader_writes_a_snapshot_after_enough_changes(
 ) -> None:
     """Guards against a stream that grows for ever, and that only tools can copy."""
     monkeypatch.setattr(background, "is_snapshot_due", lambda changed, _size, _since_s: changed > 0)
-    noted: dict[str, object] = {}
+    recorded: dict[str, object] = {}
     name = nats_cluster.new_name()
     node = await start(
-        nats_cluster, name, tmp_path / "1.db", lambda what, fields: noted.update({what: fields})
+        nats_cluster, name, tmp_path / "1.db", lambda what, fields: recorded.update({what: fields})
     )
     await until_writes(node)
     await submit_request(node.engine, write(key(), 1))
     async with asyncio.timeout(60):
-        while not {"jetstream.snapshot", "jetstream.snapshot_failed"} & noted.keys():
+        while not {"jetstream.snapshot", "jetstream.snapshot_failed"} & recorded.keys():
             await asyncio.sleep(0.05)
-    assert noted.get("jetstream.snapshot") == {"position": 1}, noted
+    assert recorded.get("jetstream.snapshot") == {"position": 1}, recorded
     assert node.store.changed_bytes == 0
     await node.close()

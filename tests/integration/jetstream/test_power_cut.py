@@ -89,23 +89,27 @@ def cut_the_power(servers: NatsServers, disks: list[Disk]) -> None:
 
 
 async def write_until(
-    trial: EngineUnderTest, number: int, seq: int, told: set[tuple[int, int]], end: asyncio.Event
+    trial: EngineUnderTest,
+    number: int,
+    seq: int,
+    reported: set[tuple[int, int]],
+    end: asyncio.Event,
 ) -> None:
     while not end.is_set() and isinstance(await trial.ask(write(key(number), seq)), Appended):
-        told.add((number, seq))
+        reported.add((number, seq))
         seq += 1
 
 
 async def after_cuts(folder: Path, sync: str, request: pytest.FixtureRequest) -> int:
     """How many of the writes that were acknowledged are gone after several power cuts."""
-    told: set[tuple[int, int]] = set()
+    reported: set[tuple[int, int]] = set()
     with on_disks(folder, sync) as (servers, disks):
         for cut in range(CUTS):
             trial = await writing(store_on(servers, "orders", folder / f"{cut}.db"))
             end = asyncio.Event()
             async with asyncio.TaskGroup() as group:
                 for number in range(WRITERS):
-                    group.create_task(write_until(trial, number, 1 + 100_000 * cut, told, end))
+                    group.create_task(write_until(trial, number, 1 + 100_000 * cut, reported, end))
                 await asyncio.sleep(2)
                 await asyncio.to_thread(cut_the_power, servers, disks)
                 await asyncio.sleep(2)
@@ -120,9 +124,11 @@ async def after_cuts(folder: Path, sync: str, request: pytest.FixtureRequest) ->
             for event in entry.batch.events
         }
         await last.close()
-    assert len(told) > 100
-    lost = len(told - found)
-    request.node.user_properties.append(("told", f"{lost} of {len(told)} acknowledged are lost"))
+    assert len(reported) > 100
+    lost = len(reported - found)
+    request.node.user_properties.append(
+        ("summary", f"{lost} of {len(reported)} acknowledged are lost")
+    )
     return lost
 
 

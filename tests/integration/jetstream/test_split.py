@@ -62,7 +62,7 @@ class Machines(Cluster):
         super().__init__(servers, folder)
         self.machines = machines
         self.processes: dict[int, subprocess.Popen[str]] = {}
-        self.told_alone: list[str] = []
+        self.acknowledged_in_isolation: list[str] = []
 
     def address(self, at: int) -> str:
         return f"{self.servers.hosts[at]}:{self.ports[at]}"
@@ -106,11 +106,11 @@ async def writer_cut_off(cluster: Cluster) -> None:
     while await cluster.writer() == at:
         pass
     await asyncio.sleep(2 * LEASE_S)
-    asked = cluster.command(at, "log", "read", f"landed://{cluster.address(at)}", str(key(1)))
+    requested = cluster.command(at, "log", "read", f"landed://{cluster.address(at)}", str(key(1)))
     alone = await asyncio.to_thread(
-        subprocess.run, asked, capture_output=True, text=True, timeout=60, check=False
+        subprocess.run, requested, capture_output=True, text=True, timeout=60, check=False
     )
-    cluster.told_alone.append(f"{alone.returncode} {alone.stdout}")
+    cluster.acknowledged_in_isolation.append(f"{alone.returncode} {alone.stdout}")
     ip("link", "set", cluster.machines[at], "up")
 
 
@@ -129,10 +129,10 @@ async def test_the_majority_partition_continues_and_the_minority_does_not_respon
             await asyncio.to_thread(servers.wait_ready)
             cluster = Machines(servers, tmp_path, machines)
             callers = await run(cluster, [writer_cut_off] * SPLITS, pause_s=0.05)
-            told = await asyncio.to_thread(check, cluster, callers)
+            reported = await asyncio.to_thread(check, cluster, callers)
         finally:
             if "connection" in vars(servers):
                 servers.connection.close()
             servers.kill()
-    assert cluster.told_alone == ["1 "] * SPLITS
-    request.node.user_properties.append(("told", f"{SPLITS} splits: {told}"))
+    assert cluster.acknowledged_in_isolation == ["1 "] * SPLITS
+    request.node.user_properties.append(("summary", f"{SPLITS} splits: {reported}"))

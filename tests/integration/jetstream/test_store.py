@@ -29,8 +29,8 @@ async def with_writes(store: JetStreamStore, *seqs: int) -> None:
     await trial.close()
 
 
-def api(servers: NatsServers, verb: str, name: str, asked: object = None) -> dict[str, object]:
-    data = b"" if asked is None else json.dumps(asked).encode()
+def api(servers: NatsServers, verb: str, name: str, requested: object = None) -> dict[str, object]:
+    data = b"" if requested is None else json.dumps(requested).encode()
     reply = servers.connection.request(f"$JS.API.{verb}.{name}", data, within_s=5)
     assert reply is not None
     found = json.loads(reply.data)

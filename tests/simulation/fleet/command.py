@@ -15,7 +15,7 @@ import typer
 
 from landed._internal.errors import ConfigurationError
 from tests.simulation.fleet.tally import Tally, watched
-from tests.simulation.fleet.tally import as_json as told_as_json
+from tests.simulation.fleet.tally import as_json as json_report
 
 if TYPE_CHECKING:
     from tests.simulation.fleet.explore import Finding, RunReport
@@ -146,12 +146,12 @@ def explore(
     failed = None if tally.failure is None else kind.run_one(tally.failure.seed)
     if as_json:
         replay = "" if failed is None else _replay_command(failed.plan.seed, kind)
-        typer.echo(json.dumps(told_as_json(tally, start, replay, ALL_MARKS)))
+        typer.echo(json.dumps(json_report(tally, start, replay, ALL_MARKS)))
     else:
         _print_table(tally, start, kind)
         if failed is not None:
             typer.echo("")
-            _print_story(failed, last=_LAST_STEPS)
+            _print_timeline(failed, last=_LAST_STEPS)
             typer.echo(f"\nreplay it whole: {_replay_command(failed.plan.seed, kind)}")
     if failed is not None:
         _draw(failed, kind, html, save)
@@ -161,18 +161,18 @@ def explore(
 
 
 def _print_run(finding: Finding, *, as_json: bool) -> None:
-    from tests.simulation.fleet.report.story import tell
+    from tests.simulation.fleet.report.timeline import tell
 
     if as_json:
         violations = [violation._asdict() for violation in finding.violations]
-        told = {
+        reported = {
             "seed": finding.plan.seed,
             "violations": violations,
             "timeline": tell(finding.history),
         }
-        typer.echo(json.dumps(told))
+        typer.echo(json.dumps(reported))
     else:
-        _print_story(finding, last=None)
+        _print_timeline(finding, last=None)
 
 
 def _draw(finding: Finding, kind: RunOptions, html: Path | None, save: Path | None) -> None:
@@ -190,25 +190,25 @@ def _draw(finding: Finding, kind: RunOptions, html: Path | None, save: Path | No
         if save is not None:
             save.mkdir(parents=True, exist_ok=True)
             (save / f"seed-{seed}.html").write_text(page)
-            (save / f"seed-{seed}.txt").write_text("\n".join(_story(finding, last=None)) + "\n")
+            (save / f"seed-{seed}.txt").write_text("\n".join(_timeline(finding, last=None)) + "\n")
             typer.echo(f"saved as {save / f'seed-{seed}'}.txt and .html", err=True)
     except OSError as error:
         raise ConfigurationError(f"cannot write {error.filename}: {error.strerror}") from None
 
 
-def _print_story(finding: Finding, *, last: int | None) -> None:
-    for line in _story(finding, last=last):
+def _print_timeline(finding: Finding, *, last: int | None) -> None:
+    for line in _timeline(finding, last=last):
         typer.echo(line)
 
 
-def _story(finding: Finding, *, last: int | None) -> Iterator[str]:
-    from tests.simulation.fleet.report.story import tell, tell_log
+def _timeline(finding: Finding, *, last: int | None) -> Iterator[str]:
+    from tests.simulation.fleet.report.timeline import record_log, tell
 
     lines = tell(finding.history, last=last)
     yield f"seed {finding.plan.seed}" + (f", its last {len(lines)} steps" if last else "")
     yield from lines
     yield "the log at the end"
-    for line in tell_log(finding.history) or ["nothing"]:
+    for line in record_log(finding.history) or ["nothing"]:
         yield f"  {line}"
     yield "what is wrong" if finding.violations else "nothing is wrong"
     for violation in finding.violations:

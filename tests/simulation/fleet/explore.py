@@ -61,10 +61,10 @@ class RunReport(NamedTuple):
     virtual_s: float
 
 
-def simulate(plan: RunPlan, *, is_told: bool = True) -> Finding:
+def simulate(plan: RunPlan, *, is_reported: bool = True) -> Finding:
     """Simulate one run to its end and check everything that must hold then.
 
-    ``is_told``: note every arrival as well, for a reader of the story.
+    ``is_reported``: note every arrival as well, for a reader of the story.
     """
     collect_if_due()
     history = History(
@@ -80,15 +80,15 @@ def simulate(plan: RunPlan, *, is_told: bool = True) -> Finding:
     loop = SimLoop(
         plan.seed, faults=plan.faults, on_event=history.noter("network"), horizon_s=_HORIZON_S
     )
-    loop.network.tells_arrivals = is_told
+    loop.network.tells_arrivals = is_reported
     begun_at = loop.time()
     try:
         loop.run(_run(plan, history))
     except Exception as error:  # noqa: BLE001  # whatever it is, it is the finding
-        finding.violations.append(Violation("the run ended with an error", _tell(error)))
+        finding.violations.append(Violation("the run ended with an error", _describe(error)))
     else:
         finding.violations += [
-            Violation("at_the_moment", _named(told, history)) for told in history.broken
+            Violation("at_the_moment", _named(reported, history)) for reported in history.broken
         ]
         for invariant in INVARIANTS if plan.subject is None else OF_A_SUBJECT:
             finding.violations += [
@@ -111,7 +111,7 @@ def explore(
     with collected_between_runs():
         for seed in seeds:
             finding = simulate(
-                draw(seed, replicas=replicas, engine=engine, subject=subject), is_told=False
+                draw(seed, replicas=replicas, engine=engine, subject=subject), is_reported=False
             )
             yield RunReport(
                 seed,
@@ -170,7 +170,7 @@ async def _run(plan: RunPlan, history: History) -> None:
     await SimulatedRun(plan, history).run()
 
 
-def _tell(error: BaseException) -> str:
+def _describe(error: BaseException) -> str:
     if isinstance(error, BaseExceptionGroup):
-        return "; ".join(_tell(inner) for inner in error.exceptions)
+        return "; ".join(_describe(inner) for inner in error.exceptions)
     return f"{type(error).__name__}: {error}"

@@ -13,7 +13,7 @@ from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
 from tests.simulation.fleet.bank.decide import AccountResponse, command_of
 from tests.simulation.fleet.bank.domain import Transfer, account_key
-from tests.simulation.fleet.disk.expected_log import Act
+from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import Filed
 from tests.simulation.fleet.subject import Subject, Wish
 
@@ -107,11 +107,11 @@ class Shipped(NamedTuple):
 
 
 @dataclass(slots=True)
-class WriterAct:
+class WriterOperation:
     """One act of a writer."""
 
     request: Write | Trim | Delete
-    is_told: bool = False
+    is_reported: bool = False
     """It heard that it was done."""
 
 
@@ -123,7 +123,7 @@ class Truth:
     feed: tuple[FeedEntry, ...] = ()
     filed: Mapping[bytes, Sequence[Filed]] | None = None
     """The same batches as the rows of the file, by packed key; None if the log was in memory."""
-    acts: Sequence[Act] = ()
+    operations: Sequence[LogChange] = ()
     """Every committed change of the random writers' aggregates, in order, readable or not."""
     _known: dict[tuple[AggregateKey, UUID], tuple[tuple[Batch, ...], dict[int, list[Batch]]]] = (
         field(default_factory=dict)
@@ -168,7 +168,7 @@ class History:
         self._calls_of: dict[int, list[RecordedCall]] = {}
         self.looks: list[PlainRead] = []
         self.shipped: list[Shipped] = []
-        self.random_writes: list[WriterAct] = []
+        self.random_writes: list[WriterOperation] = []
         self.truth = Truth()
         self.broken: list[str] = []
         """What was seen to be wrong at the step at which it went wrong."""

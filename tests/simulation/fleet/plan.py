@@ -102,7 +102,7 @@ class RunPlan:
     """Another service writes to the same accounts, under its own client id."""
     writer_keys: tuple[AggregateKey, ...]
     """Aggregates that random writers write, trim and delete; none in most runs."""
-    acts_max: int
+    operations_max: int
     """How many acts each random writer does."""
     views: Views
     view_way_s: float
@@ -146,7 +146,7 @@ def draw(
         replicas=replicas or drawn_replicas,
         subject=subject,
         accounts=accounts,
-        callers=_draw_callers(rng, partial(_draw_wish, rng, accounts, subject)),
+        callers=_draw_callers(rng, partial(_draw_intent, rng, accounts, subject)),
         faults=draw_faults(rng, policy.attempt_timeout_s),
         policy=policy,
         aggregates_max=rng.choice((1, 2, 100)),
@@ -246,7 +246,7 @@ def _draw_writers(seed: int, *, is_wanted: bool) -> dict[str, Any]:
                 for n in range(writer_keys)
             ]
         ),
-        "acts_max": rng.choice((4, 8, 12)) if is_there else 0,
+        "operations_max": rng.choice((4, 8, 12)) if is_there else 0,
     }
 
 
@@ -282,7 +282,7 @@ def crowded(plan: RunPlan, rng: Random) -> RunPlan:
         limits = replace(
             plan.limits, cached_heads_max=1, cached_sequences_max=1, inline_commit_ms=0.0
         )
-        wish = partial(_draw_wish, rng, accounts, plan.subject)
+        wish = partial(_draw_intent, rng, accounts, plan.subject)
         return replace(crowd, callers=_draw_callers(rng, wish, least=_CROWD_MIN), limits=limits)
     # One of them is wanted most of the time, so that it is there, and the other drives it out.
     most = (*accounts, accounts[0], accounts[0])
@@ -300,7 +300,7 @@ def _draw_deposit(rng: Random, accounts: tuple[UUID, ...], subject: Subject | No
 
 
 def _draw_callers(
-    rng: Random, draw_wish: Callable[[], Any], *, least: int = 1
+    rng: Random, draw_intent: Callable[[], Any], *, least: int = 1
 ) -> tuple[tuple[CallerRequest, ...], ...]:
     callers: list[tuple[CallerRequest, ...]] = []
     number = 0
@@ -311,12 +311,12 @@ def _draw_callers(
             event_id = UUID(int=rng.getrandbits(127) | 1)
             if requests and rng.random() < 0.05:
                 event_id = requests[-1].event_id  # a caller that breaks the rules of keys
-            requests.append(CallerRequest(number, EventId(event_id), draw_wish()))
+            requests.append(CallerRequest(number, EventId(event_id), draw_intent()))
         callers.append(tuple(requests))
     return tuple(callers)
 
 
-def _draw_wish(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
+def _draw_intent(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
     return _draw_order(rng, accounts) if subject is None else subject.wish(rng)
 
 

@@ -36,7 +36,7 @@ from tests.simulation.fleet.history import CallerRequest, History, PlainRead, Re
 from tests.simulation.fleet.plan import RunPlan
 
 SERVICE: Final = UUID("5e771ce0-0000-4000-8000-000000000001")
-_TOLD_LATER: Final = {"crash_server", "fail_flush", *Flaw}
+_RECORDED_LATER: Final = {"crash_server", "fail_flush", *Flaw}
 """Disturbances that are noted when they happen: at the next flush, if there is one."""
 _SOON_S: Final = 1.0
 """Where dead batches are looked for so often, none is left in the end."""
@@ -102,19 +102,26 @@ class SimulatedRun:
             self._disk.durable,
             set(self._plan.writer_keys),
         )
-        acts = durable.acts
+        operations = durable.operations
         if file is not None:
             truth.filed = file.by_key()
-            self._history.broken += durable.misses(file.acts)
+            self._history.broken += durable.misses(file.operations)
             if self._plan.limits.reclaim_after_s <= _SOON_S:
                 self._history.broken += [
-                    f"version {act.version} of {act.key} is dead, and in the file after all that time"
-                    for act in file.acts
-                    if act.batch is not None and durable.is_dead(act)
+                    f"version {operation.version} of {operation.key} is dead, and in the file after all that time"
+                    for operation in file.operations
+                    if operation.batch is not None and durable.is_dead(operation)
                 ]
-            acts = [*file.acts, *(act for act in acts if durable.is_dead(act))]
-        position = {act.position: act for act in acts if act.key in writer_keys}
-        truth.acts = [position[at] for at in sorted(position)]
+            operations = [
+                *file.operations,
+                *(operation for operation in operations if durable.is_dead(operation)),
+            ]
+        position = {
+            operation.position: operation
+            for operation in operations
+            if operation.key in writer_keys
+        }
+        truth.operations = [position[at] for at in sorted(position)]
 
     # --- with faults ----------------------------------------------------------------------------
 
@@ -217,7 +224,7 @@ class SimulatedRun:
     def _disturb_once(self, kind: str, rng: Random) -> None:
         hosts = [HOST, *(replica.name for replica in self._replicas)]
         host = rng.choice(hosts)
-        if kind not in _TOLD_LATER:
+        if kind not in _RECORDED_LATER:
             self._history.note(HOST if kind == "slow_flush" else host, f"disturb.{kind}")
         match kind:
             case "wall_step":
@@ -263,11 +270,11 @@ class SimulatedRun:
         self._history.note("simulator", "faults.ended")
         for replica in self._replicas:
             await replica.settle()
-        await self._ask_once_more()
+        await self._retry_all_requests()
         await asyncio.sleep(_LATE_S)
         if self._plan.policy.scan_horizon_s is not None:
             # Most windows are over now; the log still knows.
-            await self._ask_once_more(is_last=True)
+            await self._retry_all_requests(is_last=True)
         await self._rng.choice(self._replicas).call(self._newest_request(), is_last=True)
         for replica in self._replicas:
             for key in self._keys:
@@ -291,7 +298,7 @@ class SimulatedRun:
         self._history.requests.append(request)
         return request
 
-    async def _ask_once_more(self, *, is_last: bool = False) -> None:
+    async def _retry_all_requests(self, *, is_last: bool = False) -> None:
         """Ask for every request that is still promised its answer, on any replica."""
         for requests in self._plan.callers:
             for request in requests:

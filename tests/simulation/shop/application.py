@@ -342,16 +342,16 @@ class Shop:
                 self._history.record_stored("returned", work, host=self._machine.host.name)
             return response
 
-        def ask(method: str, api: Any, item: str) -> Any:
+        def send(method: str, api: Any, item: str) -> Any:
             headers = {"work": json.dumps(_work(function.id, item))}
             return client(api).request(method, f"/{api.key}", headers=headers)
 
         def look_up(api: Any, item: str, *_: Any) -> Calls:
-            response = yield ask("GET", api, item)
+            response = yield send("GET", api, item)
             return NotFound() if response.status_code == 404 else Found(response.json())
 
         def forbid(api: Any, item: str, *_: Any) -> Calls:
-            response = yield ask("PUT", api, item)
+            response = yield send("PUT", api, item)
             return Tombstoned() if response.status_code == 404 else Found(response.json())
 
         fields = {name: type(value) for name, value in arguments_of(Work("e0", None, 0)).items()}

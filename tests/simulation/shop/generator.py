@@ -185,7 +185,7 @@ class _Generator:
         if Random(f"volatile {seed}").random() < 0.25:  # its own generator keeps the recorded seeds
             self.app = replace(self.app, source=self.app.source | {"volatile": ("data.note",)})
 
-    def _chance(self, probability: float, **by_theme: float) -> bool:
+    def _is_drawn(self, probability: float, **by_theme: float) -> bool:
         return self._rng.random() < by_theme.get(self._theme, probability)
 
     def _pick(self, *values: Any) -> Any:
@@ -193,7 +193,7 @@ class _Generator:
 
     def _some(self, probability: float, **choices: tuple[Any, ...]) -> dict[str, Any]:
         return {
-            k: self._pick(*values) for k, values in choices.items() if self._chance(probability)
+            k: self._pick(*values) for k, values in choices.items() if self._is_drawn(probability)
         }
 
     def _ids(self, *kinds: str) -> list[str]:
@@ -207,7 +207,7 @@ class _Generator:
             name: self._some(0.08, rate_limit=(5,), concurrency=(2,)) for name in ("bank", "post")
         }
         for options in apis.values():
-            if self._chance(0.25, ordering=0.6):
+            if self._is_drawn(0.25, ordering=0.6):
                 options["contract"] = "fence"
         apis["bank"] |= self._some(0.85, idempotency_ttl=(KEY_TTL_S,))
         self.app = App(
@@ -215,19 +215,21 @@ class _Generator:
             source=self._some(0.4, order_by=("{user}",))
             | self._some(0.2, ignore=(("order.viewed",),)),
             options=self._some(0.25, tenants=(True,), retention=(4,), encryption_keys=(True,)),
-            is_async=self._chance(0.5),
-            has_event_times=self._chance(0.7),
+            is_async=self._is_drawn(0.5),
+            has_event_times=self._is_drawn(0.7),
         )
         self._api = self._pick("bank", "post")
-        kinds = ["effect"] + ["effect"] * self._chance(0.4, ordering=1, tasks=0.7)
-        kinds += ["outbox"] * self._chance(0.3, events=0.8, tasks=0.7)
-        kinds += ["job"] * self._chance(0.4, tasks=1, deploys=0.8) + ["cron"] * self._chance(0.05)
-        kinds += ["handler"] * self._chance(0.4, events=1, restores=1)
-        kinds += ["handler"] * self._chance(0.1, events=0.5)
+        kinds = ["effect"] + ["effect"] * self._is_drawn(0.4, ordering=1, tasks=0.7)
+        kinds += ["outbox"] * self._is_drawn(0.3, events=0.8, tasks=0.7)
+        kinds += ["job"] * self._is_drawn(0.4, tasks=1, deploys=0.8) + ["cron"] * self._is_drawn(
+            0.05
+        )
+        kinds += ["handler"] * self._is_drawn(0.4, events=1, restores=1)
+        kinds += ["handler"] * self._is_drawn(0.1, events=0.5)
         for kind in kinds:
             function = self._create_function(kind)
             self.app = self.app.with_function(function)
-            if kind == "effect" and self._chance(0.55):
+            if kind == "effect" and self._is_drawn(0.55):
                 self.app = self.app.with_function(self._create_done(function.id))
         return repair(self.app)
 
@@ -238,14 +240,16 @@ class _Generator:
         return Function(effect.replace("e", "d"), self._limits(), then=self._then("outbox"))
 
     def _then(self, *kinds: str) -> tuple[str, ...]:
-        return tuple(id for id in self._ids(*kinds) if self._chance(0.4, events=0.7, restores=0.8))
+        return tuple(
+            id for id in self._ids(*kinds) if self._is_drawn(0.4, events=0.7, restores=0.8)
+        )
 
     def _create_function(self, kind: str) -> Function:
         self._count += 1
         number, options = self._count, self._limits()
         if kind == "outbox":
             options |= self._some(0.25, on_failure=("skip",))
-            return Function(f"t{number}", options, is_sync=self._chance(0.25))
+            return Function(f"t{number}", options, is_sync=self._is_drawn(0.25))
         if kind == "cron":
             options = self._some(0.5, timezone=("Europe/Berlin",), catch_up=(True,))
             return Function(f"j{number}", {"cron": "0 3 * * *", **options})
@@ -258,32 +262,32 @@ class _Generator:
                 options
                 | self._some(0.15 if self._theme == "restores" else 0.45, when=("card", "plan")),
                 then=self._then("effect", "outbox", "job"),
-                type=TYPES[self._chance(0.15)],
-                is_strict=self._chance(0.7),
+                type=TYPES[self._is_drawn(0.15)],
+                is_strict=self._is_drawn(0.7),
             )
         options |= self._some(0.2, key=("{user}/{item}",))
-        options |= {"on_unknown": "retry"} if self._chance(0.2, deploys=0.4) else {}
+        options |= {"on_unknown": "retry"} if self._is_drawn(0.2, deploys=0.4) else {}
         options |= self._some(0.5, retry_on=(True,), stable_key=(True,))
         options |= {"fail_on": True} if "retry_on" in options else {}
         options |= {"via": True} if number % 2 else {}
-        options |= self._pick(*_ORDERINGS) if self._chance(0.25, ordering=0.95) else {}
-        api = self._api if self._chance(0.8) else self._pick("bank", "post")
-        uses_sdk = api == "post" and self._chance(0.4, ordering=0.1)
+        options |= self._pick(*_ORDERINGS) if self._is_drawn(0.25, ordering=0.95) else {}
+        api = self._api if self._is_drawn(0.8) else self._pick("bank", "post")
+        uses_sdk = api == "post" and self._is_drawn(0.4, ordering=0.1)
         return Function(
             f"e{number}",
             options,
-            api=None if uses_sdk and self._chance(0.4) else api,
+            api=None if uses_sdk and self._is_drawn(0.4) else api,
             uses_sdk=uses_sdk,
-            is_sync=self._chance(0.5),
+            is_sync=self._is_drawn(0.5),
             lookup=self._pick("", "", "", "plain", "final"),
-            has_tombstone=self._chance(0.6 if "version" in options else 0.2),
+            has_tombstone=self._is_drawn(0.6 if "version" in options else 0.2),
         )
 
     # --- The steps. An episode is a few steps that belong together
 
     def steps(self) -> Iterator[Data]:
         for _ in range(self._rng.randint(2, 6)):
-            episode = self._pick(*(_THEMES[self._theme] if self._chance(0.7) else _EPISODES))
+            episode = self._pick(*(_THEMES[self._theme] if self._is_drawn(0.7) else _EPISODES))
             yield from getattr(self, f"_{episode}")()
 
     def _new(self, *kinds: str, function: str | None = None) -> Enqueue:
@@ -299,7 +303,7 @@ class _Generator:
         return self._enqueued[-1]
 
     def _enqueue(self) -> Iterator[Data]:
-        is_repeat = self._enqueued and self._chance(0.3)
+        is_repeat = self._enqueued and self._is_drawn(0.3)
         yield self._pick(*self._enqueued) if is_repeat else self._new("effect", "job", "outbox")
 
     def _wait(self) -> Iterator[Data]:
@@ -315,7 +319,7 @@ class _Generator:
 
     def _maybe(self, **episodes: float) -> Iterator[Data]:
         for episode, probability in episodes.items():
-            if self._chance(probability):
+            if self._is_drawn(probability):
                 yield from getattr(self, f"_{episode}")()
 
     def _fault(self) -> Iterator[Data]:
@@ -323,7 +327,7 @@ class _Generator:
         for _ in range(self._pick(1, 1, 2)):
             fault = self._pick(*PROVIDER_FAULTS, "lose", "reject", "late")
             yield Fail(self._provider(step.function), fault)
-        if self._chance(0.15):
+        if self._is_drawn(0.15):
             yield Fail("lookups", self._pick("drop", "lose"), self._pick(1, OUTAGE))
         yield step
         yield from self._maybe(cancel=0.2, wait=0.5, operate=0.4)
@@ -343,17 +347,17 @@ class _Generator:
         yield Now(step.function, step.item, step.tenant)
 
     def _cancel(self) -> Iterator[Data]:
-        if not self._enqueued or self._chance(0.3):
+        if not self._enqueued or self._is_drawn(0.3):
             yield replace(self._new("effect", "job"), after=HOUR)
         step = self._enqueued[-1]
-        if self._chance(0.7):
+        if self._is_drawn(0.7):
             yield Cancel(step.function, step.item, step.tenant)
         else:
             yield Reschedule(step.function, step.item, self._pick(0, 60, DAY), step.tenant)
 
     def _sequence(self) -> Iterator[Data]:
         first = self._new("effect", "effect", "outbox")
-        if first.function[0] == "e" and self._chance(0.7):
+        if first.function[0] == "e" and self._is_drawn(0.7):
             fault = self._pick("busy", "lose", "late", "drop")
             done = Fail(first.function.replace("e", "d"), "raise")
             yield self._pick(done, *[Fail(self._provider(first.function), fault)] * 2)
@@ -362,12 +366,12 @@ class _Generator:
         yield first
         for _ in range(self._pick(1, 2)):
             item = (first.item + self._pick(1, 3, 3, 5)) % 8 + 1
-            function = first.function if self._chance(0.5) else None
+            function = first.function if self._is_drawn(0.5) else None
             yield replace(self._new("effect", function=function), item=item, tenant=first.tenant)
 
     def _bug(self) -> Iterator[Data]:
         id = self._pick(*self._ids("job", "handler", "done", "outbox", "effect") or ["e1"])
-        is_deadly = id[0] not in "et" and self._chance(0.15)
+        is_deadly = id[0] not in "et" and self._is_drawn(0.15)
         if id[0] == "t":
             yield Fail(id, self._pick(*SINK_FAULTS, "hang"), self._pick(1, 1, 3))
             yield self._new(function=id)
@@ -381,7 +385,7 @@ class _Generator:
             yield self._new(function=id.replace("d", "e"))
         if is_deadly:
             yield Wait(900, 7)
-        elif self._chance(0.4):
+        elif self._is_drawn(0.4):
             yield self._pick(Wait(HOUR, 11), Wait(20))
         yield from self._maybe(operate=0.5, heal=0.5)
 
@@ -392,15 +396,15 @@ class _Generator:
         yield from self._maybe(heal=0.5, operate=0.5)
 
     def _crash(self) -> Iterator[Data]:
-        yield Crash(self._rng.randint(0, 7), is_after_commit=self._chance(0.5))
-        yield from (self._deliver if self._chance(0.4) else self._enqueue)()
+        yield Crash(self._rng.randint(0, 7), is_after_commit=self._is_drawn(0.5))
+        yield from (self._deliver if self._is_drawn(0.4) else self._enqueue)()
 
     def _operate(self) -> Iterator[Data]:
         options = self._some(0.2, page=("activity",), is_careless=(True,), is_repeated=(True,))
         yield Operate(choice=self._rng.randrange(12), **options)
 
     def _deliver(self) -> Iterator[Data]:
-        if self._delivered and self._chance(0.35):
+        if self._delivered and self._is_drawn(0.35):
             yield replace(self._pick(*self._delivered), **self._some(0.3, flaw=("changed",)))
             return
         options = self._some(0.15, tenant=(1,), process=(1,), flaw=("forged",))
@@ -413,8 +417,8 @@ class _Generator:
         yield Wait(self._pick(2, 90))
         if kind == "reprocess":
             yield Deploy("options", self._pick(*self._ids("handler") or ["h0"]), {})
-        yield Replay(kind, is_approved=self._chance(0.8), **self._some(0.4, rate=(0.2,)))
-        if self._chance(0.5):
+        yield Replay(kind, is_approved=self._is_drawn(0.8), **self._some(0.4, rate=(0.2,)))
+        if self._is_drawn(0.5):
             yield Wait(self._pick(12, 22))
             yield from self._pick([PauseReplay()], [Erase(self._pick(0, 1)), Crash()])
         yield from self._maybe(operate=0.4)
@@ -435,15 +439,15 @@ class _Generator:
         step = self._create_deploy()
         target = step.function.replace("d", "e")
         work = self._new(function=target) if target[:1] in ("e", "j", "t") else None
-        if work and self._chance(0.7):
+        if work and self._is_drawn(0.7):
             yield replace(work, after=self._pick(None, 5, 5, HOUR)) if target[0] != "t" else work
         yield from self._maybe(deliver=0.8 if target[:1] == "h" else 0.1)
         yield step
         if step.change != "rollback":
             self.app = apply(self.app, step) or self.app
-        if work and self._chance(0.5):
+        if work and self._is_drawn(0.5):
             yield from (Fail(self._provider(target), "lose"), Wait(6))
-        if work and self._chance(0.7):
+        if work and self._is_drawn(0.7):
             yield replace(work, process=self._pick(0, 1))
         yield from self._maybe(deliver=0.8 if target[:1] == "h" else 0.1)
 
@@ -458,7 +462,7 @@ class _Generator:
             "name": ("effect", "done", "job", "handler"),
         }
         ids = self._ids(*kinds.get(change, ("effect", "done", "job", "handler", "outbox")))
-        id, overlaps = self._pick(*ids or ["e1"]), self._chance(0.5)
+        id, overlaps = self._pick(*ids or ["e1"]), self._is_drawn(0.5)
         self._count += 1
         value: Any = self._count
         if change == "add":
@@ -470,7 +474,7 @@ class _Generator:
             value = self._limits()
             if id[0] == "e":
                 tolerates = "on_unknown" in (self.app.get(id) or Function(id)).options
-                value["on_unknown"] = None if tolerates or self._chance(0.5) else "retry"
+                value["on_unknown"] = None if tolerates or self._is_drawn(0.5) else "retry"
         elif change == "contract":
             id, value = "bank", self._some(0.4, idempotency_ttl=(KEY_TTL_S,))
         elif change == "key":

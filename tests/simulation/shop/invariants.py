@@ -470,8 +470,8 @@ class Oracle:
         if self._find("rejected", work):  # someone must have learned of it
             done = work.of(work.function.replace("e", "d"))
             releases = [process.shop.app for process in self._deployment.processes]
-            is_told = any(f.by and f.succeeded is False for f in self._find("reported", work))
-            return is_told or any(app.get(done.function) for app in releases)
+            is_reported = any(f.by and f.succeeded is False for f in self._find("reported", work))
+            return is_reported or any(app.get(done.function) for app in releases)
         return self._is_superseded(enqueued)
 
     def _is_superseded(self, enqueued: Fact) -> bool:

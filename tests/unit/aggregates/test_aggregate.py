@@ -246,24 +246,24 @@ async def test_a_long_history_is_not_read_from_its_start(monkeypatch):
     for number in range(25):
         await run(writing, f"{number}", b"", Address(kind, "m"), count)
     read = AggregateStore("shop", log)
-    asked = []
-    monkeypatch.setattr(read, "_log", Asked(log, asked))
+    requested = []
+    monkeypatch.setattr(read, "_log", Requested(log, requested))
     found = await read.get(Address(kind, "m"))
     assert (found.version, found.total, found.last) == (25, 50, Decimal(2))
-    assert [(at.from_version, at.to_version) for at in asked] == [(1, 3), (20, None)]
+    assert [(at.from_version, at.to_version) for at in requested] == [(1, 3), (20, None)]
     other = await AggregateStore("shop", log).get(Address(meter(3), "m"))
     assert other.total == 150, "its rules are others now"
     await log.close()
 
 
-class Asked:
+class Requested:
     """A log that notes what is read."""
 
-    def __init__(self, log, asked) -> None:
-        self._log, self._asked, self.info = log, asked, log.info
+    def __init__(self, log, requested) -> None:
+        self._log, self._requested, self.info = log, requested, log.info
 
     async def read(self, read, *, timeout_s=None):
-        self._asked.append(read.filters)
+        self._requested.append(read.filters)
         return await self._log.read(read, timeout_s=timeout_s)
 
 

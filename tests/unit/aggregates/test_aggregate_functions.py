@@ -71,8 +71,10 @@ def test_a_flask_view_runs_a_command_once(landed):
         return card
 
     http = app.test_client()
-    answers = [http.post("/cards/x/add", headers={"Idempotency-Key": "1"}) for _ in range(2)]
-    assert [answer.get_json() for answer in answers] == [{"id": "x", "version": 1, "cents": 5}] * 2
+    responses = [http.post("/cards/x/add", headers={"Idempotency-Key": "1"}) for _ in range(2)]
+    assert [response.get_json() for response in responses] == [
+        {"id": "x", "version": 1, "cents": 5}
+    ] * 2
 
 
 def test_any_route_can_return_aggregates(landed):
@@ -168,9 +170,9 @@ def test_a_command_with_a_stale_expected_version_changes_nothing(landed):
 
     seen = landed.run_sync(add, key="1", card="x", cents=5)
     landed.run_sync(add, key="2", card="x", cents=1, expect_version=seen.version)
-    with pytest.raises(Rejected, match="version_conflict") as refused:
+    with pytest.raises(Rejected, match="version_conflict") as rejected:
         landed.run_sync(add, key="3", card="x", cents=1, expect_version=seen.version)
-    assert refused.value.extensions == {"version": 2}
+    assert rejected.value.extensions == {"version": 2}
     assert landed.aggregates.get_sync(Card, "x").cents == 6
 
 
@@ -285,8 +287,8 @@ def test_a_route_accepts_an_expected_version_from_its_caller(landed):
     with TestClient(app) as http:
 
         def post(key: str, query: str = "") -> tuple[int, object]:
-            answer = http.post(f"/cards/x/add{query}", headers={"idempotency-key": key})
-            return answer.status_code, answer.json()["version"]
+            response = http.post(f"/cards/x/add{query}", headers={"idempotency-key": key})
+            return response.status_code, response.json()["version"]
 
         assert [post("1"), post("2", "?expect_version=1")] == [(200, 1), (200, 2)]
         assert [post("3", "?expect_version=1") for _ in "ab"] == [(409, 2)] * 2

@@ -34,8 +34,8 @@ def scratch(monkeypatch):
 
 
 def test_the_version_is_printed_as_text_or_json(capsys):
-    for asked in ("version", "--version"):
-        assert (0, f"{__version__}\n", "") == run(capsys, asked)
+    for requested in ("version", "--version"):
+        assert (0, f"{__version__}\n", "") == run(capsys, requested)
     code, out, _ = run(capsys, "version", "--json")
     assert (0, {"version": __version__}) == (code, json.loads(out))
 
@@ -66,9 +66,13 @@ def test_the_list_of_commands_and_the_package_load_nothing_heavy():
         "asyncio fastapi httpx landed.log.server pydantic rich sqlalchemy sqlite3 starlette uvicorn"
     )
     for program in ("import landed", "from landed.cli.app import run; run(['--help'])"):
-        told = f"import sys; {program}; print(*set({heavy.split()}) & sys.modules.keys())"
+        reported = f"import sys; {program}; print(*set({heavy.split()}) & sys.modules.keys())"
         ended = subprocess.run(
-            [sys.executable, "-c", told], capture_output=True, text=True, timeout=120, check=False
+            [sys.executable, "-c", reported],
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
         )
         assert ended.stdout.splitlines()[-1] == "", (program, ended.stderr)
 

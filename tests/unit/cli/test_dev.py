@@ -11,9 +11,14 @@ def test_send_prints_the_events_timeline(
 ) -> None:
     """Guards against an error of one function that reads as if the event had not been sent."""
     steps = [("Received", ""), ("paid handled it", ""), ("thank fails", "no mail server")]
-    story = [{"text": text, "detail": detail} for text, detail in steps]
-    event = {"state": "failed", "description": "no mail server", "timeline": story}
+    timeline = [{"text": text, "detail": detail} for text, detail in steps]
+    event = {"state": "failed", "description": "no mail server", "timeline": timeline}
     monkeypatch.setattr(httpx, "post", lambda *_, **__: httpx.Response(200, json=event))
     assert run(["dev", "shop:app", "--send", "stripe:paid"]) == 0
-    said = ["sent stripe:paid", "  Received", "  paid handled it", "  thank fails: no mail server"]
-    assert capsys.readouterr().out.splitlines() == said
+    output = [
+        "sent stripe:paid",
+        "  Received",
+        "  paid handled it",
+        "  thank fails: no mail server",
+    ]
+    assert capsys.readouterr().out.splitlines() == output

@@ -50,9 +50,13 @@ def test_changes_are_shown_as_they_come(tmp_path, capsys):
     run(capsys, "append", url, KEY, "first")
     command = [sys.executable, "-m", "landed", "log", "watch", url, "--json"]
     with forked.Popen(command, stdout=subprocess.PIPE) as watching:
-        told = json.loads(watching.stdout.readline())
+        reported = json.loads(watching.stdout.readline())
         watching.kill()
-    assert (told["key"], told["kind"], told["events"][0]["value"]) == (KEY, "written", "first")
+    assert (reported["key"], reported["kind"], reported["events"][0]["value"]) == (
+        KEY,
+        "written",
+        "first",
+    )
 
 
 def test_a_value_that_json_cannot_show_is_shown_as_text(tmp_path, capsys):

@@ -33,10 +33,10 @@ def test_passing_runs_are_counted_with_their_coverage(capsys):
 
 def test_explore_prints_its_summary_as_json(capsys):
     code, out, _ = run(capsys, "--seeds", "2", "--json")
-    told = json.loads(out)
-    assert (0, True, 2, None) == (code, told["clean"], told["runs"], told["failure"])
-    assert told["marks"]["outcome: done, fresh"] >= 1
-    assert told["calls"] > 0
+    reported = json.loads(out)
+    assert (0, True, 2, None) == (code, reported["clean"], reported["runs"], reported["failure"])
+    assert reported["marks"]["outcome: done, fresh"] >= 1
+    assert reported["calls"] > 0
 
 
 def test_failure_prints_a_trace_and_the_replay_command(capsys, broken):
@@ -108,11 +108,11 @@ def test_failure_is_saved_as_text_and_html(capsys, broken, tmp_path):
     folder = tmp_path / "wrong"
     code, out, err = run(capsys, "--seeds", "60", "--jobs", "1", "--save", str(folder))
     assert code == 1
-    (story,) = folder.glob("*.txt")
-    assert "what is wrong" in story.read_text()
-    assert "Something is wrong" in story.with_suffix(".html").read_text()
-    assert str(story.with_suffix("")) in err
-    assert story.stem in f"seed-{out.partition('--seed ')[2].split()[0]}"
+    (timeline,) = folder.glob("*.txt")
+    assert "what is wrong" in timeline.read_text()
+    assert "Something is wrong" in timeline.with_suffix(".html").read_text()
+    assert str(timeline.with_suffix("")) in err
+    assert timeline.stem in f"seed-{out.partition('--seed ')[2].split()[0]}"
 
 
 def test_an_html_report_of_passing_runs_requires_a_seed(capsys, tmp_path):

@@ -118,8 +118,8 @@ def test_replay_and_its_quarantined_events_are_resolved_with_commands(
         "7" * 32,
     )
     assert [landed(*discard)[1]["is_repeat"] for _ in range(2)] == [False, True]
-    code, said = landed("incidents", "resolve", "e3", "retry", *declared, "--reason", "now")
-    assert (code, said.count("\n"), "Traceback" in said) == (1, 1, False)
+    code, output = landed("incidents", "resolve", "e3", "retry", *declared, "--reason", "now")
+    assert (code, output.count("\n"), "Traceback" in output) == (1, 1, False)
     assert [one["count"] for one in landed("incidents", "list")[1]["incidents"]] == [1]
 
     assert landed("explain", "e2")[1][0]["kind"] == "receipt"
@@ -128,7 +128,7 @@ def test_replay_and_its_quarantined_events_are_resolved_with_commands(
 
 
 def test_missing_or_malformed_input_is_a_one_line_error(landed):
-    for arguments, says in (
+    for arguments, message in (
         (("incidents", "list"), "Pass --app"),
         (
             ("incidents", "list", "--database", "sqlite:///none.db"),
@@ -149,8 +149,8 @@ def test_missing_or_malformed_input_is_a_one_line_error(landed):
             "",
         ),
     ):
-        code, said = landed(*arguments)
+        code, output = landed(*arguments)
         assert code in (1, 2)
-        assert said.startswith("landed: ")
-        assert says in said
-        assert said.count("\n") == 1
+        assert output.startswith("landed: ")
+        assert message in output
+        assert output.count("\n") == 1

@@ -37,8 +37,8 @@ def test_intact_log_passes_the_check(path, capsys):
     code, out, _ = run(capsys, "verify", path)
     assert (0, "4 entries, 1 aggregates: sound\n") == (code, out)
     code, out, _ = run(capsys, "verify", path, "--json")
-    told = {"sound": True, "entries": 4, "aggregates": 1, "sequences": 0, "findings": []}
-    assert (0, told) == (code, json.loads(out))
+    reported = {"sound": True, "entries": 4, "aggregates": 1, "sequences": 0, "findings": []}
+    assert (0, reported) == (code, json.loads(out))
 
 
 def test_checking_a_damaged_log_never_prints_a_traceback(tmp_path, capsys):

@@ -70,7 +70,7 @@ def test_non_loopback_address_needs_an_explicit_option(capsys, flag, address):
 
 
 @pytest.mark.parametrize(
-    ("arguments", "says"),
+    ("arguments", "message"),
     [
         (["--engine", "mysql://x"], "sqlite:///path"),
         (["--engine", "postgresql://a:b@x/y"], "must not contain a password"),
@@ -92,11 +92,11 @@ def test_non_loopback_address_needs_an_explicit_option(capsys, flag, address):
         (["--engine", "memory:", "--loop", "gevent"], "uvloop"),
     ],
 )
-def test_invalid_options_exit_with_2_and_a_reason(capsys, arguments, says):
+def test_invalid_options_exit_with_2_and_a_reason(capsys, arguments, message):
     assert 2 == door.run(["log", "serve", "--listen", "127.0.0.1:0", *arguments])
     out, err = capsys.readouterr()
     assert "" == out
-    assert says in err
+    assert message in err
     assert "Traceback" not in err
 
 
@@ -134,8 +134,8 @@ def test_a_log_event_prints_one_line(form, line):
 def test_frequent_event_names_match_the_emitted_names():
     """Guards against a fact that gets another name and is printed with every commit since."""
     sources = Path(landed.__file__).parent.rglob("*.py")
-    noted = "".join(path.read_text() for path in sources if path.name != "cli/options.py")
-    assert {name for name in FREQUENT if f'"{name}"' not in noted} == set()
+    recorded = "".join(path.read_text() for path in sources if path.name != "cli/options.py")
+    assert {name for name in FREQUENT if f'"{name}"' not in recorded} == set()
 
 
 def test_frequent_events_are_logged_only_with_verbose():
@@ -239,11 +239,11 @@ libc.fflush(None)
     not hasattr(ctypes.CDLL(None), "malloc_info"), reason="the C library is not glibc"
 )
 def test_the_threads_of_a_server_share_one_heap():
-    told = subprocess.run(  # a process, since it is set once for all of it
+    reported = subprocess.run(  # a process, since it is set once for all of it
         [sys.executable, "-c", _THREADS_THAT_ALLOCATE], capture_output=True, check=True, timeout=60
     )
 
-    assert told.stdout.count(b"<heap nr=") == 1
+    assert reported.stdout.count(b"<heap nr=") == 1
 
 
 def test_key_lines_are_parsed_for_any_caller_name(tmp_path, capsys):

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.real_loop
 
 SOMAXCONN = int(Path("/proc/sys/net/core/somaxconn").read_text()) if sys.platform == "linux" else 0
 BODY = b'{"amountCents":' + b"1" * 2200 + b"}\r\n\r\n\x00"
-ANSWER = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}"
+RESPONSE = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}"
 Session = Callable[["Node", asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
@@ -44,9 +44,9 @@ class Node:
         return self.requests[-1]
 
 
-async def answering(node, reader, writer):
+async def responding(node, reader, writer):
     await node.take(reader)
-    writer.write(ANSWER)
+    writer.write(RESPONSE)
     await writer.drain()
     writer.write_eof()
     await reader.read()
@@ -114,16 +114,17 @@ async def send(port: int, data: bytes) -> bytes:
 @pytest.mark.skipif(sys.platform != "linux", reason="the length of the queue is read from Linux")
 async def test_many_connections_may_wait_to_be_accepted():
     """Guards against a storm of connections that the kernel drops, each to be tried a second later."""
-    async with balancing(answering) as bench:
+    async with balancing(responding) as bench:
         info = bench.listening.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 32)
         assert int.from_bytes(info[28:32], sys.byteorder) == min(4096, SOMAXCONN)
 
 
 async def test_requests_are_balanced_round_robin_and_forwarded_unchanged():
-    async with balancing(answering, answering) as bench:
+    async with balancing(responding, responding) as bench:
         for _ in range(4):
             assert (
-                await send(bench.port, post("X-Odd:  spaced  ", "Connection: keep-alive")) == ANSWER
+                await send(bench.port, post("X-Odd:  spaced  ", "Connection: keep-alive"))
+                == RESPONSE
             )
         for node in bench.nodes:
             assert len(node.requests) == 2
@@ -137,10 +138,10 @@ async def test_requests_are_balanced_round_robin_and_forwarded_unchanged():
 @pytest.mark.parametrize("broken", [resetting, closing_unread])
 async def test_a_request_without_a_response_is_unknown_and_not_resent(broken):
     async with balancing(broken, broken) as bench:
-        answer = await send(bench.port, post())
-        assert answer.startswith(b"HTTP/1.1 502 ")
-        assert b'"outcome": "unknown"' in answer
-        assert b'"retryable": true' in answer
+        response = await send(bench.port, post())
+        assert response.startswith(b"HTTP/1.1 502 ")
+        assert b'"outcome": "unknown"' in response
+        assert b'"retryable": true' in response
         assert sum(len(node.requests) for node in bench.nodes) == (broken is resetting)
 
 
@@ -151,12 +152,12 @@ async def test_a_partial_response_is_forwarded_and_not_retried():
 
 
 async def test_a_refused_connection_fails_over_to_the_next_replica():
-    async with balancing(answering, answering) as bench:
+    async with balancing(responding, responding) as bench:
         unused = bind("127.0.0.1", 0)
-        refusing = unused.getsockname()[1]
+        rejecting = unused.getsockname()[1]
         unused.close()
         backends = [
-            Backend("gone", "127.0.0.1", refusing),
+            Backend("gone", "127.0.0.1", rejecting),
             Backend("here", "127.0.0.1", bench.nodes[0].port),
         ]
         listening = bind("127.0.0.1", 0)
@@ -167,7 +168,7 @@ async def test_a_refused_connection_fails_over_to_the_next_replica():
         balancer = Balancer(lambda: backends, control=nothing)
         await balancer.start(listening)
         port = listening.getsockname()[1]
-        assert [await send(port, post()) for _ in range(3)] == [ANSWER] * 3
+        assert [await send(port, post()) for _ in range(3)] == [RESPONSE] * 3
         backends.clear()
         nobody = await send(port, post())
         assert nobody.startswith(b"HTTP/1.1 503 ")
@@ -177,12 +178,12 @@ async def test_a_refused_connection_fails_over_to_the_next_replica():
 
 
 async def test_a_response_is_dropped_only_on_request_and_after_the_replica_sent_it():
-    async with balancing(answering) as bench:
+    async with balancing(responding) as bench:
         assert await send(bench.port, post("Demo-Lose-Response: 1")) == b""
         assert len(bench.nodes[0].requests) == 1
-        assert await send(bench.port, post()) == ANSWER
+        assert await send(bench.port, post()) == RESPONSE
         reading = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nDemo-Lose-Response: 1\r\n\r\n"
-        assert await send(bench.port, reading) == ANSWER
+        assert await send(bench.port, reading) == RESPONSE
 
 
 @pytest.mark.parametrize(
@@ -200,13 +201,13 @@ async def test_a_response_is_dropped_only_on_request_and_after_the_replica_sent_
     ],
 )
 async def test_a_request_that_cannot_be_forwarded_faithfully_is_rejected(data, status):
-    async with balancing(answering) as bench:
+    async with balancing(responding) as bench:
         assert (await send(bench.port, data)).startswith(f"HTTP/1.1 {status} ".encode())
         assert bench.nodes[0].requests == []
 
 
 async def test_a_request_that_never_ends_reaches_no_replica():
-    async with balancing(answering) as bench:
+    async with balancing(responding) as bench:
         reader, writer = await asyncio.open_connection("127.0.0.1", bench.port)
         writer.write(post()[:-1])
         writer.write_eof()
@@ -217,7 +218,7 @@ async def test_a_request_that_never_ends_reaches_no_replica():
 
 async def test_a_request_with_a_foreign_host_header_reaches_no_replica():
     """Guards against pages whose name leads here, and which then spend the money of who looks at them."""
-    async with balancing(answering) as bench:
+    async with balancing(responding) as bench:
         request = post().replace(b"Host: 127.0.0.1", b"Host: evil.example")
         assert b" 421 " in (await send(bench.port, request)).partition(b"\r\n")[0]
         assert bench.nodes[0].requests == []

@@ -34,13 +34,13 @@ async def test_a_failed_restart_is_reported_and_retried(
             shell("echo ready :2; exec sleep 60"),
         ]
     )
-    told: list[tuple[str, Mapping[str, Any]]] = []
+    reported: list[tuple[str, Mapping[str, Any]]] = []
     child = Child(
         "part",
         lambda _port: next(commands),
         ready="ready",
         folder=tmp_path,
-        on_event=lambda name, fields: told.append((name, fields)),
+        on_event=lambda name, fields: reported.append((name, fields)),
     )
     await child.start()
     try:
@@ -50,8 +50,8 @@ async def test_a_failed_restart_is_reported_and_retried(
         assert (child.state, child.restarts) == (State.RUNNING, 4)
     finally:
         await child.stop()
-    failures = [str(fields["error"]) for name, fields in told if name == "child.failed"]
-    assert [name for name, _ in told].count("child.ended") == 1
+    failures = [str(fields["error"]) for name, fields in reported if name == "child.failed"]
+    assert [name for name, _ in reported].count("child.ended") == 1
     assert len(failures) == 3
     for error, words in zip(failures, ("/no/such/program", "no-number", "it broke"), strict=True):
         assert words in error

@@ -13,6 +13,6 @@ JSON = {"content-type": "application/json"}
 @pytest.mark.parametrize("body", [b"[" * 100_000, b"", b"{}", b"5", b"\xff"])
 async def test_an_invalid_control_request_body_is_rejected(body: bytes) -> None:
     head = RequestHead("POST", "/demo/kill", JSON, (), len(body))
-    answered = await Controls([])(head, body)
-    assert answered is not None
-    assert answered.startswith(b"HTTP/1.1 400 ")
+    responded = await Controls([])(head, body)
+    assert responded is not None
+    assert responded.startswith(b"HTTP/1.1 400 ")

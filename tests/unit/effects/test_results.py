@@ -22,10 +22,10 @@ async def test_a_closing_event_loop_does_not_wait_for_unstored_outcomes():
         await asyncio.Event().wait()
 
     completer = AttemptCompleter(write, write)
-    answered: Any = object()
-    waiting = [asyncio.create_task(completer.end(answered, is_resend=False)) for _ in "ab"]
+    responded: Any = object()
+    waiting = [asyncio.create_task(completer.end(responded, is_resend=False)) for _ in "ab"]
     await began.wait()
-    waiting.append(asyncio.create_task(completer.end(answered, is_resend=False)))
+    waiting.append(asyncio.create_task(completer.end(responded, is_resend=False)))
     await asyncio.sleep(0)
     for task in asyncio.all_tasks() - {asyncio.current_task()}:
         task.cancel()

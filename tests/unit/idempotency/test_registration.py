@@ -80,7 +80,7 @@ async def aggregate_and_forgotten_return(card: Card) -> dict:
 
 
 @pytest.mark.parametrize(
-    ("function", "says"),
+    ("function", "message"),
     [
         (no_session, "`db: AsyncSession`"),
         (plain_session, "`db: AsyncSession`"),
@@ -98,9 +98,9 @@ async def aggregate_and_forgotten_return(card: Card) -> dict:
         (session_and_aggregate, "in a projection"),
     ],
 )
-def test_a_function_that_cannot_be_idempotent_fails_at_startup(function, says):
+def test_a_function_that_cannot_be_idempotent_fails_at_startup(function, message):
     """Guards against a mistake that the first customer's request would find."""
-    with pytest.raises(ConfigurationError, match=says):
+    with pytest.raises(ConfigurationError, match=message):
         landed.once(function)
 
 
@@ -112,14 +112,14 @@ def test_a_route_without_a_caller_fails_at_startup(caller):
 
 
 @pytest.mark.parametrize(
-    ("key", "says"), [("requird", "optional"), (lambda cart: cart, "not a parameter of plain")]
+    ("key", "message"), [("requird", "optional"), (lambda cart: cart, "not a parameter of plain")]
 )
-def test_an_invalid_key_option_fails_at_startup(key, says):
+def test_an_invalid_key_option_fails_at_startup(key, message):
     """Guards against a misspelt setting that lets requests without a key pass."""
 
     async def plain(new: str, db: AsyncSession) -> None: ...
 
-    with pytest.raises(ConfigurationError, match=says):
+    with pytest.raises(ConfigurationError, match=message):
         landed.once(key=key)(plain)
 
 

@@ -26,30 +26,30 @@ KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
 def in_child(work: Callable[[], object]) -> str:
     """What a forked child is told when it does something; "done" if nothing stops it."""
-    ours, theirs = os.pipe()
+    own, theirs = os.pipe()
     pid = os.fork()
     if pid == 0:
         signal.alarm(20)  # a child that waits for a thread it does not have
-        told = "done"
+        reported = "done"
         try:
             work()
         except BaseException as error:  # noqa: BLE001  # whatever it is, the parent judges it
-            told = f"{type(error).__name__}: {error}"
-        os.write(theirs, told.encode())
+            reported = f"{type(error).__name__}: {error}"
+        os.write(theirs, reported.encode())
         os._exit(0)
     os.close(theirs)
-    with os.fdopen(ours) as told:
-        answer = told.read()
+    with os.fdopen(own) as reported:
+        response = reported.read()
     os.waitpid(pid, 0)
-    return answer
+    return response
 
 
 def test_a_queue_raises_in_a_forked_child_and_works_in_the_parent(tmp_path: Path) -> None:
     """Guards against "saved" for an event that no file will hold."""
     queue = DeviceQueue.open(tmp_path / "queue.db")
     queue.enqueue(KEY, 1, b"before")
-    told = in_child(lambda: queue.enqueue(KEY, 1, b"in the child"))
-    assert told.startswith(
+    reported = in_child(lambda: queue.enqueue(KEY, 1, b"in the child"))
+    assert reported.startswith(
         f"{ConfigurationError.__name__}: Cannot use this queue in a forked child"
     )
     assert in_child(queue.close) == "done"
@@ -73,8 +73,8 @@ def test_a_forked_child_does_not_use_the_parents_connections(tmp_path: Path) -> 
     engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
     assert in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1")))) == "done"
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
-    told = in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1"))))
-    assert "this Landed application in a forked child" in told
+    reported = in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1"))))
+    assert "this Landed application in a forked child" in reported
     transact(engine, lambda conn: conn.execute(text("INSERT INTO t VALUES (1)")))
     engine.dispose()
 
@@ -99,7 +99,7 @@ def test_closing_a_log_in_a_child_closes_nothing(tmp_path: Path) -> None:
 def test_a_forked_child_of_a_killed_owner_does_not_hold_the_log_lock(tmp_path: Path) -> None:
     """Guards against a service that cannot start again while a process it forked lives."""
     path = tmp_path / "log.db"
-    ours, theirs = os.pipe()
+    own, theirs = os.pipe()
     owner = os.fork()
     if owner == 0:
         store = SqliteStore(path, limits=Limits())
@@ -111,7 +111,7 @@ def test_a_forked_child_of_a_killed_owner_does_not_hold_the_log_lock(tmp_path: P
             signal.pause()
         os.waitpid(child, 0)
         os._exit(1)
-    child = int.from_bytes(os.read(ours, 8))
+    child = int.from_bytes(os.read(own, 8))
     os.kill(owner, signal.SIGKILL)
     os.waitpid(owner, 0)
     try:
@@ -120,5 +120,5 @@ def test_a_forked_child_of_a_killed_owner_does_not_hold_the_log_lock(tmp_path: P
         store.close()
     finally:
         os.kill(child, signal.SIGKILL)
-        os.close(ours)
+        os.close(own)
         os.close(theirs)

@@ -52,10 +52,10 @@ async def nothing():
 
 
 @pytest.mark.parametrize(
-    ("sent", "is_answered"),
+    ("sent", "has_response"),
     [(b"", False), (HEAD[:9], False), (HEAD, False), (HEAD + b"whole", True)],
 )
-async def test_a_connection_with_an_unfinished_request_is_closed(monkeypatch, sent, is_answered):
+async def test_a_connection_with_an_unfinished_request_is_closed(monkeypatch, sent, has_response):
     """Guards against silent connections that take the place of all callers, and against cut answers."""
     monkeypatch.setattr(http_server, "REQUEST_S", 0.1)
     async with serving() as port:
@@ -68,21 +68,21 @@ async def test_a_connection_with_an_unfinished_request_is_closed(monkeypatch, se
         except ConnectionError:
             pass
         writer.close()
-        assert (b"last" in got) is is_answered
+        assert (b"last" in got) is has_response
 
 
 @pytest.mark.parametrize(
-    ("host", "is_answered"),
+    ("host", "has_response"),
     [("evil.example", False), ("127.0.0.1.evil.example:80", False), ("localhost:8080", True)],
 )
-async def test_a_web_page_cannot_pose_as_a_local_client(host, is_answered):
+async def test_a_web_page_cannot_pose_as_a_local_client(host, has_response):
     """Guards against pages whose own name leads here, so that their scripts may do all that is open to us."""
     async with serving(is_open=True) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(f"GET / HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())
         status = (await reader.readline()).split()[1]
         writer.close()
-        assert status == (b"200" if is_answered else b"421")
+        assert status == (b"200" if has_response else b"421")
 
 
 @pytest.mark.parametrize("host", ["", "LOCALHOST", "127.0.0.1", "[::1]:80", "192.0.2.1:8080"])

@@ -71,12 +71,12 @@ OPENERS: dict[str, Callable[[str], object]] = {
 @pytest.mark.parametrize("opener", OPENERS)
 def test_a_rejected_url_is_reported_without_its_password(opener: str, address: str) -> None:
     """A message that repeats an address because its scheme was not one that may hold a password."""
-    told = "it was taken"
+    reported = "it was taken"
     try:
         OPENERS[opener](address)
-    except LandedError as refused:
-        told = str(refused)
-    assert "hunter2" not in told
+    except LandedError as rejected:
+        reported = str(rejected)
+    assert "hunter2" not in reported
 
 
 @pytest.mark.parametrize("address", ADDRESSES)

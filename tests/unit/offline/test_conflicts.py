@@ -9,7 +9,7 @@ from pathlib import Path
 from uuid import UUID
 
 from landed.log.model import Event
-from tests.stories.faulty import LoseAnswer
+from tests.stories.faulty import LoseResponse
 from tests.unit.offline.devices import Device, landed, world
 
 SPEC = importlib.util.spec_from_file_location(
@@ -21,8 +21,8 @@ SPEC.loader.exec_module(example)
 ANN, BEN = UUID(int=1), UUID(int=2)
 
 
-def event(number, kind, at_ms=0, **said) -> Event:
-    value = json.dumps(said).encode()
+def event(number, kind, at_ms=0, **output) -> Event:
+    value = json.dumps(output).encode()
     return Event.new(kind, value, client_seq=number, event_id=UUID(int=number), event_ms=at_ms)
 
 
@@ -67,7 +67,7 @@ async def test_two_devices_show_their_own_changes_and_converge_after_syncing():
             await example.edit(ben.queue, example.PACKED, 10, item="tent")
             seen = [await example.read(log, device.queue) for device in devices]
             assert [trip.title for trip in seen] == ["mine", "theirs"]
-            log.on_write(LoseAnswer())
+            log.on_write(LoseResponse())
             for number in orders:
                 await devices[number].queue.sync(log)
             seen = [await example.read(log, device.queue) for device in devices]

@@ -11,7 +11,7 @@ from landed.log.model import ANY, Event, Trim, Write
 from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run, plan_repair
 from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
 from landed.log.offline.sequences import SequencedWriter, from_stream, from_upstream
-from tests.stories.faulty import LoseAnswer, LoseRequest
+from tests.stories.faulty import LoseRequest, LoseResponse
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
 
 
@@ -81,7 +81,7 @@ async def test_a_lost_rejection_after_a_restore_is_not_mistaken_for_a_lost_ackno
         await device.queue.sync(log)
         device.restore(backup)
         await device.put("new")
-        log.on_write(LoseAnswer())
+        log.on_write(LoseResponse())
         assert (await device.queue.sync(log)).recovered.renumbered == ((3, 4),)
         assert await landed(log) == [(1, "1"), (2, "2"), (3, "3"), (4, "new")]
 

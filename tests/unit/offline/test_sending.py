@@ -20,7 +20,7 @@ from landed.log.model import ANY, Delete, DeletePart
 from landed.log.offline import QueueLimits, SendingPolicy
 from landed.log.offline.models import SendingFaultError
 from landed.log.testing import sim_loop
-from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest, Pass
+from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Pass, Respond
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
@@ -51,7 +51,7 @@ async def test_no_expected_version_is_sent_and_the_sequence_is_enforced():
 async def test_a_lost_acknowledgement_is_recognised_and_nothing_doubles():
     async with world() as (device, log):
         await device.put("a", "b")
-        log.on_write(LoseAnswer())
+        log.on_write(LoseResponse())
         synced = await device.queue.sync(log)
         assert (synced.landed, synced.left) == (2, 0)
         assert [write.parts for write in log.writes] == [log.writes[0].parts] * 2
@@ -62,7 +62,7 @@ async def test_a_lost_acknowledgement_is_recognised_and_nothing_doubles():
 async def test_a_regrouped_batch_is_marked_synced_only_as_far_as_it_committed():
     async with world() as (device, log):
         await device.put("1", "2", "3")
-        log.on_write(LoseAnswer())
+        log.on_write(LoseResponse())
         await device.queue.sync(log, timeout_s=0.2)
         device.start()
         await device.put("4", "5")
@@ -90,7 +90,7 @@ async def test_in_flight_and_unknown_writes_are_resent_with_the_same_sequences()
     async with world() as (device, log):
         await device.put("a")
         in_flight = SequenceInFlightError(highest_seq=1, attempted_seq=1)
-        log.on_write(Answer(in_flight), *[LoseRequest()] * 10)
+        log.on_write(Respond(in_flight), *[LoseRequest()] * 10)
         await device.queue.sync(log)
         assert {write.parts for write in log.writes} == {log.writes[0].parts}
         assert len(log.writes) == 12
@@ -118,7 +118,7 @@ async def test_backoff_grows_to_a_cap_and_resets_when_the_network_returns():
 async def test_sync_waits_for_the_delay_that_a_busy_log_requests():
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(Answer(BusyError(retry_after_s=7.0)))
+        log.on_write(Respond(BusyError(retry_after_s=7.0)))
         before = sim_loop().time()
         await device.queue.sync(log)
         assert sim_loop().time() - before >= 7.0
@@ -128,7 +128,7 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
     async with world() as (device, log):
         await device.put("1", "2", "3")
         await device.put("x", key=OTHERS)
-        refusal = InvalidWriteError("no such kind of note", code=2020)
+        rejection = InvalidWriteError("no such kind of note", code=2020)
 
         class Picky:
             def __getattr__(self, name):
@@ -136,7 +136,7 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
 
             async def write(self, write, *, timeout_s=None):
                 if any(event.value == b"2" for event in write.parts[0].events):
-                    raise refusal
+                    raise rejection
                 return await log.write(write, timeout_s=timeout_s)
 
         synced = await device.queue.sync(Picky())
@@ -158,7 +158,7 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
 async def test_an_aggregate_is_tried_again_once_it_is_unblocked():
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(Answer(NotAllowedError("", code=10007)))
+        log.on_write(Respond(NotAllowedError("", code=10007)))
         assert len((await device.queue.sync(log)).blocked) == 1
         assert await device.queue.unblock(NOTES)
         assert not await device.queue.unblock(NOTES)
@@ -167,13 +167,13 @@ async def test_an_aggregate_is_tried_again_once_it_is_unblocked():
 
 
 @pytest.mark.parametrize(
-    "refusal", [NotAllowedError("", code=10003), IdentityRejectedError("unknown")]
+    "rejection", [NotAllowedError("", code=10003), IdentityRejectedError("unknown")]
 )
-async def test_a_device_that_the_server_does_not_know_yet_sends_again(refusal):
+async def test_a_device_that_the_server_does_not_know_yet_sends_again(rejection):
     """Guards against a mistake in a server's file after which a person must look at every device."""
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(Answer(refusal))
+        log.on_write(Respond(rejection))
         assert (await device.queue.sync(log)).blocked == ()
         assert await landed(log) == [(1, "a")]
 
@@ -191,7 +191,7 @@ async def test_a_deleted_aggregate_blocks_its_queue():
 async def test_a_version_conflict_is_an_error_and_marks_nothing_synced():
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(Answer(VersionConflictError(expected=1, actual=2)))
+        log.on_write(Respond(VersionConflictError(expected=1, actual=2)))
         with pytest.raises(SendingFaultError):
             await device.queue.sync(log)
         assert (await device.queue.status()).queued == 1
@@ -202,7 +202,7 @@ async def test_a_highest_sequence_below_the_rejected_one_is_an_error():
         await device.put("a", "b")
         await device.queue.sync(log)
         await device.put("c")
-        log.on_write(Answer(SequenceTakenError(highest_seq=2, attempted_seq=3)))
+        log.on_write(Respond(SequenceTakenError(highest_seq=2, attempted_seq=3)))
         with pytest.raises(SendingFaultError):
             await device.queue.sync(log)
         assert (await device.queue.status()).queued == 1
@@ -211,7 +211,7 @@ async def test_a_highest_sequence_below_the_rejected_one_is_an_error():
 async def test_syncing_to_a_closed_log_raises():
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(Answer(PoolClosedError()))
+        log.on_write(Respond(PoolClosedError()))
         with pytest.raises(PoolClosedError):
             await device.queue.sync(log)
 
@@ -219,7 +219,7 @@ async def test_syncing_to_a_closed_log_raises():
 async def test_without_a_highest_sequence_each_event_is_looked_up_separately():
     async with world() as (device, log):
         await device.put("1", "2")
-        log.on_write(LoseAnswer())
+        log.on_write(LoseResponse())
         await device.queue.sync(log, timeout_s=0.2)
         await device.put("3")
 
@@ -265,8 +265,8 @@ async def test_an_event_that_breaks_its_connection_does_not_block_earlier_events
     async with world() as (device, log):
         await device.put("1", "2", "large", "4")
         for _ in range(2):
-            log.on_write(Answer(OutcomeUnknownError("eof")))
-        log.on_write(Pass(), Pass(), *[Answer(OutcomeUnknownError("eof"))] * 20)
+            log.on_write(Respond(OutcomeUnknownError("eof")))
+        log.on_write(Pass(), Pass(), *[Respond(OutcomeUnknownError("eof"))] * 20)
         synced = await device.queue.sync(log, timeout_s=10)
         assert await landed(log) == [(1, "1"), (2, "2")]
         assert (synced.landed, synced.left) == (2, 2)
@@ -276,8 +276,8 @@ async def test_an_event_that_breaks_its_connection_does_not_block_earlier_events
 async def test_a_failed_read_of_the_log_marks_nothing_and_is_repeated():
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(LoseAnswer())
-        log.on_read(Answer(ConnectFailedError("")), Answer(ConnectFailedError("")))
+        log.on_write(LoseResponse())
+        log.on_read(Respond(ConnectFailedError("")), Respond(ConnectFailedError("")))
         synced = await device.queue.sync(log)
         assert (synced.landed, synced.left) == (1, 0)
         assert len(log.reads) == 3
@@ -304,7 +304,7 @@ async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
     """Guards against a second loop, an event added while the first one is repeated, and errors."""
     async with world() as (device, log):
         await device.put("1", "2", "3", "4", "5")
-        log.on_write(*[Answer(ConnectFailedError("no"))] * 3)
+        log.on_write(*[Respond(ConnectFailedError("no"))] * 3)
         first = asyncio.create_task(device.queue.sync(log))
         second = asyncio.create_task(device.queue.sync(log))
         await asyncio.sleep(0.1)
@@ -356,7 +356,7 @@ async def test_a_crash_between_sending_and_marking_resends_the_event(dies_at):
 async def test_an_unknown_outcome_is_never_marked_synced():
     async with world() as (device, log):
         await device.put("a")
-        log.on_write(*[Answer(OutcomeUnknownError(reason)) for reason in ("server", "closing")])
+        log.on_write(*[Respond(OutcomeUnknownError(reason)) for reason in ("server", "closing")])
         synced = await device.queue.sync(log, timeout_s=0.2)
         assert (synced.landed, synced.left) == (0, 1)
         assert (await device.queue.status()).attempted == 1

@@ -18,7 +18,7 @@ from landed.log.offline import (
     from_upstream,
 )
 from landed.log.offline.models import SequenceOrderError
-from tests.stories.faulty import LoseAnswer
+from tests.stories.faulty import LoseResponse
 from tests.unit.offline.devices import CLIENT, NOTES, landed, world
 
 VALUES = ("a", "b", "c")
@@ -199,7 +199,7 @@ async def test_a_lost_response_is_resolved_and_another_events_sequence_is_an_err
                 NOTES, 1, value.encode(), sequence=from_upstream(number), event_id=event_id(value)
             )
 
-        log.on_write(LoseAnswer())
+        log.on_write(LoseResponse())
         with pytest.raises(OutcomeUnknownError):
             await write(1, "a")
         assert (await write(1, "a")).version is None

@@ -148,9 +148,9 @@ def test_a_providers_published_example_verifies_and_a_changed_body_does_not(
     monkeypatch.setattr("landed._internal.keys.SECRET_BYTES_MIN", 8)  # Square's example has 8
     loaded(vendor)
     assert isinstance(vendor.verify(lines(headers), body, now_s * 1_000_000), Verified)
-    refused = vendor.verify(lines(headers), body + b" ", now_s * 1_000_000)
-    assert isinstance(refused, RejectedDelivery)
-    assert refused.status == 401
+    rejected = vendor.verify(lines(headers), body + b" ", now_s * 1_000_000)
+    assert isinstance(rejected, RejectedDelivery)
+    assert rejected.status == 401
 
 
 @pytest.mark.parametrize("kind", VENDORS)
@@ -314,12 +314,12 @@ def test_no_other_split_of_the_signed_bytes_is_a_new_twilio_event(configured):
 def test_slack_url_verification_echoes_the_challenge():
     """Guards against an address that Slack refuses to send to."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
-    asked = {
+    requested = {
         "token": "Jhj5dZrVaK7ZwHHjRyZWjbDl",
         "challenge": "3eZbrw1aB",
         "type": "url_verification",
     }
-    assert slack.challenge(json.dumps(asked).encode()) == "3eZbrw1aB"
+    assert slack.challenge(json.dumps(requested).encode()) == "3eZbrw1aB"
     event = {"type": "event_callback", "event_id": "Ev08", "event": {"type": "app_mention"}}
     assert slack.challenge(json.dumps(event).encode()) is None
     (read,) = slack.read({}, json.dumps(event).encode())
@@ -437,8 +437,8 @@ def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:
 
 def test_subject_template_names_an_event():
     """Guards against events that nobody finds by the number of an order, and against one refused for it."""
-    said = ["order/{metadata.order}", "invoice/{number}"]
-    stripe = Stripe(OLD, subject=said)
+    output = ["order/{metadata.order}", "invoice/{number}"]
+    stripe = Stripe(OLD, subject=output)
 
     def about(found: object) -> str | None:
         _, body = stripe.sign("paid", found, "evt_1")

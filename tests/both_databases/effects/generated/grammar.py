@@ -71,8 +71,8 @@ def _vary_url(rng: random.Random, case: Case) -> Case:
 
 
 def _draw(rng: random.Random, name: str, *, is_killed: bool) -> Case:
-    def sometimes(chance: float, *values: str) -> str:
-        return rng.choice(values) if rng.random() < chance else ""
+    def sometimes(probability: float, *values: str) -> str:
+        return rng.choice(values) if rng.random() < probability else ""
 
     client = rng.choice(CLIENTS)
     is_recorded, is_mail = client in RECORDED, client in MAIL

@@ -193,7 +193,7 @@ async def test_generated_effects_agree_with_the_records_of_their_providers(
 ) -> None:
     cases = grammar.generate(seed, count, kills=kills)
     violations, counts = await run_cases(cases, app_db.url, tmp_path)
-    request.node.user_properties.append(("told", str(dict(counts))))
+    request.node.user_properties.append(("summary", str(dict(counts))))
     assert not violations, "\n".join(violations)
     assert {"confirmed", "unknown"} <= counts.keys()
     assert bool(counts["kills"]) == bool(kills)

@@ -26,7 +26,7 @@ from tests.simulation.fleet.plan import RunPlan
 CLIENT: Final = UUID("57ae9e50-0000-4000-8000-000000000002")
 HOST: Final = "foreign"
 _SENDINGS_MAX: Final = 8
-_ANSWER_S: Final = 1.0
+_RESPONSE_TIMEOUT_S: Final = 1.0
 
 
 async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> None:
@@ -56,7 +56,9 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
             write = Write.to(key, [event], client_id=CLIENT, expected_version=ANY)
             for _ in range(_SENDINGS_MAX):
                 # A short patience, so that it asks again while the first copy is still in flight.
-                is_in = await _send(log, write, key, event_id, patience_s=_ANSWER_S * rng.random())
+                is_in = await _send(
+                    log, write, key, event_id, patience_s=_RESPONSE_TIMEOUT_S * rng.random()
+                )
                 if is_in:
                     history.shipped.append(Shipped(key, number, event_id, cents))
                     break
@@ -74,18 +76,20 @@ async def _send(
     try:
         await log.write(write, timeout_s=max(patience_s, 0.001))
     except SequenceTakenError:
-        return await _is_ours(log, write, key, event_id)
+        return await _is_from_fleet(log, write, key, event_id)
     except LandedError:
         return False
     return True
 
 
-async def _is_ours(log: WatchedLog, write: Write, key: AggregateKey, event_id: EventId) -> bool:
+async def _is_from_fleet(
+    log: WatchedLog, write: Write, key: AggregateKey, event_id: EventId
+) -> bool:
     """With one writer a taken number can only be its own; ask the log all the same."""
     seq = write.parts[0].events[0].client_seq
     filters = ReadFilters(min_client_seq=seq, max_client_seq=seq, include_client=write.client_id)
     try:
-        page = await log.read(Read(key, filters), timeout_s=_ANSWER_S)
+        page = await log.read(Read(key, filters), timeout_s=_RESPONSE_TIMEOUT_S)
     except LandedError:
         return False
     return any(event.event_id == event_id for batch in page.batches for event in batch.events)

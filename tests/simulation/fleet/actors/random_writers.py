@@ -35,7 +35,7 @@ from landed.log.model import (
 from landed.log.model.requests import keys_of
 from landed.log.testing.event_loop import sim_loop
 from tests.simulation.fleet.actors.recording import WatchedLog
-from tests.simulation.fleet.history import History, WriterAct
+from tests.simulation.fleet.history import History, WriterOperation
 from tests.simulation.fleet.plan import RunPlan
 
 HOST: Final = "writer"
@@ -43,7 +43,7 @@ CLIENTS: Final = (
     ClientId(UUID("9a2de4e2-0000-4000-8000-000000000001")),
     ClientId(UUID("9a2de4e2-0000-4000-8000-000000000002")),
 )
-_ANSWER_S: Final = 2.0
+_RESPONSE_TIMEOUT_S: Final = 2.0
 _LOOKS_ON: Final = 0.5
 _LOOKS: Final = 4
 _PARTS_MAX: Final = 3
@@ -86,30 +86,30 @@ async def _run_writer(
     log = WatchedLog(pool, history, HOST)
     kept = _Kept({}, {}, [])
     try:
-        for _ in range(plan.acts_max):
+        for _ in range(plan.operations_max):
             await asyncio.sleep(plan.pause_s * rng.random())
-            request = _draw_act(plan.writer_keys, client_id, kept, rng)
-            act = WriterAct(request)
-            history.random_writes.append(act)
+            request = _draw_operation(plan.writer_keys, client_id, kept, rng)
+            operation = WriterOperation(request)
+            history.random_writes.append(operation)
             async with asyncio.TaskGroup() as both:
-                timeout_s = max(0.001, _ANSWER_S * rng.random())
-                both.create_task(_act(log, history, act, kept, timeout_s))
+                timeout_s = max(0.001, _RESPONSE_TIMEOUT_S * rng.random())
+                both.create_task(_run_operation(log, history, operation, kept, timeout_s))
                 if rng.random() < _LOOKS_ON:
                     both.create_task(_look_on(pool, plan, keys_of(request), rng))
     finally:
         await pool.close()
 
 
-async def _act(
-    log: WatchedLog, history: History, act: WriterAct, kept: _Kept, timeout_s: float
+async def _run_operation(
+    log: WatchedLog, history: History, operation: WriterOperation, kept: _Kept, timeout_s: float
 ) -> None:
-    if not isinstance(act.request, Write):  # which the log notes
-        names = " and ".join(history.names[key] for key in keys_of(act.request))
-        keep_from = act.request.keep_from if isinstance(act.request, Trim) else 0
+    if not isinstance(operation.request, Write):  # which the log notes
+        names = " and ".join(history.names[key] for key in keys_of(operation.request))
+        keep_from = operation.request.keep_from if isinstance(operation.request, Trim) else 0
         what = "writer.trim" if keep_from else "writer.delete"
         history.note(HOST, what, keys=names, keep_from=keep_from)
     try:
-        match act.request:
+        match operation.request:
             case Write() as write:
                 kept.writes.append(write)
                 landed = await log.write(write, timeout_s=timeout_s)
@@ -120,11 +120,11 @@ async def _act(
             case Delete() as delete:
                 await log.delete(delete, timeout_s=timeout_s)
     except LandedError as error:
-        answer = type(error).__name__.removesuffix("Error")
+        response = type(error).__name__.removesuffix("Error")
     else:
-        answer, act.is_told = "done", True
-    if not isinstance(act.request, Write):
-        history.note(HOST, "writer.answered", answer=answer)
+        response, operation.is_reported = "done", True
+    if not isinstance(operation.request, Write):
+        history.note(HOST, "writer.answered", answer=response)
 
 
 async def _look_on(pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Random) -> None:
@@ -136,10 +136,10 @@ async def _look_on(pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Ran
             await asyncio.sleep(latest_s * rng.random())
             if keys:
                 with suppress(LandedError):
-                    await pool.details(rng.choice(keys), timeout_s=_ANSWER_S)
+                    await pool.details(rng.choice(keys), timeout_s=_RESPONSE_TIMEOUT_S)
 
 
-def _draw_act(
+def _draw_operation(
     writer_keys: tuple[AggregateKey, ...], client_id: ClientId, kept: _Kept, rng: Random
 ) -> Write | Trim | Delete:
     kind = rng.choice(_KINDS)
@@ -203,9 +203,11 @@ async def _keep_reading(
                 if since:
                     await _read(pool, key, since)
                 elif kind < _DETAILS:
-                    await pool.details(key, timeout_s=_ANSWER_S)
+                    await pool.details(key, timeout_s=_RESPONSE_TIMEOUT_S)
                 else:
-                    after = (await pool.feed(FeedRead(after), timeout_s=_ANSWER_S)).next_after
+                    after = (
+                        await pool.feed(FeedRead(after), timeout_s=_RESPONSE_TIMEOUT_S)
+                    ).next_after
             except LandedError:
                 continue
     finally:
@@ -224,10 +226,10 @@ def _has_no_node(pool: Pool) -> bool:
 async def _read(pool: Pool, key: AggregateKey, since: int) -> None:
     """A page from a version on; from the first one left if that is trimmed."""
     try:
-        await pool.read(Read(key, ReadFilters(since)), timeout_s=_ANSWER_S)
+        await pool.read(Read(key, ReadFilters(since)), timeout_s=_RESPONSE_TIMEOUT_S)
     except TrimmedError as trimmed:
         if trimmed.first_version is not None:
             filters = ReadFilters(trimmed.first_version)
-            await pool.read(Read(key, filters), timeout_s=_ANSWER_S)
+            await pool.read(Read(key, filters), timeout_s=_RESPONSE_TIMEOUT_S)
     except AggregateMissingError:
         return

@@ -167,7 +167,7 @@ class WatchedEngine:
         self._host = host
         self._store = store
         self._rng = sim_loop().stream("doubtful answers")
-        self._doubtful = self._rng.choice((0.0, 0.0, 0.0, 0.1))
+        self._unknown = self._rng.choice((0.0, 0.0, 0.0, 0.1))
 
     @property
     def identity(self) -> LogIdentity:
@@ -202,26 +202,26 @@ class WatchedEngine:
 
         seen = self._store.see(request)
 
-        def checked(answer: LogResponse) -> None:
+        def checked(response: LogResponse) -> None:
             if not self._store.is_dead:
-                self._history.broken += self._store.untrue(request, answer, seen)
-            if isinstance(answer, Busy) and isinstance(request, Write):
+                self._history.broken += self._store.untrue(request, response, seen)
+            if isinstance(response, Busy) and isinstance(request, Write):
                 event_id = request.parts[0].events[0].event_id
                 self._note("engine.busy", parts=parts_of(request), event_id=event_id)
-            done(self._as_told(answer))
+            done(self._as_reported(response))
 
         return checked
 
-    def _as_told(self, answer: LogResponse) -> LogResponse:
+    def _as_reported(self, response: LogResponse) -> LogResponse:
         """Now and then what landed is told as unknown, as by a server that gave a flush up."""
         if (
-            isinstance(answer, Appended)
+            isinstance(response, Appended)
             and sim_loop().faults is not CALM
-            and self._rng.random() < self._doubtful
+            and self._rng.random() < self._unknown
         ):
             self._note("engine.doubtful")
             return Unknown("it may have landed")
-        return answer
+        return response
 
     def _note(self, what: str, **fields: object) -> None:
         self._history.note(self._host, what, **fields)

@@ -33,7 +33,7 @@ class _ServerProcess:
         self._owner = owner
         self.ended = asyncio.Event()
         """The machine has crashed, or the engine has stopped itself."""
-        self.store: SimStore = owner.disk.insert(on_crash=self._crashed, on_event=owner.noted)
+        self.store: SimStore = owner.disk.insert(on_crash=self._crashed, on_event=owner.recorded)
         self.writer: GroupCommitWriter
         self._server: Server
 
@@ -57,7 +57,7 @@ class _ServerProcess:
     def _on_event(self, name: str, fields: Mapping[str, object]) -> None:
         if self.store.is_dead:
             return
-        self._owner.noted(name, fields)
+        self._owner.recorded(name, fields)
         if name == "writer.committed":
             self.store.published()
         elif name == "writer.stopped":
@@ -80,7 +80,7 @@ class RestartingServer:
         """``down_s``: the longest time between a crash and the next start."""
         self.disk = disk
         self.history = history
-        self.noted = history.noter(HOST)
+        self.recorded = history.noter(HOST)
         self._rng = rng
         self._down_s = down_s
         self._process: _ServerProcess | None = None

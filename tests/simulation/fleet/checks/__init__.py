@@ -2,17 +2,6 @@
 
 from collections.abc import Callable, Iterator
 
-from tests.simulation.fleet.checks.answers import (
-    a_call_reported_not_applied_did_not_commit,
-    a_read_sees_acknowledged_writes,
-    a_request_reported_not_applied_has_no_event,
-    a_retry_gets_the_original_response,
-    balances_fold_from_the_log,
-    every_request_completes_without_faults,
-    every_success_is_in_the_log,
-    expected_version_is_checked_before_sequence,
-    key_reused_is_reported_only_for_reused_keys,
-)
 from tests.simulation.fleet.checks.log_contents import (
     a_request_commits_at_most_once,
     a_transfer_is_atomic,
@@ -22,6 +11,17 @@ from tests.simulation.fleet.checks.log_contents import (
     the_feed_agrees_with_the_log,
     the_file_holds_acknowledged_writes,
     versions_have_no_gap,
+)
+from tests.simulation.fleet.checks.responses import (
+    a_call_reported_not_applied_did_not_commit,
+    a_read_sees_acknowledged_writes,
+    a_request_reported_not_applied_has_no_event,
+    a_retry_gets_the_original_response,
+    balances_fold_from_the_log,
+    every_request_completes_without_faults,
+    every_success_is_in_the_log,
+    expected_version_is_checked_before_sequence,
+    key_reused_is_reported_only_for_reused_keys,
 )
 from tests.simulation.fleet.checks.spoken import (
     a_command_is_atomic,

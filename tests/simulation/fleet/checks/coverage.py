@@ -155,20 +155,24 @@ def _of_late_writes(history: History) -> Iterator[str]:
 def _of_random_writes(history: History) -> Iterator[str]:
     """What the fleet never does to its accounts."""
     generations: dict[object, int] = {}
-    for act in history.truth.acts:
-        if act.kind is FeedKind.TRIMMED:
+    for operation in history.truth.operations:
+        if operation.kind is FeedKind.TRIMMED:
             yield "aggregate trimmed"
-        elif act.batch is None:
+        elif operation.batch is None:
             yield "aggregate deleted"
         else:
-            if len(act.batch.events) > 1:
+            if len(operation.batch.events) > 1:
                 yield "several events in one batch"
-            if act.generation > generations.get(act.key, 1):
-                yield "recreated, and goes on" if act.version > 1 else "recreated, and begins at 1"
-            generations[act.key] = act.generation
+            if operation.generation > generations.get(operation.key, 1):
+                yield (
+                    "recreated, and goes on"
+                    if operation.version > 1
+                    else "recreated, and begins at 1"
+                )
+            generations[operation.key] = operation.generation
     if any(
-        isinstance(act.request, Write) and len(act.request.parts) > 2
-        for act in history.random_writes
+        isinstance(operation.request, Write) and len(operation.request.parts) > 2
+        for operation in history.random_writes
     ):
         yield "a write of three parts"
 

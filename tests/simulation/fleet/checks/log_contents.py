@@ -11,7 +11,7 @@ from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Batch, Delete, Event, FeedKind, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
 from tests.simulation.fleet.bank.domain import Transfer, decode
-from tests.simulation.fleet.disk.expected_log import Act
+from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import as_filed
 from tests.simulation.fleet.history import History
 
@@ -89,16 +89,16 @@ def a_transfer_is_atomic(history: History) -> Iterator[str]:
 def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
     """Positions rise, and the batches told of an account are its batches, in their order."""
     position = 0
-    told: dict[AggregateKey, list[Batch | None]] = {key: [] for key in history.truth.batches}
+    reported: dict[AggregateKey, list[Batch | None]] = {key: [] for key in history.truth.batches}
     for entry in history.truth.feed:
         if entry.position <= position:
             yield f"feed position {entry.position} comes after {position}"
         position = entry.position
-        if entry.key in told:  # random writers trim and delete, and are checked entry by entry
-            told[entry.key].append(entry.batch)
+        if entry.key in reported:  # random writers trim and delete, and are checked entry by entry
+            reported[entry.key].append(entry.batch)
     for key, batches in history.truth.batches.items():
-        if told[key] != list(batches):
-            yield f"the feed has {len(told[key])} batches of {history.names[key]} that differ from the log"
+        if reported[key] != list(batches):
+            yield f"the feed has {len(reported[key])} batches of {history.names[key]} that differ from the log"
 
 
 # --- Does the file itself hold what the engine shows, and what callers were told?
@@ -184,18 +184,18 @@ def acknowledged_random_writes_are_stored(history: History) -> Iterator[str]:
     What was trimmed or deleted since is there all the
     same, as an entry in the order of changes.
     """
-    acts = history.truth.acts
-    counts = Counter(_part_of(act) for act in acts if act.batch is not None)
+    operations = history.truth.operations
+    counts = Counter(_part_of(operation) for operation in operations if operation.batch is not None)
     enforced: set[_Part] = set()
-    for act in history.random_writes:
-        write = act.request
+    for operation in history.random_writes:
+        write = operation.request
         if not isinstance(write, Write):
             continue
         parts = [_part(part.key, write.client_id, part.events) for part in write.parts]
         names = " and ".join(history.names[part.key] for part in write.parts)
         if len({bool(counts[part]) for part in parts}) > 1:
             yield f"a write on {names} landed on some of its parts and not on others"
-        if act.is_told and not all(counts[part] for part in parts):
+        if operation.is_reported and not all(counts[part] for part in parts):
             yield f"a write on {names} was acknowledged and is not in the log"
         if any(part.enforce_sequence for part in write.parts):
             enforced.update(parts)
@@ -206,17 +206,21 @@ def acknowledged_random_writes_are_stored(history: History) -> Iterator[str]:
 
 
 def _of_deletes(history: History) -> Iterator[str]:
-    ended = {act.key for act in history.truth.acts if act.kind is FeedKind.DELETED}
-    for act in history.random_writes:
-        if act.is_told and isinstance(act.request, Delete):
-            for part in act.request.parts:
+    ended = {
+        operation.key
+        for operation in history.truth.operations
+        if operation.kind is FeedKind.DELETED
+    }
+    for operation in history.random_writes:
+        if operation.is_reported and isinstance(operation.request, Delete):
+            for part in operation.request.parts:
                 if part.key not in ended:
                     yield f"{history.names[part.key]} was reported as deleted, and no delete of it is in the log"
 
 
-def _part_of(act: Act) -> _Part:
-    assert act.batch is not None
-    return _part(act.key, act.batch.client_id, act.batch.events)
+def _part_of(operation: LogChange) -> _Part:
+    assert operation.batch is not None
+    return _part(operation.key, operation.batch.client_id, operation.batch.events)
 
 
 def _part(key: AggregateKey, client_id: ClientId, events: tuple[Event, ...]) -> _Part:

@@ -16,11 +16,11 @@ def every_success_is_at_its_version(history: History) -> Iterator[str]:
             continue
         for key, version in zip(call.request.targets, done.versions, strict=True):
             landed = [batch.version for batch in history.landed(key, call.request.event_id)]
-            told = f"call {call.number} returned version {version} of {history.names[key]}"
+            reported = f"call {call.number} returned version {version} of {history.names[key]}"
             if not landed:
-                yield f"{told}, but no event of request {call.request.number} is in the log"
+                yield f"{reported}, but no event of request {call.request.number} is in the log"
             elif done.source is not ResponseSource.REBUILT and version != landed[0]:
-                yield f"{told}, but the event is at version {landed[0]}"
+                yield f"{reported}, but the event is at version {landed[0]}"
 
 
 def a_command_is_atomic(history: History) -> Iterator[str]:

@@ -64,7 +64,7 @@ class ExpectedAggregate(NamedTuple):
         return self.lifecycle is Lifecycle.LIVE
 
 
-class Act(NamedTuple):
+class LogChange(NamedTuple):
     """One committed change of one aggregate."""
 
     position: int
@@ -95,7 +95,7 @@ class Durable:
         self.sequences: dict[AggregateAndClient, int] = {}
         """The highest sequence of each pair that is flushed."""
         self.position = 0
-        self.acts: list[Act] = []
+        self.operations: list[LogChange] = []
         """Everything committed, in its order."""
         self.broken: list[str] = []
         self._states: dict[AggregateKey, list[tuple[int, ExpectedAggregate]]] = {}
@@ -139,8 +139,8 @@ class Durable:
                 highest = max(event.client_seq for event in staged.batch.events)
                 self.sequences[pair] = max(self.sequences.get(pair, 0), highest)
             version = after.first_version if staged.kind is FeedKind.TRIMMED else after.version
-            self.acts.append(
-                Act(
+            self.operations.append(
+                LogChange(
                     staged.position,
                     staged.key,
                     staged.kind,
@@ -161,24 +161,26 @@ class Durable:
         states = self._states.get(key)
         return NOTHING if states is None else states[-1][1]
 
-    def is_dead(self, act: Act) -> bool:
+    def is_dead(self, operation: LogChange) -> bool:
         """Say whether a batch can be read no more."""
-        newest = self.newest(act.key)
-        is_read = newest.is_live and newest.generation == act.generation
-        return act.batch is not None and not (is_read and act.version >= newest.first_version)
+        newest = self.newest(operation.key)
+        is_read = newest.is_live and newest.generation == operation.generation
+        return operation.batch is not None and not (
+            is_read and operation.version >= newest.first_version
+        )
 
-    def misses(self, acts: Sequence[Act]) -> Iterator[str]:
+    def misses(self, operations: Sequence[LogChange]) -> Iterator[str]:
         """What a file holds otherwise than it was committed: only dead batches may be gone (C13)."""
-        found = {act.position: act for act in acts}
-        for act in self.acts:
-            there = found.pop(act.position, None)
+        found = {operation.position: operation for operation in operations}
+        for operation in self.operations:
+            there = found.pop(operation.position, None)
             if there is None:
-                if not self.is_dead(act):
-                    yield f"the file lacks {_named(act)}"
-            elif there != act:
-                yield f"the file holds {_named(there)} and not {_named(act)}"
-        for act in found.values():
-            yield f"the file holds {_named(act)}, which was never committed"
+                if not self.is_dead(operation):
+                    yield f"the file lacks {_named(operation)}"
+            elif there != operation:
+                yield f"the file holds {_named(there)} and not {_named(operation)}"
+        for operation in found.values():
+            yield f"the file holds {_named(operation)}, which was never committed"
 
     def disagrees(self, store: LogStore) -> Iterator[str]:
         """What a store looks up otherwise than it was committed."""
@@ -186,7 +188,7 @@ class Durable:
         stored = store.load(keys, pairs)
         for key in keys:
             head, state = stored.heads.get(key), self.newest(key)
-            if head is None or _told(head) != _told_of(state):
+            if head is None or _reported(head) != _reported_for(state):
                 yield f"{key} is looked up as {head}, and was flushed as {state[:-1]}"
         for pair in pairs:
             found = stored.sequences.get(pair, 0)
@@ -204,21 +206,21 @@ class Durable:
             taken = {pair: self.sequences[pair] for pair in pairs if pair in self.sequences}
         return VisibleState(self._visible, taken)
 
-    def untrue(self, request: Request, answer: LogResponse, seen: VisibleState) -> Iterator[str]:
+    def untrue(self, request: Request, response: LogResponse, seen: VisibleState) -> Iterator[str]:
         """What an answer tells that was not so at any moment since its request (C1, C2, C5)."""
-        match request, answer:
+        match request, response:
             case Write(), Appended():
-                yield from self._of_landed(request, answer, seen)
+                yield from self._of_landed(request, response, seen)
             case Write(), SequenceTaken():
-                yield from self._of_taken(request, answer)
+                yield from self._of_taken(request, response)
             case Read(), Page() | BelowFirstVersion() | AggregateMissing():
                 states = self._between(request.key, seen)
-                if not any(_shows(state, request.filters, answer) for state in states):
-                    yield f"a read of {request.key} returned {_short(answer)}, and it was {_ways(states)}"
+                if not any(_shows(state, request.filters, response) for state in states):
+                    yield f"a read of {request.key} returned {_short(response)}, and it was {_ways(states)}"
             case GetDetails(), Details() | AggregateMissing():
                 states = self._between(request.key, seen)
-                if not any(_tells(state, answer) for state in states):
-                    yield f"details of {request.key} were reported as {_short(answer)}, and it was {_ways(states)}"
+                if not any(_tells(state, response) for state in states):
+                    yield f"details of {request.key} were reported as {_short(response)}, and it was {_ways(states)}"
             case Trim(), Trimmed():
                 first_versions = [
                     s.first_version for s in self._between(request.key, seen) if s.is_live
@@ -235,7 +237,7 @@ class Durable:
                     elif part.expected_version not in {None, *(end.version for end in ends)}:
                         yield f"{part.key} was deleted behind its expected version, {part.expected_version}"
             case FeedRead(), FeedPage():
-                yield from self._of_feed(request, answer, seen)
+                yield from self._of_feed(request, response, seen)
             case (Read() | GetDetails() | FeedRead(), Unknown(detail)) | (_, NotLoaded(detail)):
                 # Whatever is done to a disk here is done to its commits.
                 yield f"a read failed, and the disk had no fault: {detail}"
@@ -262,12 +264,12 @@ class Durable:
     def _has(self, part: Part, client_id: ClientId, version: int) -> bool:
         """From the newest act back: what was just answered is found at once."""
         return any(
-            act.key == part.key
-            and act.batch is not None
-            and (act.batch.version, act.batch.client_id) == (version, client_id)
-            and [event[:1] + event[2:] for event in act.batch.events]
+            operation.key == part.key
+            and operation.batch is not None
+            and (operation.batch.version, operation.batch.client_id) == (version, client_id)
+            and [event[:1] + event[2:] for event in operation.batch.events]
             == [event[:1] + event[2:] for event in part.events]
-            for act in reversed(self.acts)
+            for operation in reversed(self.operations)
         )
 
     def _of_taken(self, write: Write, taken: SequenceTaken) -> Iterator[str]:
@@ -282,27 +284,27 @@ class Durable:
 
     def _of_feed(self, read: FeedRead, page: FeedPage, seen: VisibleState) -> Iterator[str]:
         """Every change after a position that can still be read, and nothing that died before."""
-        told = {entry.position: entry for entry in page.entries}
-        for act in self.acts:
-            if not read.after < act.position <= page.next_after:
+        reported = {entry.position: entry for entry in page.entries}
+        for operation in self.operations:
+            if not read.after < operation.position <= page.next_after:
                 continue
-            entry = told.pop(act.position, None)
+            entry = reported.pop(operation.position, None)
             if entry is None:
-                if not self.is_dead(act):
-                    yield f"the feed leaves out position {act.position}"
+                if not self.is_dead(operation):
+                    yield f"the feed leaves out position {operation.position}"
             elif (entry.key, entry.kind, entry.batch, entry.version) != (
-                act.key,
-                act.kind,
-                act.batch,
-                act.version,
+                operation.key,
+                operation.kind,
+                operation.batch,
+                operation.version,
             ):
-                yield f"the feed differs from what was flushed at position {act.position}"
-            elif act.batch is not None and not any(
-                act.batch in state.batches and state.generation == act.generation
-                for state in self._between(act.key, seen)
+                yield f"the feed differs from what was flushed at position {operation.position}"
+            elif operation.batch is not None and not any(
+                operation.batch in state.batches and state.generation == operation.generation
+                for state in self._between(operation.key, seen)
             ):
-                yield f"the feed shows position {act.position}, which was gone before it was asked"
-        for position in told:
+                yield f"the feed shows position {operation.position}, which was gone before it was asked"
+        for position in reported:
             yield f"feed position {position} was shown and is not flushed"
 
 
@@ -358,11 +360,11 @@ def _differences(
         and not before.first_version < after.first_version <= before.version
     ):
         yield f"a first version went from {before.first_version} to {after.first_version} of {before.version}"
-    if _told(staged.head) != _told_of(after):
+    if _reported(staged.head) != _reported_for(after):
         yield f"{staged.key} was staged as {staged.head} and is {after[:-1]}"
 
 
-def _told(head: Head) -> tuple[object, ...]:
+def _reported(head: Head) -> tuple[object, ...]:
     """What of a head the rules say. First version and flags mean something in one generation only."""
     is_deleted = head.lifecycle is Lifecycle.DELETED
     return (
@@ -372,7 +374,7 @@ def _told(head: Head) -> tuple[object, ...]:
     )
 
 
-def _told_of(state: ExpectedAggregate) -> tuple[object, ...]:
+def _reported_for(state: ExpectedAggregate) -> tuple[object, ...]:
     is_deleted = state.lifecycle is Lifecycle.DELETED
     return (
         *(state.lifecycle, state.generation, state.version, state.event_seq),
@@ -384,24 +386,26 @@ def _told_of(state: ExpectedAggregate) -> tuple[object, ...]:
 def _shows(
     state: ExpectedAggregate,
     filters: ReadFilters,
-    answer: Page | BelowFirstVersion | AggregateMissing,
+    response: Page | BelowFirstVersion | AggregateMissing,
 ) -> bool:
     """Say whether a read in this state may have had this answer."""
-    if not isinstance(answer, Page):
-        if isinstance(answer, AggregateMissing):
+    if not isinstance(response, Page):
+        if isinstance(response, AggregateMissing):
             return not state.is_live
-        return state.is_live and filters.from_version < state.first_version == answer.first_version
+        return (
+            state.is_live and filters.from_version < state.first_version == response.first_version
+        )
     if not state.is_live or filters.from_version < state.first_version:
         return False
     wanted = [batch for batch in state.batches if _is_within(batch, filters)]
     if filters[2:] != _PLAIN[2:]:
-        return all(_is_part(batch, wanted) for batch in answer.batches)
-    shown = list(answer.batches)
+        return all(_is_part(batch, wanted) for batch in response.batches)
+    shown = list(response.batches)
     if shown != wanted[: len(shown)]:
         return False
-    if answer.next_version is None:
+    if response.next_version is None:
         return len(shown) == len(wanted)
-    return len(shown) < len(wanted) and answer.next_version <= wanted[len(shown)].version
+    return len(shown) < len(wanted) and response.next_version <= wanted[len(shown)].version
 
 
 _PLAIN: Final = ReadFilters()
@@ -419,12 +423,12 @@ def _is_part(shown: Batch, batches: Sequence[Batch]) -> bool:
     return any(shown[:4] == batch[:4] and events <= set(batch.events) for batch in batches)
 
 
-def _tells(state: ExpectedAggregate, answer: Details | AggregateMissing) -> bool:
+def _tells(state: ExpectedAggregate, response: Details | AggregateMissing) -> bool:
     """Say whether details in this state may have been these."""
-    if isinstance(answer, AggregateMissing):
+    if isinstance(response, AggregateMissing):
         return state.lifecycle is Lifecycle.NEVER
     is_deleted = state.lifecycle is Lifecycle.DELETED
-    return answer[:6] == (
+    return response[:6] == (
         0 if is_deleted else state.first_version,
         state.version,
         state.event_seq,
@@ -434,23 +438,23 @@ def _tells(state: ExpectedAggregate, answer: Details | AggregateMissing) -> bool
     )
 
 
-def _named(act: Act) -> str:
-    return f"position {act.position}, {act.kind.name.lower()} {act.version} of {act.key}"
+def _named(operation: LogChange) -> str:
+    return f"position {operation.position}, {operation.kind.name.lower()} {operation.version} of {operation.key}"
 
 
-def _short(answer: Page | BelowFirstVersion | AggregateMissing | Details) -> str:
-    match answer:
+def _short(response: Page | BelowFirstVersion | AggregateMissing | Details) -> str:
+    match response:
         case Page():
-            versions = [batch.version for batch in answer.batches]
-            more = "" if answer.next_version is None else f", more from {answer.next_version}"
+            versions = [batch.version for batch in response.batches]
+            more = "" if response.next_version is None else f", more from {response.next_version}"
             return f"versions {versions}{more}"
         case BelowFirstVersion():
-            return f"that it begins at {answer.first_version}"
+            return f"that it begins at {response.first_version}"
         case AggregateMissing():
             return "that it is not there"
         case Details():
-            span = "deleted at" if answer.is_deleted else f"{answer.first_version} to"
-            return f"{span} {answer.version}"
+            span = "deleted at" if response.is_deleted else f"{response.first_version} to"
+            return f"{span} {response.version}"
 
 
 def _ways(states: Sequence[ExpectedAggregate]) -> str:

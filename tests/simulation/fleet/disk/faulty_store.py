@@ -30,9 +30,9 @@ class Flaw(StrEnum):
 
     FULL = "full"
     """The disk is full before COMMIT: nothing is stored, and the engine knows it."""
-    DOUBT_LOST = "doubt_lost"
+    UNKNOWN_LOST = "doubt_lost"
     """An I/O error at COMMIT; it is not there."""
-    DOUBT_KEPT = "doubt_kept"
+    UNKNOWN_STORED = "doubt_kept"
     """An I/O error at COMMIT; it is there all the same."""
     CRASH_BEFORE = "crash_before"
     """The machine dies before anything of it is written."""
@@ -117,9 +117,9 @@ class SimStore:
         match flaw:
             case Flaw.FULL:
                 raise StorageError("the disk is full, says the seed")
-            case Flaw.DOUBT_LOST:
+            case Flaw.UNKNOWN_LOST:
                 raise StorageError("an I/O error, says the seed", is_outcome_known=False)
-            case Flaw.DOUBT_KEPT:
+            case Flaw.UNKNOWN_STORED:
                 self._flush(group)
                 raise StorageError("an I/O error, says the seed", is_outcome_known=False)
             case _:
@@ -176,6 +176,6 @@ class SimStore:
         """The oldest group that was flushed and not visible is visible now."""
         self._disk.durable.published()
 
-    def untrue(self, request: Request, answer: LogResponse, seen: VisibleState) -> Iterator[str]:
+    def untrue(self, request: Request, response: LogResponse, seen: VisibleState) -> Iterator[str]:
         """What an answer tells that is not flushed: durable, then visible."""
-        return self._disk.durable.untrue(request, answer, seen)
+        return self._disk.durable.untrue(request, response, seen)

@@ -13,7 +13,7 @@ from msgspec import msgpack
 
 from landed.log.ids import AggregateKey, ClientId, EventId, UserId
 from landed.log.model import Batch, Event, FeedKind
-from tests.simulation.fleet.disk.expected_log import Act
+from tests.simulation.fleet.disk.expected_log import LogChange
 
 _KEYS: Final = "SELECT number, key FROM aggregates"
 _PACKS: Final = "SELECT position, entries, bodies FROM packs ORDER BY position"
@@ -32,14 +32,14 @@ class Filed(NamedTuple):
 class File(NamedTuple):
     """A closed log, in the order of its file."""
 
-    acts: tuple[Act, ...]
+    operations: tuple[LogChange, ...]
 
     def by_key(self) -> dict[bytes, list[Filed]]:
         """Every batch, by the packed key of its aggregate."""
         found: dict[bytes, list[Filed]] = {}
-        for act in self.acts:
-            if act.batch is not None:
-                found.setdefault(act.key.packed, []).append(as_filed(act.batch))
+        for operation in self.operations:
+            if operation.batch is not None:
+                found.setdefault(operation.key.packed, []).append(as_filed(operation.batch))
         return found
 
 
@@ -48,10 +48,12 @@ def filed(path: Path) -> File:
     with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
         keys: dict[int, bytes] = dict(connection.execute(_KEYS))
         packs = connection.execute(_PACKS)
-        return File(tuple([act for pack in packs for act in _acts(keys, *pack)]))
+        return File(tuple([operation for pack in packs for operation in _changes(keys, *pack)]))
 
 
-def _acts(keys: dict[int, bytes], first: int, entries: bytes, bodies: bytes) -> Iterator[Act]:
+def _changes(
+    keys: dict[int, bytes], first: int, entries: bytes, bodies: bytes
+) -> Iterator[LogChange]:
     """Take a pack apart: what entries have in common, each entry, and one payload after another."""
     first_ms, names, rows = msgpack.decode(entries[:-_CHECK_BYTES])
     at = 0
@@ -60,18 +62,20 @@ def _acts(keys: dict[int, bytes], first: int, entries: bytes, bodies: bytes) -> 
         size = row[14]
         batch = None
         if kind == FeedKind.WRITTEN:
-            events = tuple([_event(told) for told in msgpack.decode(bodies[at : at + size])])
+            events = tuple(
+                [_event(reported) for reported in msgpack.decode(bodies[at : at + size])]
+            )
             user_id = None if user is None else UserId(UUID(bytes=names[user]))
             client_id = ClientId(UUID(bytes=names[client]))
             batch = Batch(version, client_id, user_id, first_ms + ms, events)
         at += size
         key = AggregateKey.from_packed(keys[aggregate])
-        yield Act(first + distance, key, FeedKind(kind), generation, batch, version)
+        yield LogChange(first + distance, key, FeedKind(kind), generation, batch, version)
 
 
-def _event(told: list[Any]) -> Event:
-    event_id = None if told[2] is None else EventId(UUID(bytes=told[2]))
-    return Event(told[0], told[1], event_id, *told[3:])
+def _event(reported: list[Any]) -> Event:
+    event_id = None if reported[2] is None else EventId(UUID(bytes=reported[2]))
+    return Event(reported[0], reported[1], event_id, *reported[3:])
 
 
 def as_filed(batch: Batch) -> Filed:

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from landed.log.aggregates import Done
 from tests.simulation.fleet.history import History, TimelineEntry
-from tests.simulation.fleet.report.story import sentence
+from tests.simulation.fleet.report.timeline import sentence
 
 ROW_PX: Final = 24
 WRITER_PX: Final = 118

@@ -10,7 +10,7 @@ from typing import Final
 from landed.log.testing.faults import CALM
 from tests.simulation.fleet.explore import Finding
 from tests.simulation.fleet.report.drawing import ROW_PX, WRITER_PX, Picture, PictureRow
-from tests.simulation.fleet.report.story import tell_log
+from tests.simulation.fleet.report.timeline import record_log
 
 _PAUSE_S: Final = 1.0
 """From here on the page says how much time passed between two rows."""
@@ -78,7 +78,7 @@ def draw_page(finding: Finding, *, replay: str) -> str:
             *_plan(finding),
             *_timeline(picture),
             "<h2>The log at the end</h2>",
-            f"<pre>{escape(chr(10).join(tell_log(finding.history)) or 'nothing')}</pre>",
+            f"<pre>{escape(chr(10).join(record_log(finding.history)) or 'nothing')}</pre>",
             "</body></html>",
         ]
     )
@@ -120,7 +120,7 @@ def _plan(finding: Finding) -> Iterator[str]:
         ("mean time between disturbances", f"{plan.disturb_every_s} s"),
         *((field.name, getattr(plan.policy, field.name)) for field in fields(plan.policy)),
     ):
-        yield f'<dt class="soft">{escape(name)}</dt><dd>{escape(_say(value))}</dd>'
+        yield f'<dt class="soft">{escape(name)}</dt><dd>{escape(_describe(value))}</dd>'
     yield "</dl><p>It went through: " + escape(", ".join(sorted(finding.marks))) + "</p></details>"
 
 
@@ -164,9 +164,9 @@ def _row(row: PictureRow, began: float, before: float, width: int) -> str:
     )
 
 
-def _say(value: object) -> str:
+def _describe(value: object) -> str:
     if isinstance(value, float):
         return f"{value:.4g}"
     if isinstance(value, tuple):
-        return " to ".join(_say(item) for item in value)
+        return " to ".join(_describe(item) for item in value)
     return str(value)

@@ -20,7 +20,7 @@ KEY = account_key(UUID(int=7))
 ID, OTHER = EventId(UUID(int=1)), EventId(UUID(int=2))
 CLIENT = ClientId(UUID(int=5))
 BEFORE = View(KEY, 0, 1, 1, 0, 0, None)
-THE_ANSWER = RecordedResult(10, 1, None)
+RESULT = RecordedResult(10, 1, None)
 
 
 class OneBatchMore:
@@ -39,12 +39,12 @@ class Evicting:
         return False
 
     async def load(self, keys, event_id, _domain):
-        answered = THE_ANSWER if event_id == ID else None
-        return tuple(BEFORE._replace(key=key, recorded=answered) for key in keys)
+        responded = RESULT if event_id == ID else None
+        return tuple(BEFORE._replace(key=key, recorded=responded) for key in keys)
 
 
 async def test_a_restarted_catch_up_searches_for_its_request_again():
-    ours = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
-    reader = CatchUpReader(OneBatchMore(), Evicting(), Accounts(), ours, lambda: 0.0, inf, 1.0)
+    own = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
+    reader = CatchUpReader(OneBatchMore(), Evicting(), Accounts(), own, lambda: 0.0, inf, 1.0)
     view = await catch_up(reader, BEFORE, ID, verify_missing=False)
-    assert view.recorded is THE_ANSWER
+    assert view.recorded is RESULT

@@ -27,16 +27,16 @@ def _batch(
 class Script:
     """Answers each read with the next thing in line."""
 
-    def __init__(self, *answers: Page | Exception) -> None:
-        self._answers = list(answers)
+    def __init__(self, *responses: Page | Exception) -> None:
+        self._responses = list(responses)
         self.reads: list[Read] = []
 
     async def page(self, read: Read) -> Page:
         self.reads.append(read)
-        answer = self._answers.pop(0)
-        if isinstance(answer, Exception):
-            raise answer
-        return answer
+        response = self._responses.pop(0)
+        if isinstance(response, Exception):
+            raise response
+        return response
 
     async def owner(self, client_seq: int = 7) -> object:
         return await find_owner(

@@ -163,9 +163,9 @@ def test_any_part_can_disprove_or_question_an_attempt() -> None:
     attempt = Attempt(client_seqs=(5, 1), guards=(3, 0))
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)
-    asked = _view(version=1, client_seq=1)
+    requested = _view(version=1, client_seq=1)
     assert classify_attempt(attempt, [untouched, taken]) == (AttemptStatus.DEAD, ())
-    assert classify_attempt(attempt, [untouched, asked]) == (AttemptStatus.CONTESTED, (1,))
+    assert classify_attempt(attempt, [untouched, requested]) == (AttemptStatus.CONTESTED, (1,))
 
 
 def test_a_derived_sequence_is_above_what_was_folded_and_what_is_known_to_be_taken() -> None:

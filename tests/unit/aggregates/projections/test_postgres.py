@@ -238,9 +238,9 @@ async def test_cleanup_never_rebinds_to_a_previous_log(
     ask, go_on = projection._execute, asyncio.Event()
 
     async def slow(*arguments: Any, **options: Any) -> Any:
-        answer = await ask(*arguments, **options)
+        response = await ask(*arguments, **options)
         await go_on.wait()
-        return answer
+        return response
 
     monkeypatch.setattr(projection, "_execute", slow)
     keeping = asyncio.create_task(projection._find_fold())
@@ -339,9 +339,9 @@ async def test_a_row_lock_timeout_is_a_retryable_failure(
         await (await met(projection)).advance(step())
         with admin(postgres_url) as connection, connection.transaction():
             connection.execute("SELECT * FROM landed.landed_views FOR UPDATE")
-            with pytest.raises(StorageError, match="lock timed out") as refused:
+            with pytest.raises(StorageError, match="lock timed out") as rejected:
                 await projection.record([step(base=1, version=2)])
-            assert refused.value.is_outcome_known
+            assert rejected.value.is_outcome_known
         await projection.record([step(base=1, version=2)])
         assert (await look(projection)).version == 2
         # A statement that runs too long, whatever it waits for.

@@ -92,13 +92,13 @@ async def test_a_slow_listener_loses_intermediate_changes_but_not_the_last_of_an
         await fleet.deposit(Y, 5)
         await asyncio.sleep(10)
         stream.may_send.set()
-        told = []
-        while not told or str(Y) not in told[-1]:
+        reported = []
+        while not reported or str(Y) not in reported[-1]:
             line = await stream.next()
             if line.startswith("data"):
-                told.append(line)
-        assert len(told) < 10
-        assert any('"aggregateVersion":29}' in line and str(X) in line for line in told)
+                reported.append(line)
+        assert len(reported) < 10
+        assert any('"aggregateVersion":29}' in line and str(X) in line for line in reported)
 
 
 async def test_other_aggregate_types_are_not_treated_as_accounts():
@@ -156,10 +156,10 @@ async def test_two_readers_of_one_page_report_each_change_once():
             await fleet.deposit(X, cents)
         changes = Changes(fleet.log, names={})
         with changes.listening() as listener:
-            told: list[Change] = []
-            listener.add = told.append
+            reported: list[Change] = []
+            listener.add = reported.append
             await asyncio.gather(changes.accounts(), changes.accounts(), changes.accounts())
-        assert [change.version for change in told] == [1, 2, 3]
+        assert [change.version for change in reported] == [1, 2, 3]
 
 
 async def test_history_shows_nothing_newer_than_the_balance_beside_it():
@@ -177,5 +177,5 @@ async def test_concurrent_streams_stay_within_the_limit(monkeypatch):
         service = fleet.services[0]
         async with listening(service) as one, listening(service) as other:
             await asyncio.sleep(1)
-            told = one.lines.qsize(), other.lines.qsize()
-        assert sorted(map(bool, told)) == [False, True]
+            reported = one.lines.qsize(), other.lines.qsize()
+        assert sorted(map(bool, reported)) == [False, True]

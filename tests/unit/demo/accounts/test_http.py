@@ -37,7 +37,7 @@ async def test_a_retry_gets_its_first_response_on_any_replica_despite_later_chan
 
 async def test_responses_name_their_replica_and_idempotency_key():
     async with replicas() as fleet:
-        answers = [
+        responses = [
             await fleet.deposit(X, 50, key='"K 1"'),
             await fleet.deposit(X, 0, key='"K 1"'),
             await fleet.withdraw(X, 51, key='"K 1"'),
@@ -45,16 +45,16 @@ async def test_responses_name_their_replica_and_idempotency_key():
             await fleet.get("/api/accounts"),
             await fleet.get("/nowhere"),
         ]
-        assert [answer.status_code for answer in answers] == [200, 422, 422, 400, 200, 404]
-        assert len({answer.headers["request-id"] for answer in answers}) == len(answers)
-        assert {answer.headers["service-replica"] for answer in answers} == {"replica-0"}
-        for answer in answers[:4]:
-            assert answer.headers["idempotency-key"] == '"K 1"'
-            assert answer.headers["idempotency-window"] == "90"
-        for answer in answers[1:4]:
-            assert answer.headers["idempotency-replayed"] == "false"
-            assert "idempotency-result" not in answer.headers
-            assert answer.json()["instance"] == f"urn:uuid:{answer.headers['request-id']}"
+        assert [response.status_code for response in responses] == [200, 422, 422, 400, 200, 404]
+        assert len({response.headers["request-id"] for response in responses}) == len(responses)
+        assert {response.headers["service-replica"] for response in responses} == {"replica-0"}
+        for response in responses[:4]:
+            assert response.headers["idempotency-key"] == '"K 1"'
+            assert response.headers["idempotency-window"] == "90"
+        for response in responses[1:4]:
+            assert response.headers["idempotency-replayed"] == "false"
+            assert "idempotency-result" not in response.headers
+            assert response.json()["instance"] == f"urn:uuid:{response.headers['request-id']}"
 
 
 async def test_a_missing_key_is_generated_returned_and_usable_for_a_retry():
@@ -71,9 +71,9 @@ async def test_a_missing_key_is_generated_returned_and_usable_for_a_retry():
 async def test_a_rejection_reports_the_balance_and_is_reevaluated_on_retry():
     async with replicas() as fleet:
         await fleet.deposit(X, 100)
-        refused = await fleet.withdraw(X, 150, key="W")
-        assert refused.status_code == 422
-        problem = refused.json()
+        rejected = await fleet.withdraw(X, 150, key="W")
+        assert rejected.status_code == 422
+        problem = rejected.json()
         assert problem["code"] == "INSUFFICIENT_FUNDS"
         assert problem["balanceCents"] == 100
         assert problem["outcome"] == "not_applied"
@@ -100,18 +100,18 @@ async def test_a_transfer_returns_and_replays_both_parts():
 @pytest.mark.parametrize("value", ["", "   ", "x" * 300, "a,b", '"a', "\x07", str(UUID(int=0))])
 async def test_a_bad_key_is_400_and_nothing_is_written(value):
     async with replicas() as fleet:
-        answer = await fleet.deposit(X, 50, key=value)
-        assert answer.status_code == 400
-        assert answer.json()["code"] == "BAD_IDEMPOTENCY_KEY"
-        assert "idempotency-key" not in answer.headers
+        response = await fleet.deposit(X, 50, key=value)
+        assert response.status_code == 400
+        assert response.json()["code"] == "BAD_IDEMPOTENCY_KEY"
+        assert "idempotency-key" not in response.headers
         assert await fleet.events(X) == []
 
 
 async def test_two_idempotency_key_headers_return_400():
     async with replicas() as fleet:
         lines = [("Idempotency-Key", "a"), ("Idempotency-Key", "a")]
-        answer = await fleet.deposit(X, 50, headers=lines)
-        assert (answer.status_code, answer.json()["code"]) == (400, "BAD_IDEMPOTENCY_KEY")
+        response = await fleet.deposit(X, 50, headers=lines)
+        assert (response.status_code, response.json()["code"]) == (400, "BAD_IDEMPOTENCY_KEY")
         assert await fleet.events(X) == []
 
 
@@ -127,9 +127,9 @@ async def test_two_idempotency_key_headers_return_400():
 async def test_an_amount_is_an_integer_literal_in_range_or_nothing_is_written(literal, status):
     async with replicas() as fleet:
         body = f'{{"amountCents":{literal}}}'
-        answer = await fleet.post(f"/api/accounts/{X}/deposit", content=body, key="K")
-        assert answer.status_code == status
-        assert answer.json()["outcome"] == "not_applied"
+        response = await fleet.post(f"/api/accounts/{X}/deposit", content=body, key="K")
+        assert response.status_code == status
+        assert response.json()["outcome"] == "not_applied"
         assert await fleet.events(X) == []
 
 
@@ -152,16 +152,16 @@ async def test_an_amount_is_an_integer_literal_in_range_or_nothing_is_written(li
 )
 async def test_a_body_that_two_parsers_could_read_differently_is_400(content):
     async with replicas() as fleet:
-        answer = await fleet.post(f"/api/accounts/{X}/deposit", content=content, key="K")
-        assert (answer.status_code, answer.json()["code"]) == (400, "BAD_REQUEST")
+        response = await fleet.post(f"/api/accounts/{X}/deposit", content=content, key="K")
+        assert (response.status_code, response.json()["code"]) == (400, "BAD_REQUEST")
         assert await fleet.events(X) == []
 
 
 async def test_unknown_members_are_ignored_even_with_huge_numbers():
     async with replicas() as fleet:
         body = b'{"amountCents":5,"ref":18446744073709551617,"ratio":1e400}'
-        answer = await fleet.post(f"/api/accounts/{X}/deposit", content=body)
-        assert answer.json()["balanceCents"] == 5
+        response = await fleet.post(f"/api/accounts/{X}/deposit", content=body)
+        assert response.json()["balanceCents"] == 5
 
 
 async def test_generic_http_errors_are_problem_documents_too():
@@ -170,7 +170,7 @@ async def test_generic_http_errors_are_problem_documents_too():
         text = [("Content-Type", "text/plain"), ("Idempotency-Key", "K")]
         latin = [("Content-Type", "application/json; charset=latin-1"), ("Idempotency-Key", "K")]
         client = fleet.clients[0]
-        answers = {
+        responses = {
             404: [await client.get("/api/account"), await client.get("/api/accounts/")],
             405: [await client.get(deposit), await client.post("/api/info", json={})],
             413: [await client.post(deposit, json={"amountCents": 1, "memo": "x" * 17_000})],
@@ -180,15 +180,15 @@ async def test_generic_http_errors_are_problem_documents_too():
                 await client.post(deposit, content=b"{}"),
             ],
         }
-        for status, several in answers.items():
-            for answer in several:
-                assert answer.status_code == status
-                assert answer.headers["content-type"] == "application/problem+json"
-                document = answer.json()
+        for status, several in responses.items():
+            for response in several:
+                assert response.status_code == status
+                assert response.headers["content-type"] == "application/problem+json"
+                document = response.json()
                 assert document["type"] == "about:blank"
                 assert {"title", "status", "detail", "instance", "retryable"} <= set(document)
-        assert "allow" in answers[405][0].headers
-        assert answers[415][0].headers["idempotency-key"] == "K"
+        assert "allow" in responses[405][0].headers
+        assert responses[415][0].headers["idempotency-key"] == "K"
         assert await fleet.events(X) == []
 
 
@@ -198,8 +198,8 @@ async def test_utf_8_json_is_accepted_with_any_spelling_of_its_content_type():
             headers = {"Content-Type": kind}
             client = fleet.clients[0]
             path = f"/api/accounts/{X}/deposit"
-            answer = await client.post(path, content=b'{"amountCents":1}', headers=headers)
-            assert answer.status_code == 200
+            response = await client.post(path, content=b'{"amountCents":1}', headers=headers)
+            assert response.status_code == 200
 
 
 @pytest.mark.parametrize(
@@ -220,8 +220,8 @@ async def test_utf_8_json_is_accepted_with_any_spelling_of_its_content_type():
 )
 async def test_an_ambiguous_path_or_query_returns_400(path):
     async with replicas() as fleet:
-        answer = await fleet.get(path)
-        assert (answer.status_code, answer.json()["code"]) == (400, "BAD_REQUEST")
+        response = await fleet.get(path)
+        assert (response.status_code, response.json()["code"]) == (400, "BAD_REQUEST")
 
 
 async def test_a_version_not_reached_is_412_and_one_already_folded_needs_no_read():
@@ -294,20 +294,20 @@ async def test_a_deleted_account_is_410_and_leaves_the_list():
         await fleet.deposit(X, 5)
         part = DeletePart(account_key(X), None, allow_recreate=False, allow_continuation=False)
         await fleet.log.delete(Delete(ClientId(CLIENT_ID), (part,)))
-        answer = await fleet.deposit(X, 5)
-        assert (answer.status_code, answer.json()["code"]) == (410, "ACCOUNT_CLOSED")
+        response = await fleet.deposit(X, 5)
+        assert (response.status_code, response.json()["code"]) == (410, "ACCOUNT_CLOSED")
         assert (await fleet.get(f"/api/accounts/{X}/balance")).status_code == 410
         assert (await fleet.get("/api/accounts")).json() == {"accounts": []}
 
 
 async def test_concurrent_use_of_one_key_with_two_amounts_commits_one_and_rejects_the_other():
     async with replicas(2) as fleet:
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             fleet.deposit(X, 50, key="K", on=0), fleet.deposit(X, 51, key="K", on=1)
         )
-        assert sorted(answer.status_code for answer in answers) == [200, 422]
-        (refused,) = [answer for answer in answers if answer.status_code == 422]
-        assert refused.json()["code"] == "IDEMPOTENCY_KEY_REUSED"
+        assert sorted(response.status_code for response in responses) == [200, 422]
+        (rejected,) = [response for response in responses if response.status_code == 422]
+        assert rejected.json()["code"] == "IDEMPOTENCY_KEY_REUSED"
         assert len(await fleet.events(X)) == 1
 
 
@@ -316,8 +316,11 @@ async def test_one_key_names_one_request_on_an_account():
         await fleet.deposit(X, 500, key="abc")
         assert (await fleet.deposit(Y, 700, key="abc")).status_code == 200
         for other in (fleet.withdraw(X, 500, key="abc"), fleet.transfer(X, Y, 500, key="abc")):
-            answer = await other
-            assert (answer.status_code, answer.json()["code"]) == (422, "IDEMPOTENCY_KEY_REUSED")
+            response = await other
+            assert (response.status_code, response.json()["code"]) == (
+                422,
+                "IDEMPOTENCY_KEY_REUSED",
+            )
 
 
 async def test_two_callers_with_one_key_never_share_a_response():
@@ -347,27 +350,27 @@ async def test_bodies_are_compared_by_content_and_not_by_formatting():
         }
         for number, (body, status) in enumerate(bodies.items()):
             path = f"/api/accounts/{str(X).upper() if number % 2 else X}/deposit"
-            answer = await fleet.post(path, content=body, key="K", on=number % 2)
-            assert answer.status_code == status, body
-        assert answer.json()["code"] == "IDEMPOTENCY_KEY_REUSED"
+            response = await fleet.post(path, content=body, key="K", on=number % 2)
+            assert response.status_code == status, body
+        assert response.json()["code"] == "IDEMPOTENCY_KEY_REUSED"
         assert len(await fleet.events(X)) == 1
 
 
 async def test_twelve_duplicates_on_three_replicas_commit_once():
     async with replicas(3) as fleet:
         await fleet.deposit(X, 1000)
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             *(fleet.deposit(X, 500, key="K", on=number % 3) for number in range(12))
         )
-        for number, answer in enumerate(answers):
-            if answer.status_code != 200:
-                assert answer.json()["retryable"] is True
-                answers[number] = await fleet.deposit(X, 500, key="K", on=number % 3)
+        for number, response in enumerate(responses):
+            if response.status_code != 200:
+                assert response.json()["retryable"] is True
+                responses[number] = await fleet.deposit(X, 500, key="K", on=number % 3)
         await asyncio.sleep(60)
-        answers += [await fleet.deposit(X, 500, key="K", on=(n + 1) % 3) for n in range(12)]
-        assert {answer.status_code for answer in answers} == {200}
-        assert len({answer.content for answer in answers}) == 1
-        assert answers[0].json()["balanceCents"] == 1500
+        responses += [await fleet.deposit(X, 500, key="K", on=(n + 1) % 3) for n in range(12)]
+        assert {response.status_code for response in responses} == {200}
+        assert len({response.content for response in responses}) == 1
+        assert responses[0].json()["balanceCents"] == 1500
         assert len(await fleet.events(X)) == 2
 
 
@@ -380,11 +383,11 @@ async def test_a_client_disconnect_does_not_cancel_its_request():
             return await real(*arguments, **options)
 
         fleet.log.write = seen
-        asking = asyncio.create_task(fleet.deposit(X, 50, key="K"))
+        requesting = asyncio.create_task(fleet.deposit(X, 50, key="K"))
         await writing.wait()
-        asking.cancel()
+        requesting.cancel()
         with pytest.raises(asyncio.CancelledError):
-            await asking
+            await requesting
         again = await fleet.deposit(X, 50, key="K", on=1)
         assert again.headers["idempotency-result"] == "original"
         assert len(await fleet.events(X)) == 1
@@ -397,27 +400,27 @@ async def test_a_client_disconnect_does_not_cancel_its_request():
 async def test_a_deposit_on_a_warm_replica_costs_one_write_of_the_log():
     async with replicas() as fleet:
         await fleet.deposit(X, 5)
-        asked: list[str] = []
+        requested: list[str] = []
 
         def counted(name):
             real = getattr(fleet.log, name)
 
-            async def ask(*arguments, **options):
-                asked.append(name)
+            async def send(*arguments, **options):
+                requested.append(name)
                 return await real(*arguments, **options)
 
-            return ask
+            return send
 
         for name in ("read", "write", "details", "info"):
             setattr(fleet.log, name, counted(name))
         assert (await fleet.deposit(X, 5)).status_code == 200
-        assert asked == ["write"]
+        assert requested == ["write"]
 
 
 async def test_an_idempotency_key_can_be_required():
     async with replicas(is_key_required=True) as fleet:
-        answer = await fleet.deposit(X, 50)
-        assert (answer.status_code, answer.json()["code"]) == (400, "BAD_IDEMPOTENCY_KEY")
+        response = await fleet.deposit(X, 50)
+        assert (response.status_code, response.json()["code"]) == (400, "BAD_IDEMPOTENCY_KEY")
         assert await fleet.events(X) == []
 
 
@@ -472,13 +475,13 @@ async def test_a_replica_is_ready_only_while_its_log_responds():
     async with replicas() as fleet:
         assert (await fleet.get("/readyz")).status_code == 200
         await fleet.log._log.close()
-        answer = await fleet.get("/readyz")
-        assert answer.status_code == 503
-        assert answer.headers["retry-after"] == "1"
+        response = await fleet.get("/readyz")
+        assert response.status_code == 503
+        assert response.headers["retry-after"] == "1"
         assert (await fleet.get("/healthz")).status_code == 200
-        refused = await fleet.deposit(X, 5)
-        assert refused.status_code in (409, 503)
-        assert refused.json()["retryable"] is True
+        rejected = await fleet.deposit(X, 5)
+        assert rejected.status_code in (409, 503)
+        assert rejected.json()["retryable"] is True
 
 
 async def test_an_unknown_outcome_is_reported_and_the_retry_resolves_it():
@@ -488,9 +491,9 @@ async def test_an_unknown_outcome_is_reported_and_the_retry_resolves_it():
             raise OutcomeUnknownError("timeout")
 
         fleet.log.write = lost
-        answer = await fleet.deposit(X, 5, key="K")
-        assert (answer.status_code, answer.json()["outcome"]) == (409, "unknown")
-        assert int(answer.headers["retry-after"]) >= 1
+        response = await fleet.deposit(X, 5, key="K")
+        assert (response.status_code, response.json()["outcome"]) == (409, "unknown")
+        assert int(response.headers["retry-after"]) >= 1
         del fleet.log.write
         assert (await fleet.deposit(X, 5, key="K")).json()["balanceCents"] == 5
 
@@ -508,11 +511,11 @@ async def test_a_stopping_replica_finishes_what_it_executes_before_it_closes_the
             kept.extend(await fleet.events(X))
 
         fleet.log.write, fleet.log.close = slow, close
-        asking = asyncio.create_task(fleet.deposit(X, 5))
+        requesting = asyncio.create_task(fleet.deposit(X, 5))
         await writing.wait()
-        asking.cancel()
+        requesting.cancel()
         with pytest.raises(asyncio.CancelledError):
-            await asking
+            await requesting
     assert len(kept) == 1
 
 

@@ -22,11 +22,11 @@ from landed.log.aggregates import (
 )
 
 
-def told(outcome):
-    answer = problem_of(outcome)
-    assert answer is not None
-    row = answer.row
-    return row.status, row.type, answer.code, row.outcome, row.is_retryable
+def reported(outcome):
+    response = problem_of(outcome)
+    assert response is not None
+    row = response.row
+    return row.status, row.type, response.code, row.outcome, row.is_retryable
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,7 @@ def told(outcome):
     ],
 )
 def test_every_outcome_has_a_problem_type(outcome, expected):
-    assert told(outcome) == expected
+    assert reported(outcome) == expected
 
 
 def test_a_success_has_no_problem_document():
@@ -113,9 +113,9 @@ def test_every_problem_document_has_all_its_members(code):
 
 def test_a_custom_rejection_keeps_its_name_and_fields():
     reason = Reject("sold_out", "nothing left", {"left": 0})
-    answer = problem_of(CommandRejected(reason, (0,)))
-    assert answer is not None
-    assert answer.code == "SOLD_OUT"
-    assert answer.row.type == "/problems/sold-out"
-    assert answer.row.title == "Sold out"
-    assert answer.members == {"left": 0}
+    response = problem_of(CommandRejected(reason, (0,)))
+    assert response is not None
+    assert response.code == "SOLD_OUT"
+    assert response.row.type == "/problems/sold-out"
+    assert response.row.title == "Sold out"
+    assert response.members == {"left": 0}

@@ -88,7 +88,7 @@ def test_time_never_decreases_across_threads():
     time = NonDecreasingClock(host)
     falls: list[int] = []
 
-    def ask(step: int) -> None:
+    def send(step: int) -> None:
         last = 0
         for _ in range(2000):
             host.wall += step
@@ -98,7 +98,7 @@ def test_time_never_decreases_across_threads():
                 falls.append(now)
             last = now
 
-    threads = [threading.Thread(target=ask, args=(step,)) for step in (3, -2)]
+    threads = [threading.Thread(target=send, args=(step,)) for step in (3, -2)]
     for thread in threads:
         thread.start()
     for thread in threads:

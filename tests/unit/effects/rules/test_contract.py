@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from landed import Api
 from landed._internal.errors import ConfigurationError
-from landed.effects import models as answers
+from landed.effects import models as results
 from landed.effects.contracts import (
     Ambiguity,
     Contract,
@@ -118,26 +118,26 @@ def test_a_resend_limit_is_rejected_if_nothing_is_resent():
 
 @given(st.text(max_size=5))
 def test_an_unlisted_status_is_an_unknown_outcome(code):
-    assert isinstance(Contract().classify_status(code), answers.Ambiguous)
+    assert isinstance(Contract().classify_status(code), results.Ambiguous)
 
 
 @pytest.mark.parametrize("code", ["200", "404", "429", "500", "503", "504"])
 def test_no_status_is_safe_by_default(code):
-    assert isinstance(Contract().classify_status(code), answers.Ambiguous)
+    assert isinstance(Contract().classify_status(code), results.Ambiguous)
 
 
 @pytest.mark.parametrize(
     ("code", "kind"),
     [
-        ("200", answers.Success),
-        ("202", answers.Accepted),
-        ("402", answers.RejectedByApi),
-        ("410", answers.Fenced),
-        ("412", answers.Fenced),
-        ("429", answers.NotExecuted),
-        ("409", answers.InFlight),
-        ("422", answers.KeyConflict),
-        ("418", answers.Ambiguous),
+        ("200", results.Success),
+        ("202", results.Accepted),
+        ("402", results.RejectedByApi),
+        ("410", results.Fenced),
+        ("412", results.Fenced),
+        ("429", results.NotExecuted),
+        ("409", results.InFlight),
+        ("422", results.KeyConflict),
+        ("418", results.Ambiguous),
     ],
 )
 def test_each_listed_status_has_its_declared_meaning(code, kind):
@@ -156,8 +156,8 @@ def test_each_listed_status_has_its_declared_meaning(code, kind):
     )
     assert type(contract.classify_status(code)) is kind
     weak = replace(contract, statuses=replace(contract.statuses, is_success_durable=False))
-    if kind is answers.Success:
-        assert type(weak.classify_status(code)) is answers.Accepted
+    if kind is results.Success:
+        assert type(weak.classify_status(code)) is results.Accepted
 
 
 CODES = st.lists(st.sampled_from(["200", "409", "x"]), max_size=2).map(tuple)

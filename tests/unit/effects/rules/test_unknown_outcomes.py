@@ -54,7 +54,7 @@ WORST = Contract()
 REPLAYS = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=86_400.0), timeout_s=30.0)
 ONCE = Contract(key=Key(same_key=SameKey.DEDUPLICATES, retention_s=86_400.0))
 KEY_FIRST = replace(WORST, fence=Fence(is_key_consulted_first=True))
-ANSWERS = [
+OUTCOMES = [
     Success(b""),
     Accepted(),
     RejectedByApi(),
@@ -66,7 +66,7 @@ ANSWERS = [
     Ambiguous(),
     Abandoned(),
 ]
-DOUBTFUL = (InFlight, KeyConflict, Ambiguous, Abandoned)
+UNKNOWN_OUTCOMES = (InFlight, KeyConflict, Ambiguous, Abandoned)
 
 
 def sending(attempt_no=2, first_unknown_attempt=1):
@@ -78,16 +78,16 @@ def sending(attempt_no=2, first_unknown_attempt=1):
     )
 
 
-@pytest.mark.parametrize("answer", ANSWERS)
-def test_only_indefinite_outcomes_are_unknown(answer):
+@pytest.mark.parametrize("result", OUTCOMES)
+def test_only_indefinite_outcomes_are_unknown(result):
     first = sending(attempt_no=1, first_unknown_attempt=None)
-    expected = 1 if isinstance(answer, DOUBTFUL) else None
-    assert is_unknown_outcome(answer) is isinstance(answer, DOUBTFUL)
-    assert first_unknown_after(first, WORST, answer, 1) == expected
+    expected = 1 if isinstance(result, UNKNOWN_OUTCOMES) else None
+    assert is_unknown_outcome(result) is isinstance(result, UNKNOWN_OUTCOMES)
+    assert first_unknown_after(first, WORST, result, 1) == expected
 
 
 @pytest.mark.parametrize(
-    ("answer", "contract", "doubt", "state"),
+    ("result", "contract", "unknown_outcome", "state"),
     [
         (Success(b""), WORST, None, EffectState.CONFIRMED),
         (Accepted(), WORST, None, EffectState.ACCEPTED),
@@ -102,15 +102,15 @@ def test_only_indefinite_outcomes_are_unknown(answer):
     ],
 )
 def test_a_later_response_resolves_an_earlier_attempt_only_if_the_contract_allows(
-    answer, contract, doubt, state
+    result, contract, unknown_outcome, state
 ):
-    assert first_unknown_after(sending(), contract, answer, 2) == doubt
-    verdict = decide(trigger_of(answer), situation_of(sending(), contract, attempt_no=2))
+    assert first_unknown_after(sending(), contract, result, 2) == unknown_outcome
+    verdict = decide(trigger_of(result), situation_of(sending(), contract, attempt_no=2))
     assert (verdict.kind, verdict.to) == (TransitionKind.MOVE, state)
 
 
 @given(
-    st.sampled_from(ANSWERS),
+    st.sampled_from(OUTCOMES),
     st.sampled_from([WORST, REPLAYS, ONCE, KEY_FIRST]),
     st.integers(1, 4),
     st.none() | st.integers(1, 4),
@@ -118,9 +118,11 @@ def test_a_later_response_resolves_an_earlier_attempt_only_if_the_contract_allow
 def test_a_terminal_state_never_has_an_unknown_attempt(
     answer, contract, attempt_no, first_unknown_attempt
 ):
-    doubt = sending(attempt_no, first_unknown_attempt)
-    after = first_unknown_after(doubt, contract, answer, attempt_no)
-    verdict = decide(trigger_of(answer), situation_of(doubt, contract, attempt_no=attempt_no))
+    unknown_outcome = sending(attempt_no, first_unknown_attempt)
+    after = first_unknown_after(unknown_outcome, contract, answer, attempt_no)
+    verdict = decide(
+        trigger_of(answer), situation_of(unknown_outcome, contract, attempt_no=attempt_no)
+    )
     assert verdict.kind is TransitionKind.MOVE
     assert not (verdict.to in TERMINAL and after is not None)
     assert not (verdict.to is EffectState.RETRY and after is not None)
@@ -163,10 +165,10 @@ def test_certainty_is_that_of_the_weakest_step(steps):
     assert weakest(*steps) is order[max(known, default=0)]
 
 
-def absence(contract, *, asked_s, deadline_s=100.0, newer_s=None):
+def absence(contract, *, checked_s, deadline_s=100.0, newer_s=None):
     return final_absence(
         contract,
-        checked_us=int(asked_s * S),
+        checked_us=int(checked_s * S),
         last_send_deadline_us=None if deadline_s is None else int(deadline_s * S),
         newer_confirmed_us=None if newer_s is None else int(newer_s * S),
     )
@@ -174,36 +176,38 @@ def absence(contract, *, asked_s, deadline_s=100.0, newer_s=None):
 
 def test_absence_is_final_by_expiry_fence_or_quiescence_and_never_by_time_alone():
     plain = Contract(lookup=Lookup(lag_s=0.0))
-    assert absence(plain, asked_s=10**9) is Finality.NONE
+    assert absence(plain, checked_s=10**9) is Finality.NONE
     expiring = Contract(
         lookup=Lookup(lag_s=20.0, absence=Finality.EXPIRY), expiry=Expiry(tolerance_s=5.0)
     )
-    assert absence(expiring, asked_s=124.9) is Finality.NONE
-    assert absence(expiring, asked_s=125.0) is Finality.EXPIRY
-    assert absence(replace(expiring, expiry=None), asked_s=10**9) is Finality.NONE
-    assert absence(expiring, asked_s=10**9, deadline_s=None) is Finality.NONE
+    assert absence(expiring, checked_s=124.9) is Finality.NONE
+    assert absence(expiring, checked_s=125.0) is Finality.EXPIRY
+    assert absence(replace(expiring, expiry=None), checked_s=10**9) is Finality.NONE
+    assert absence(expiring, checked_s=10**9, deadline_s=None) is Finality.NONE
     quiet = Contract(lookup=Lookup(lag_s=20.0, absence=Finality.QUIESCENCE, quiescence_s=50.0))
-    assert absence(quiet, asked_s=169.9) is Finality.NONE
-    assert absence(quiet, asked_s=170.0) is Finality.QUIESCENCE
+    assert absence(quiet, checked_s=169.9) is Finality.NONE
+    assert absence(quiet, checked_s=170.0) is Finality.QUIESCENCE
     fenced = Contract(fence=Fence(), lookup=Lookup(lag_s=0.0))
-    assert absence(fenced, asked_s=7, newer_s=7) is Finality.FENCE
-    assert absence(fenced, asked_s=7) is Finality.NONE
-    assert absence(plain, asked_s=7, newer_s=7) is Finality.NONE
+    assert absence(fenced, checked_s=7, newer_s=7) is Finality.FENCE
+    assert absence(fenced, checked_s=7) is Finality.NONE
+    assert absence(plain, checked_s=7, newer_s=7) is Finality.NONE
     eventual = Contract(lookup=Lookup(lag_s=None, absence=Finality.EXPIRY), expiry=Expiry())
-    assert absence(eventual, asked_s=10**9) is Finality.NONE
+    assert absence(eventual, checked_s=10**9) is Finality.NONE
 
 
 def test_the_lookup_lag_is_added_after_the_last_possible_execution():
     lagging = Lookup(lag_s=20.0)
     fenced = Contract(fence=Fence(), lookup=lagging)
-    assert absence(fenced, asked_s=226.9, newer_s=207) is Finality.NONE, "it may have acted at 206"
-    assert absence(fenced, asked_s=227.0, newer_s=207) is Finality.FENCE
+    assert absence(fenced, checked_s=226.9, newer_s=207) is Finality.NONE, (
+        "it may have acted at 206"
+    )
+    assert absence(fenced, checked_s=227.0, newer_s=207) is Finality.FENCE
     unstated = replace(fenced, lookup=Lookup(lag_s=None))
-    assert absence(unstated, asked_s=10**9, newer_s=207) is Finality.NONE
+    assert absence(unstated, checked_s=10**9, newer_s=207) is Finality.NONE
     last_s = 100.0 + 50.0  # a request may arrive until then, and act
     quiet = replace(lagging, absence=Finality.QUIESCENCE, quiescence_s=50.0)
-    assert absence(Contract(lookup=quiet), asked_s=last_s + 19.9) is Finality.NONE
-    assert absence(Contract(lookup=quiet), asked_s=last_s + 20.0) is Finality.QUIESCENCE
+    assert absence(Contract(lookup=quiet), checked_s=last_s + 19.9) is Finality.NONE
+    assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) is Finality.QUIESCENCE
 
 
 def test_quiescence_is_only_contractual():

@@ -27,7 +27,7 @@ def structured(document, content_type=STRUCTURED):
     return read({"content-type": [content_type]}, body)
 
 
-def refused(result):
+def rejected(result):
     return isinstance(result, RejectedDelivery) and result.status == 400
 
 
@@ -51,7 +51,7 @@ def test_empty_bodies_and_missing_content_types_are_stored_as_bytes():
 
 @pytest.mark.parametrize("body", [b"[]", b"null", b'"x"', b"", b"123", b"{", b"\xff"])
 def test_a_structured_body_that_is_no_object_is_bad_syntax(body):
-    assert refused(structured(body))
+    assert rejected(structured(body))
 
 
 @pytest.mark.parametrize(
@@ -67,21 +67,21 @@ def test_a_structured_body_that_is_no_object_is_bad_syntax(body):
     ],
 )
 def test_broken_attributes_are_bad_syntax_in_every_mode(changes):
-    assert refused(binary(**changes))
-    assert refused(structured({**ATTRIBUTES, **changes}))
-    assert refused(structured([{**ATTRIBUTES, **changes}], BATCH))
+    assert rejected(binary(**changes))
+    assert rejected(structured({**ATTRIBUTES, **changes}))
+    assert rejected(structured([{**ATTRIBUTES, **changes}], BATCH))
 
 
 def test_a_body_without_any_sign_of_a_cloudevent_is_bad_syntax():
     headers = {"content-type": ["application/json"]}
-    assert refused(read(headers, b"123"))
+    assert rejected(read(headers, b"123"))
 
 
 def test_ambiguous_data_keeps_its_envelope_and_the_whole_document():
     body = b'{"id":"e","source":"s","type":"t","specversion":"1.0","data":{"a":1,"a":2}}'
     (event,) = structured(body)
     assert (event.id, event.data) == ("e", body)
-    assert refused(structured(body.replace(b'"id":"e"', b'"id":"e","id":"f"')))
+    assert rejected(structured(body.replace(b'"id":"e"', b'"id":"e","id":"f"')))
 
 
 def test_percent_encoded_attribute_is_decoded():
@@ -111,7 +111,7 @@ def test_header_value_follows_the_http_binding(sent, meant):
 @pytest.mark.parametrize("sent", ["%C0%A0", "%ff", "a%C3", "%ED%A0%80", "caf\u00e9"])
 def test_header_value_that_is_not_utf_8_is_rejected(sent):
     """Guards against bytes that are no text but are kept as one."""
-    assert refused(binary(subject=sent))
+    assert rejected(binary(subject=sent))
 
 
 NAMES = st.sampled_from(

@@ -24,10 +24,10 @@ def client() -> TestClient:
 def test_the_javascript_module_is_small_and_cached():
     """Guards against a page that a slow network keeps from opening."""
     with client() as http:
-        answers = [http.get(f"/landed/offline/{name}") for name in PARTS]
-        assert sum(int(answer.headers["content-length"]) for answer in answers) < 14_000
-        assert all(answer.headers["content-encoding"] == "gzip" for answer in answers)
-        known = {"if-none-match": answers[0].headers["etag"]}
+        responses = [http.get(f"/landed/offline/{name}") for name in PARTS]
+        assert sum(int(response.headers["content-length"]) for response in responses) < 14_000
+        assert all(response.headers["content-encoding"] == "gzip" for response in responses)
+        known = {"if-none-match": responses[0].headers["etag"]}
         assert http.get("/landed/offline/queue.js", headers=known).status_code == 304
         assert http.get("/landed/offline/gateway.py").status_code == 404
 

@@ -265,11 +265,11 @@ def after(seconds: float, step: Step) -> Step:
 
 
 def both(first: Step, second: Step) -> Step:
-    def act(line: Line, received: Received | None) -> None:
+    def action(line: Line, received: Received | None) -> None:
         first(line, received)
         second(line, received)
 
-    return act
+    return action
 
 
 def twice() -> Step:
@@ -277,11 +277,11 @@ def twice() -> Step:
 
 
 def wrong_correlation() -> Step:
-    def act(line: Line, received: Received | None) -> None:
+    def action(line: Line, received: Received | None) -> None:
         assert received is not None
         line.send(_whole(line, received._replace(correlation=bytes(16))))
 
-    return act
+    return action
 
 
 def no_correlation() -> Step:
@@ -291,19 +291,19 @@ def no_correlation() -> Step:
 def wrong_type() -> Step:
     """A well-formed page in answer to anything but a read."""
 
-    def act(line: Line, received: Received | None) -> None:
+    def action(line: Line, received: Received | None) -> None:
         other = received._replace(request=read(), operation=2)
         line.send(line.wire.response(other, honest(read())))
 
-    return act
+    return action
 
 
 def drip(interval_s: float) -> Step:
-    def act(line: Line, received: Received | None) -> None:
+    def action(line: Line, received: Received | None) -> None:
         for at, byte in enumerate(_whole(line, received)):
             line.later(at * interval_s, lambda byte=byte: line.send(bytes([byte])))
 
-    return act
+    return action
 
 
 def truncate(count: int, then: Step) -> Step:
@@ -338,17 +338,17 @@ def fin() -> Step:
 
 
 def half_close() -> Step:
-    def act(line: Line, _received: Received | None) -> None:
+    def action(line: Line, _received: Received | None) -> None:
         line.has_ended = True
         line.transport.write_eof()
 
-    return act
+    return action
 
 
 def rst() -> Step:
     """Close with a reset, on the real loop by lingering for no time at all."""
 
-    def act(line: Line, _received: Received | None) -> None:
+    def action(line: Line, _received: Received | None) -> None:
         transport = line.transport
         if isinstance(transport, SimTransport):
             transport.fly(b"", error=connection_error(104))
@@ -360,7 +360,7 @@ def rst() -> Step:
             )
         transport.abort()
 
-    return act
+    return action
 
 
 # --- around a test --------------------------------------------------------------------------------

@@ -102,9 +102,9 @@ async def test_cancelling_a_request_does_not_affect_others_on_its_connection():
         later = asyncio.create_task(pool.read(read(9)))
         for _ in range(5):
             release(node)
-        answers = await asyncio.gather(*tasks, return_exceptions=True)
-        assert isinstance(answers.pop(1), asyncio.CancelledError)
-        assert [value_of(page) for page in answers] == [b"1", b"3", b"4", b"5"]
+        responses = await asyncio.gather(*tasks, return_exceptions=True)
+        assert isinstance(responses.pop(1), asyncio.CancelledError)
+        assert [value_of(page) for page in responses] == [b"1", b"3", b"4", b"5"]
         await until(lambda: node.held)
         release(node)
         assert value_of(await later) == b"9"

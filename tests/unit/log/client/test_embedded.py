@@ -51,14 +51,14 @@ class ScriptedEngine:
     position = 8
     is_stopped = False
 
-    def __init__(self, *answers):
-        self.answers = list(answers)
+    def __init__(self, *responses):
+        self.responses = list(responses)
         self.requests = []
         self.closed = 0
 
     def submit(self, request, done, /):
         self.requests.append(request)
-        response = self.answers.pop(0)
+        response = self.responses.pop(0)
         if response is not None:
             done(response)
 
@@ -154,29 +154,29 @@ async def test_one_callers_invalid_value_does_not_affect_other_callers(request_)
     async with await landed.connect("memory:") as log:
         verbs = {Write: log.write, Trim: log.trim, Delete: log.delete, Read: log.read}
         verb = verbs.get(type(request_), log.feed)
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             log.write(write(1)), verb(request_), log.write(write(2)), return_exceptions=True
         )
-        assert isinstance(answers[1], LocalProtocolError)
-        assert answers[1].outcome is Outcome.NOT_SENT
-        assert [type(response) for response in answers[::2]] == [Appended, Appended]
+        assert isinstance(responses[1], LocalProtocolError)
+        assert responses[1].outcome is Outcome.NOT_SENT
+        assert [type(response) for response in responses[::2]] == [Appended, Appended]
 
 
 async def test_use_from_another_event_loop_raises_instead_of_hanging(monkeypatch):
     engine = ScriptedEngine(Appended((1,)))
     log = EmbeddedLog(engine)
     await log.write(write())
-    told = []
+    reported = []
 
     def elsewhere():
         with pytest.raises(ConfigurationError) as raised:
             asyncio.run(log.write(write()))
-        told.append(str(raised.value))
+        reported.append(str(raised.value))
 
     thread = threading.Thread(target=elsewhere)
     thread.start()
     thread.join(30)
-    assert told == ["This log belongs to another event loop. Open one log per loop."]
+    assert reported == ["This log belongs to another event loop. Open one log per loop."]
     monkeypatch.setattr(os, "getpid", lambda: -1)
     with pytest.raises(ConfigurationError, match="parent process"):
         await log.read(read())

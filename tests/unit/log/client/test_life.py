@@ -242,9 +242,9 @@ async def test_closing_rejects_waiters_and_lets_sent_requests_finish():
         await until(lambda: stats(pool).waiting == 3)
         began = now()
         closing = asyncio.create_task(pool.close())
-        refused = await asyncio.gather(*waiters, return_exceptions=True)
+        rejected = await asyncio.gather(*waiters, return_exceptions=True)
         assert now() == began
-        assert [type(error) for error in refused] == [PoolClosedError] * 3
+        assert [type(error) for error in rejected] == [PoolClosedError] * 3
         assert await sent == Appended((1,))
         await closing
         assert now() - began < 1.1

@@ -185,12 +185,12 @@ async def test_a_locally_rejected_request_needs_no_connection():
     node = HostileNode()
     async with scene(node, max_request_bytes=1_000) as pool:
         twice = Write(CLIENT, write().parts * 2)
-        refused = {
+        rejected = {
             RequestTooLargeError: write(value=b"x" * 1_000),
             MalformedWriteError: write()._replace(parts=()),
             LocalProtocolError: twice,
         }
-        for kind, bad in refused.items():
+        for kind, bad in rejected.items():
             with pytest.raises(kind) as raised:
                 await pool.write(bad)
             assert raised.value.outcome is Outcome.NOT_SENT
@@ -333,10 +333,12 @@ async def test_every_code_has_one_outcome_for_a_change_and_none_is_unknown_for_a
         assert isinstance(change, OutcomeUnknownError) is is_unknown
         if change.outcome is not Outcome.NOT_SENT:  # not leader: nothing reached one
             assert (change.outcome is Outcome.UNKNOWN) is is_unknown
-        with pytest.raises(LogRejectedError) as refused:
+        with pytest.raises(LogRejectedError) as rejected:
             await pool.read(read())
-        assert refused.value.outcome is Outcome.REJECTED
-        assert refused.value.code == code or isinstance(refused.value, NodeFailedError | BusyError)
+        assert rejected.value.outcome is Outcome.REJECTED
+        assert rejected.value.code == code or isinstance(
+            rejected.value, NodeFailedError | BusyError
+        )
         assert node.up == 1
 
 

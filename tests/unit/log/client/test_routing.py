@@ -441,12 +441,12 @@ async def test_missing_feed_support_is_detected_over_a_real_socket():
             await asyncio.gather(serving, return_exceptions=True)
 
 
-@pytest.mark.parametrize("refusal", [farewell(), fin(), rst(), half_close()])
-async def test_an_older_node_is_addressed_in_its_protocol_version(refusal):
+@pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
+async def test_an_older_node_is_addressed_in_its_protocol_version(rejection):
     """Guards against a pool that works with one release of the server only."""
 
     def only_version_3(line, received):
-        (reply(Identified()) if received.version.number == 3 else refusal)(line, received)
+        (reply(Identified()) if received.version.number == 3 else rejection)(line, received)
 
     node = HostileNode(welcome=only_version_3)
     async with scene(node, max_connections=1) as pool:

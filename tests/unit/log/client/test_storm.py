@@ -55,19 +55,19 @@ TROUBLE = (
 
 
 def trouble(rng):
-    def act(line, received):
+    def action(line, received):
         step = reply() if rng.random() < 0.6 else rng.choice(TROUBLE)
         return after(rng.random() * 0.02, step)(line, received)
 
-    return act
+    return action
 
 
 def troubled_greeting(rng):
-    def act(line, received):
+    def action(line, received):
         if rng.random() < 0.2:
             after(rng.random() * 0.002, rng.choice([fin(), rst(), garbage(5)]))(line, received)
 
-    return act
+    return action
 
 
 async def storm(seed, depth):
@@ -86,14 +86,14 @@ async def storm(seed, depth):
             busy_retries=0,
         ) as pool,
     ):
-        closing_time = asyncio.create_task(refuse_now_and_then(node, rng))
+        closing_time = asyncio.create_task(reject_sometimes(node, rng))
         ends = await asyncio.gather(*(caller(pool, node, rng, n) for n in range(CALLERS)))
         await closing_time
         check_accounts(node, ends)
         await check_health(pool, node)
 
 
-async def refuse_now_and_then(node, rng):
+async def reject_sometimes(node, rng):
     for _ in range(10):
         await asyncio.sleep(rng.random() * 0.15)
         node.stop_listening()

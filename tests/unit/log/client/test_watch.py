@@ -42,7 +42,7 @@ async def log_in(place: str, limits: Limits | None = None) -> AsyncIterator[tupl
             yield pool, scene
 
 
-async def told(batches, count: int) -> list[int]:
+async def reported(batches, count: int) -> list[int]:
     return [(await anext(batches)).version for _ in range(count)]
 
 
@@ -51,16 +51,16 @@ async def test_a_watch_yields_existing_and_then_new_events(place: str) -> None:
     """Guards against a gap, or a repeat, where reading ends and waiting begins."""
     async with log_in(place) as (log, _scene):
         watchers = [log.watch(key(1)) for _ in range(20)]
-        waiting = [asyncio.create_task(told(batches, 6)) for batches in watchers]
+        waiting = [asyncio.create_task(reported(batches, 6)) for batches in watchers]
         for seq in range(1, 4):
             await log.write(write(1, seq))
         late = log.watch(key(1), after=2)
-        assert await told(late, 1) == [3]
+        assert await reported(late, 1) == [3]
         for seq in range(4, 7):
             await log.write(write(2, seq))
             began = now()
             await log.write(write(1, seq))
-            assert await told(late, 1) == [seq]
+            assert await reported(late, 1) == [seq]
             assert now() - began < 1.0
         assert await asyncio.gather(*waiting) == [[1, 2, 3, 4, 5, 6]] * 20
         for batches in (*watchers, late):
@@ -72,11 +72,11 @@ async def test_a_watch_continues_after_its_connections_were_lost() -> None:
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
-        assert await told(batches, 1) == [1]
+        assert await reported(batches, 1) == [1]
         for session in tuple(scene.server._shared.sessions):
             session.abort()
         await EmbeddedLog(scene.engine).write(write(1, 2))
-        assert await told(batches, 1) == [2]
+        assert await reported(batches, 1) == [2]
         await batches.aclose()
 
 
@@ -85,7 +85,7 @@ async def test_a_watch_raises_when_the_log_is_gone() -> None:
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
-        assert await told(batches, 1) == [1]
+        assert await reported(batches, 1) == [1]
         await scene.server.close(grace_s=0.1)
         began = now()
         with pytest.raises(NotSentError):
@@ -101,8 +101,8 @@ async def test_a_watch_that_cannot_continue_raises(place: str) -> None:
             for seq in range(1, 4):
                 await log.write(write(number, seq))
         deleted, trimmed, begun_anew = (log.watch(key(n), after=1) for n in (1, 2, 3))
-        assert await told(deleted, 2) == [2, 3]
-        assert await told(begun_anew, 1) == [2]
+        assert await reported(deleted, 2) == [2, 3]
+        assert await reported(begun_anew, 1) == [2]
         again = DeletePart(key(3), 3, allow_recreate=True, allow_continuation=False)
         await log.delete(Delete(ME, (again, again._replace(key=key(1)))))
         for seq in range(4, 8):
@@ -114,7 +114,7 @@ async def test_a_watch_that_cannot_continue_raises(place: str) -> None:
             (trimmed, TrimmedError),
         ):
             with pytest.raises(error):
-                await told(batches, 100)
+                await reported(batches, 100)
 
 
 @each
@@ -125,37 +125,37 @@ async def test_a_watch_of_a_recreated_aggregate_ignores_the_earlier_delete(
     async with log_in(place) as (log, _scene):
         other = log.watch(key(2))
         await log.write(write(2, 1))
-        assert await told(other, 1) == [1]
+        assert await reported(other, 1) == [1]
         await log.write(write(1, 1))
         deleted = DeletePart(key(1), 1, allow_recreate=True, allow_continuation=False)
         await log.delete(Delete(ME, (deleted,)))
         await log.write(write(1, 2))
         anew = log.watch(key(1))
-        assert await told(anew, 1) == [1]
+        assert await reported(anew, 1) == [1]
         await log.write(write(1, 3))
-        assert await told(anew, 1) == [2]
+        assert await reported(anew, 1) == [2]
         for batches in (other, anew):
             await batches.aclose()
 
 
-@pytest.mark.parametrize("refusal", [Busy(), NotLeader(None)])
+@pytest.mark.parametrize("rejection", [Busy(), NotLeader(None)])
 async def test_a_watch_continues_after_a_log_that_could_not_respond(
-    refusal: LogResponse, monkeypatch: pytest.MonkeyPatch
+    rejection: LogResponse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against watchers that all end when a database starts again, or another node writes."""
     async with log_in("in process") as (log, scene):
         await log.write(write(1, 1))
-        submit, left = scene.engine.submit, [refusal] * 3
+        submit, left = scene.engine.submit, [rejection] * 3
 
-        def refuse(request: Request, done: Callable[[LogResponse], None]) -> None:
+        def reject(request: Request, done: Callable[[LogResponse], None]) -> None:
             if isinstance(request, Read) and left:
                 done(left.pop())
             else:
                 submit(request, done)
 
-        monkeypatch.setattr(scene.engine, "submit", refuse)
+        monkeypatch.setattr(scene.engine, "submit", reject)
         batches = log.watch(key(1))
-        assert await told(batches, 1) == [1]
+        assert await reported(batches, 1) == [1]
         assert not left
         await batches.aclose()
 
@@ -168,7 +168,7 @@ async def test_a_watch_resumes_after_reaching_a_lagging_node(
         for seq in (1, 2):
             await log.write(write(1, seq))
         batches = log.watch(key(1))
-        assert await told(batches, 2) == [1, 2]
+        assert await reported(batches, 2) == [1, 2]
         submit, left = scene.engine.submit, [AggregateMissing(key(1)), Page((), None)]
 
         def lag(request: Request, done: Callable[[LogResponse], None]) -> None:
@@ -181,7 +181,7 @@ async def test_a_watch_resumes_after_reaching_a_lagging_node(
         assert log._follower is not None
         log._follower.miss()
         await log.write(write(1, 3))
-        assert await told(batches, 1) == [3]
+        assert await reported(batches, 1) == [3]
         assert not left
         await batches.aclose()
 
@@ -191,7 +191,7 @@ async def test_a_watch_yields_nothing_of_another_history() -> None:
     async with log_in("in process") as (log, _scene):
         await log.write(write(1, 1))
         batches = log.watch(key(1))
-        assert await told(batches, 1) == [1]
+        assert await reported(batches, 1) == [1]
         again = DeletePart(key(1), 1, allow_recreate=True, allow_continuation=False)
         await log.delete(Delete(ME, (again,)))
         for seq in (2, 3):
@@ -210,17 +210,17 @@ async def test_a_slow_reader_is_not_mistaken_for_an_unavailable_log(
         for seq in range(1, 40):
             await log.write(write(1, seq))
         batches = log.watch(key(1))
-        assert await told(batches, 1) == [1]
+        assert await reported(batches, 1) == [1]
         await asyncio.sleep(2 * SILENT_S)
         submit, left = scene.engine.submit, [Busy()]
 
-        def refuse(request: Request, done: Callable[[LogResponse], None]) -> None:
+        def reject(request: Request, done: Callable[[LogResponse], None]) -> None:
             if isinstance(request, Read) and left:
                 done(left.pop())
             else:
                 submit(request, done)
 
-        monkeypatch.setattr(scene.engine, "submit", refuse)
-        assert await told(batches, 38) == list(range(2, 40))
+        monkeypatch.setattr(scene.engine, "submit", reject)
+        assert await reported(batches, 38) == list(range(2, 40))
         assert not left
         await batches.aclose()

@@ -68,9 +68,9 @@ async def test_a_call_times_out_unsent_when_all_connections_are_busy(
     async with opened(postgres_url) as connections:
         busy = asyncio.create_task(run(connections, "SELECT pg_sleep(0.4)"))
         await asyncio.sleep(0)
-        with pytest.raises(StorageError, match="did not respond within") as refused:
+        with pytest.raises(StorageError, match="did not respond within") as rejected:
             await run(connections, "SELECT 1", timeout_s=0.05, phase=TransactionPhase.COMMITTING)
-        assert refused.value.is_outcome_known
+        assert rejected.value.is_outcome_known
         await busy
         assert await run(connections, "SELECT 1", timeout_s=2.0) == (1,)
 

@@ -17,15 +17,15 @@ def test_a_url_with_several_hosts_selects_the_writable_one() -> None:
     assert (params["host"], params["port"], params["dbname"]) == ("a,b", "5433,", "shop")
     assert params["target_session_attrs"] == "read-write"
     assert params["connect_timeout"] == "5"
-    asked = parse_dsn("postgresql://me@a,b/shop?target_session_attrs=any&connect_timeout=1")
-    params = conninfo_to_dict(asked.conninfo)
+    requested = parse_dsn("postgresql://me@a,b/shop?target_session_attrs=any&connect_timeout=1")
+    params = conninfo_to_dict(requested.conninfo)
     assert (params["target_session_attrs"], params["connect_timeout"]) == ("any", "1")
 
 
 def test_settings_of_a_session_join_those_of_the_url() -> None:
     dsn = parse_dsn("postgresql:///x?options=-csearch_path%3Da,b")
-    told = conninfo_to_dict(dsn.with_settings({"lock_timeout": "5", "jit": "off"}).conninfo)
-    assert told["options"] == "-csearch_path=a,b -c lock_timeout=5 -c jit=off"
+    reported = conninfo_to_dict(dsn.with_settings({"lock_timeout": "5", "jit": "off"}).conninfo)
+    assert reported["options"] == "-csearch_path=a,b -c lock_timeout=5 -c jit=off"
 
 
 def test_landed_options_are_removed_from_the_url_and_libpq_options_pass_through() -> None:
@@ -48,10 +48,10 @@ def test_landed_options_are_removed_from_the_url_and_libpq_options_pass_through(
     ],
 )
 def test_a_password_in_a_url_is_rejected_and_never_shown(url: str) -> None:
-    with pytest.raises(ConfigurationError) as refused:
+    with pytest.raises(ConfigurationError) as rejected:
         parse_dsn(url)
-    assert "PGPASSFILE" in str(refused.value)
-    assert "cret" not in str(refused.value)
+    assert "PGPASSFILE" in str(rejected.value)
+    assert "cret" not in str(rejected.value)
 
 
 @pytest.mark.parametrize(

@@ -55,8 +55,8 @@ def test_four_concurrent_processes_create_the_tables_once(postgres_url: str) -> 
                 for replica in replicas:
                     replica.stdin.write(postgres_url + "\n")
                     replica.stdin.flush()
-                said = sorted(next_line(replica).split() for replica in replicas)
-                assert said == [["1", "done"], ["done"], ["done"], ["done"]]
+                output = sorted(next_line(replica).split() for replica in replicas)
+                assert output == [["1", "done"], ["done"], ["done"], ["done"]]
                 applied = admin.execute("SELECT part, number FROM landed.landed_schema ORDER BY 1")
                 assert applied.fetchall() == [("projection", 1), ("slow", 1)]
         for replica in replicas:

@@ -8,14 +8,14 @@ from landed.log.postgres.connections import SESSION, open_connection, transactio
 from landed.log.postgres.dsn import parse_dsn
 
 
-@pytest.mark.parametrize("is_ours_alone", [True, False])
+@pytest.mark.parametrize("is_dedicated", [True, False])
 def test_a_transaction_whose_process_vanished_ends_in_a_minute(
-    postgres_url: str, is_ours_alone: bool
+    postgres_url: str, is_dedicated: bool
 ) -> None:
     """Locks of a machine that is gone, held for as long as TCP takes to notice it: two hours."""
     dsn = parse_dsn(postgres_url)
-    with open_connection(dsn.with_settings(SESSION) if is_ours_alone else dsn) as connection:
-        if is_ours_alone:
+    with open_connection(dsn.with_settings(SESSION) if is_dedicated else dsn) as connection:
+        if is_dedicated:
             found = connection.execute("SHOW idle_in_transaction_session_timeout").fetchone()
         else:
             with transaction(connection):

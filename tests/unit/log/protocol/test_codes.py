@@ -156,16 +156,16 @@ CLASSES = {
 # --- values and numbers ---------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("operation", "refusal", "code", "fields"), SPOKEN)
-def test_a_rejection_round_trips_through_its_error_code(operation, refusal, code, fields):
-    failure = failure_of(operation, refusal)
+@pytest.mark.parametrize(("operation", "rejection", "code", "fields"), SPOKEN)
+def test_a_rejection_round_trips_through_its_error_code(operation, rejection, code, fields):
+    failure = failure_of(operation, rejection)
     assert (failure.code, dict(failure.fields)) == (code, fields)
-    assert rejection_of(operation, failure) == refusal
+    assert rejection_of(operation, failure) == rejection
 
 
-@pytest.mark.parametrize(("operation", "refusal", "code", "fields"), SPOKEN)
-def test_a_rejection_raises_the_error_of_its_code(operation, refusal, code, fields):
-    by_value, by_number = error_of(operation, refusal), error_of(operation, Failure(code, fields))
+@pytest.mark.parametrize(("operation", "rejection", "code", "fields"), SPOKEN)
+def test_a_rejection_raises_the_error_of_its_code(operation, rejection, code, fields):
+    by_value, by_number = error_of(operation, rejection), error_of(operation, Failure(code, fields))
     assert type(by_value) is type(by_number)
     assert (str(by_value), by_value.__dict__) == (str(by_number), by_number.__dict__)
 
@@ -405,7 +405,7 @@ def test_unencodable_error_text_does_not_prevent_the_response():
 
 def every_error() -> list[LandedError]:
     raised = [error_of(operation, Failure(code)) for code, (operation, _, _) in RAISED.items()]
-    spoken = [error_of(operation, refusal) for operation, refusal, _, _ in SPOKEN]
+    spoken = [error_of(operation, rejection) for operation, rejection, _, _ in SPOKEN]
     others = [
         E.LeaderNotFoundError([("a:1", E.ConnectFailedError("refused"))]),
         E.ConnectTimeoutError("late"),

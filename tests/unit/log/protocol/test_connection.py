@@ -437,8 +437,8 @@ def test_a_response_echoes_the_correlation_id_or_its_absence():
 
 def test_the_failing_aggregate_is_not_sent_over_the_wire():
     frame = ServerConnection(LIMITS).response(received(Operation.WRITE), VersionConflict(KEY, 1, 2))
-    answered = client_after(frame).next_response(Operation.WRITE)
-    assert answered.response == VersionConflict(None, 1, 2)
+    responded = client_after(frame).next_response(Operation.WRITE)
+    assert responded.response == VersionConflict(None, 1, 2)
 
 
 def test_a_write_of_several_parts_does_not_return_its_versions():
@@ -451,9 +451,9 @@ def test_an_oversized_response_becomes_an_error_response():
     small = Limits(max_frame_size=1000)
     batch = Batch(1, UUID(int=1), None, 0, (Event(1, 1, None, 0, 1, 0, b"x" * 1000),))
     frame = ServerConnection(small).response(received(Operation.READ), Page((batch,), None))
-    answered = client_after(frame, limits=small).next_response(Operation.READ)
-    assert isinstance(answered.response, Unknown)
-    assert answered.correlation == CORRELATION
+    responded = client_after(frame, limits=small).next_response(Operation.READ)
+    assert isinstance(responded.response, Unknown)
+    assert responded.correlation == CORRELATION
 
 
 def test_a_success_of_another_operation_is_a_bug_not_a_response():
@@ -631,16 +631,18 @@ def test_a_request_with_too_many_items_is_rejected_before_they_are_allocated(
     """Guards against one request of a few megabytes that keeps a server busy for seconds."""
     few = (Event.new(1, b"", client_seq=0, event_id=None),) * events
     keys = [AggregateKey(UUID(int=0), UUID(int=0), UUID(int=n)) for n in range(aggregates)]
-    asked = Write(ClientId(UUID(int=7)), tuple(Part(key, few, None, True, False) for key in keys))
+    requested = Write(
+        ClientId(UUID(int=7)), tuple(Part(key, few, None, True, False) for key in keys)
+    )
     if version == 2:
         body = bytearray([0, *bytes(16), 0, *aggregates.to_bytes(8, "little")])
-        for part in asked.parts:
+        for part in requested.parts:
             fixed_width.KEY.write(body, [bytes(16)] * 2 + [part.key.id.bytes])
             fixed_width.WRITE_PART.write(body, (part.events, True, None, False))
     else:
-        body = encode_request(asked, None)
+        body = encode_request(requested, None)
         with pytest.raises(RequestTooLargeError, match="Split it"):
-            ClientConnection(Limits()).request(asked, None)
+            ClientConnection(Limits()).request(requested, None)
     server = ServerConnection(Limits())
     server.receive(frame(Operation.WRITE, bytes(body), version=version))
     found = server.next_request()

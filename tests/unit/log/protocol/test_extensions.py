@@ -21,7 +21,7 @@ KEY_HEX = "93" + "".join(f"c410{n:032x}" for n in (1, 2, 3))
 FEED_REQUEST = "03000000 e8030000 1a000000 1a000000 0094 c410" + "66" * 16 + "cd03e8 64 cd7530"
 PROBE_REQUEST = "03000000 e9030000 02000000 02000000 0091 c0"
 
-FEED_ANSWER_BODY = (
+FEED_RESPONSE_BODY = (
     "94 c410" + "66" * 16 + "93"
     # position 7: version 1 of the aggregate was written
     + "95 07" + KEY_HEX + "01 01 95 01 c410" + "44" * 16 + "c0 cf0000018bcfe5687b 91"
@@ -80,7 +80,7 @@ def test_an_extension_request_matches_its_expected_bytes(request_hex, request_, 
 
 
 def test_a_feed_response_matches_its_expected_bytes():
-    data = frame(1000, FEED_ANSWER_BODY)
+    data = frame(1000, FEED_RESPONSE_BODY)
     received = Received(None, CORRELATION, Operation.FEED, 0)
     assert ServerConnection(LIMITS).response(received, FEED_PAGE) == data
     client = ClientConnection(LIMITS)

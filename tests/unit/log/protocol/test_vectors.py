@@ -47,8 +47,8 @@ def test_a_request_is_written_byte_for_byte(vector: Vector):
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
 def test_a_response_vector_decodes_to_its_expected_value(vector: Vector):
-    answered = taken_by_a_client(vector.frame, vector.operation)
-    assert answered == (vector.value, vector.correlation)
+    responded = taken_by_a_client(vector.frame, vector.operation)
+    assert responded == (vector.value, vector.correlation)
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
@@ -63,8 +63,8 @@ def test_a_response_is_written_byte_for_byte(vector: Vector):
 def test_an_error_frame_is_read_with_its_code_and_written_byte_for_byte(vector: Vector):
     code, text = vector.decoded["error_code"], vector.decoded["error_message"]
     failure = failure_from(code, text)
-    answered = taken_by_a_client(vector.frame, Operation.WRITE)
-    assert answered == (rejection_of(Operation.WRITE, failure), vector.correlation)
+    responded = taken_by_a_client(vector.frame, Operation.WRITE)
+    assert responded == (rejection_of(Operation.WRITE, failure), vector.correlation)
     received = Received(None, vector.correlation, Operation.WRITE, 0)
     assert ServerConnection(LIMITS).response(received, Failure(code, {}, text)) == vector.frame
     if failure.fields:

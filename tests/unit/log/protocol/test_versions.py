@@ -17,7 +17,7 @@ from landed.log.protocol.connection import (
     ServerConnection,
 )
 from landed.log.protocol.messages import Failure, Identified, Identify, Operation
-from tests.unit.log.protocol.vectors import OPERATION_OF_ANSWER, Vector, named, section
+from tests.unit.log.protocol.vectors import OPERATION_OF_RESPONSE, Vector, named, section
 
 LIMITS = Limits()
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
@@ -33,7 +33,7 @@ def twin(vector: Vector) -> Vector:
 
 def of_version_2(*, requests: bool) -> list[Vector]:
     kind = "v2_req" if requests else "v2_res"
-    known = set(Operation) if requests else set(OPERATION_OF_ANSWER)
+    known = set(Operation) if requests else set(OPERATION_OF_RESPONSE)
     return [v for v in section("version_2") if v.name.startswith(kind) and twin(v).type in known]
 
 

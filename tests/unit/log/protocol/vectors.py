@@ -41,7 +41,7 @@ from landed.log.protocol.messages import (
 HEADER_SIZE = 17
 _DATA = json.loads((Path(__file__).parent / "vectors.json").read_text())
 
-OPERATION_OF_ANSWER = {
+OPERATION_OF_RESPONSE = {
     1: Operation.DETAILS,
     2: Operation.READ,
     3: Operation.WRITE,
@@ -66,7 +66,7 @@ class Vector:
 
     @property
     def operation(self) -> Operation:
-        return Operation(self.type) if self.is_request else OPERATION_OF_ANSWER[self.type]
+        return Operation(self.type) if self.is_request else OPERATION_OF_RESPONSE[self.type]
 
     @property
     def correlation(self) -> bytes | None:

@@ -64,9 +64,9 @@ class Model:
 
     def take(self, change: Mutation) -> tuple[int, ...] | Rejection:
         """The answer to a change: its versions (none for trims and deletes), or the refusal."""
-        refusal = self.refusal(change)
-        if refusal is not None:
-            return refusal
+        rejection = self.rejection(change)
+        if rejection is not None:
+            return rejection
         if (
             isinstance(change, Trim)
             and change.keep_from <= self.lives(change.key)[-1].first_version
@@ -151,15 +151,15 @@ class Model:
 
     # --- the checks, in their order
 
-    def refusal(self, change: Mutation) -> Rejection | None:
+    def rejection(self, change: Mutation) -> Rejection | None:
         """The first reason; a conflict with all others of its kind (M10)."""
-        found = self._first_refusal(change)
+        found = self._first_rejection(change)
         if not isinstance(found, VersionConflict) or isinstance(change, Trim):
             return found
         every = [self._guarded(part) for part in change.parts]
         return found._replace(others=tuple(tuple(c[:3]) for c in every if c and c.key != found.key))
 
-    def _first_refusal(self, change: Mutation) -> Rejection | None:
+    def _first_rejection(self, change: Mutation) -> Rejection | None:
         if isinstance(change, Trim):
             return self._trim(change)
         if isinstance(change, Delete):

@@ -39,22 +39,22 @@ def test_the_shard_is_the_routing_value_modulo_the_shard_count(rule: str, part: 
 def test_a_request_may_span_only_keys_of_one_shard() -> None:
     limits = replace(Limits(), num_shards=4)
     assert check_routing(write(key(1, 1, 1), key(9, 9, 5)), limits) is None
-    answer = check_routing(write(key(1, 1, 1), key(1, 1, 2)), limits)
-    assert answer == Misrouted(False, 4, "the aggregates are on different shards")
+    result = check_routing(write(key(1, 1, 1), key(1, 1, 2)), limits)
+    assert result == Misrouted(False, 4, "the aggregates are on different shards")
     assert check_routing(write(key(1, 1, 1), key(1, 1, 2)), Limits()) is None
 
 
 def test_a_request_without_aggregates_has_nothing_to_route_by() -> None:
     for request in (Write(CLIENT, ()), Delete(CLIENT, ())):
-        answer = check_routing(request, Limits())
-        assert answer is not None
-        assert (answer.is_nothing, answer.num_shards) == (True, 1)
+        result = check_routing(request, Limits())
+        assert result is not None
+        assert (result.is_nothing, result.num_shards) == (True, 1)
 
 
 def test_a_key_named_twice_is_rejected() -> None:
     twice = DeletePart(key(1, 1, 1), None, False, False)
     for request in (write(key(1, 1, 1), key(1, 1, 1)), Delete(CLIENT, (twice, twice))):
-        answer = check_routing(request, Limits())
-        assert answer is not None
-        assert answer.is_nothing is True
+        result = check_routing(request, Limits())
+        assert result is not None
+        assert result.is_nothing is True
     assert check_routing(write(key(1, 1, 1)), Limits()) is None

@@ -70,7 +70,7 @@ def part(*seqs: int, at: int | None = ANY, create: bool = True, enforce: bool = 
     return Part(KEY, events, at, create, enforce)
 
 
-def judge(*parts: Part, uncommitted: Uncommitted, jump: int = 0) -> AdmittedChanges | Rejection:
+def validate(*parts: Part, uncommitted: Uncommitted, jump: int = 0) -> AdmittedChanges | Rejection:
     return validate_write(Write(CLIENT, parts, USER), uncommitted, now_ms=500, seq_jump_max=jump)
 
 
@@ -85,33 +85,37 @@ def head_of(result: AdmittedChanges | Rejection) -> Head:
 
 
 def test_a_part_without_events_is_rejected_before_its_state_is_looked_at() -> None:
-    assert judge(part(at=99, create=False), uncommitted=Uncommitted()) == NoEvents(KEY)
+    assert validate(part(at=99, create=False), uncommitted=Uncommitted()) == NoEvents(KEY)
 
 
 def test_event_type_zero_is_rejected_naming_its_sequence() -> None:
     reserved = Event.new(0, b"", client_seq=6, event_id=None)
     bad = Part(KEY, (*part(1).events, reserved), 99, True, True)
-    assert judge(bad, uncommitted=Uncommitted()) == ReservedType(KEY, 6)
+    assert validate(bad, uncommitted=Uncommitted()) == ReservedType(KEY, 6)
 
 
 def test_all_parts_are_validated_before_any_state_is_checked() -> None:
     empty = part()._replace(key=OTHER)
-    assert judge(part(1, at=99), empty, uncommitted=Uncommitted()) == NoEvents(OTHER)
+    assert validate(part(1, at=99), empty, uncommitted=Uncommitted()) == NoEvents(OTHER)
 
 
 # --- existence and guard (W3 to W8)
 
 
 def test_existence_is_checked_before_the_expected_version() -> None:
-    assert judge(part(1, at=0, create=False), uncommitted=Uncommitted()) == AggregateMissing(KEY)
-    assert judge(part(1, at=7), uncommitted=Uncommitted()) == VersionConflict(KEY, 7, 0)
+    assert validate(part(1, at=0, create=False), uncommitted=Uncommitted()) == AggregateMissing(KEY)
+    assert validate(part(1, at=7), uncommitted=Uncommitted()) == VersionConflict(KEY, 7, 0)
 
 
 def test_a_deleted_aggregate_is_closed_or_must_be_created_again() -> None:
     final = replace(DELETED, allow_recreate=False, allow_continuation=True)
     for create in (True, False):
-        assert judge(part(1, create=create), uncommitted=Uncommitted(final)) == AggregateClosed(KEY)
-    assert judge(part(1, create=False), uncommitted=Uncommitted(DELETED)) == AggregateMissing(KEY)
+        assert validate(part(1, create=create), uncommitted=Uncommitted(final)) == AggregateClosed(
+            KEY
+        )
+    assert validate(part(1, create=False), uncommitted=Uncommitted(DELETED)) == AggregateMissing(
+        KEY
+    )
 
 
 @pytest.mark.parametrize(
@@ -120,19 +124,19 @@ def test_a_deleted_aggregate_is_closed_or_must_be_created_again() -> None:
 def test_the_expected_version_means_the_newest_version_also_of_a_deleted_aggregate(
     head: Head, version: int
 ) -> None:
-    assert type(judge(part(1, at=version), uncommitted=Uncommitted(head))) is tuple
-    assert type(judge(part(1, at=ANY), uncommitted=Uncommitted(head))) is tuple
+    assert type(validate(part(1, at=version), uncommitted=Uncommitted(head))) is tuple
+    assert type(validate(part(1, at=ANY), uncommitted=Uncommitted(head))) is tuple
     for wrong in {0, 1, 4, 5, 6} - {version}:
-        assert judge(part(1, at=wrong), uncommitted=Uncommitted(head)) == VersionConflict(
+        assert validate(part(1, at=wrong), uncommitted=Uncommitted(head)) == VersionConflict(
             KEY, wrong, version
         )
 
 
 def test_the_expected_version_is_checked_before_the_sequence() -> None:
-    assert judge(part(1, at=4), uncommitted=Uncommitted(LIVE, highest_seq=9)) == VersionConflict(
+    assert validate(part(1, at=4), uncommitted=Uncommitted(LIVE, highest_seq=9)) == VersionConflict(
         KEY, 4, 5
     )
-    assert judge(part(1, at=5), uncommitted=Uncommitted(LIVE, highest_seq=9)) == SequenceTaken(
+    assert validate(part(1, at=5), uncommitted=Uncommitted(LIVE, highest_seq=9)) == SequenceTaken(
         KEY, 9, 1
     )
 
@@ -142,7 +146,7 @@ def test_the_expected_version_is_checked_before_the_sequence() -> None:
 
 @pytest.mark.parametrize("seq", [3, 4, 5, 6, 7])
 def test_a_sequence_is_accepted_only_above_the_highest_one(seq: int) -> None:
-    result = judge(part(seq), uncommitted=Uncommitted(LIVE, highest_seq=5))
+    result = validate(part(seq), uncommitted=Uncommitted(LIVE, highest_seq=5))
     if seq > 5:
         assert type(result) is tuple
     else:
@@ -152,54 +156,63 @@ def test_a_sequence_is_accepted_only_above_the_highest_one(seq: int) -> None:
 def test_without_enforcement_no_sequence_is_rejected() -> None:
     uncommitted = Uncommitted(LIVE, highest_seq=5, in_flight=9)
     for seq in (0, 5, 9, 2**64 - 1):
-        assert type(judge(part(seq, enforce=False), uncommitted=uncommitted, jump=10)) is tuple
+        assert type(validate(part(seq, enforce=False), uncommitted=uncommitted, jump=10)) is tuple
 
 
 def test_the_lowest_sequence_is_checked_and_the_highest_recorded() -> None:
-    result = judge(part(9, 6, 8), uncommitted=Uncommitted(LIVE, highest_seq=5))
+    result = validate(part(9, 6, 8), uncommitted=Uncommitted(LIVE, highest_seq=5))
     assert type(result) is tuple
     assert result[0].highest_seq == 9
-    assert judge(part(6, 5), uncommitted=Uncommitted(LIVE, highest_seq=5)) == SequenceTaken(
+    assert validate(part(6, 5), uncommitted=Uncommitted(LIVE, highest_seq=5)) == SequenceTaken(
         KEY, 5, 5
     )
 
 
 def test_a_highest_sequence_of_zero_counts_as_absent() -> None:
-    assert type(judge(part(0), uncommitted=Uncommitted(LIVE, highest_seq=0))) is tuple
-    assert judge(part(0), uncommitted=Uncommitted(LIVE, highest_seq=1)) == SequenceTaken(KEY, 1, 0)
-    assert judge(
+    assert type(validate(part(0), uncommitted=Uncommitted(LIVE, highest_seq=0))) is tuple
+    assert validate(part(0), uncommitted=Uncommitted(LIVE, highest_seq=1)) == SequenceTaken(
+        KEY, 1, 0
+    )
+    assert validate(
         part(0), uncommitted=Uncommitted(LIVE, highest_seq=0, in_flight=0)
     ) == SequenceInFlight(KEY, 0, 0)
 
 
 def test_an_in_flight_sequence_is_not_reported_as_taken() -> None:
-    assert judge(
+    assert validate(
         part(7), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7)
     ) == SequenceInFlight(KEY, 7, 7)
-    assert judge(
+    assert validate(
         part(2), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7)
     ) == SequenceInFlight(KEY, 7, 2)
-    assert judge(
+    assert validate(
         part(7), uncommitted=Uncommitted(LIVE, highest_seq=9, in_flight=4)
     ) == SequenceTaken(KEY, 9, 7)
-    assert judge(
+    assert validate(
         part(4), uncommitted=Uncommitted(LIVE, highest_seq=9, in_flight=4)
     ) == SequenceInFlight(KEY, 9, 4)
-    assert type(judge(part(8), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7))) is tuple
+    assert (
+        type(validate(part(8), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7))) is tuple
+    )
 
 
 def test_a_sequence_jump_is_measured_from_the_highest_sequence_seen() -> None:
-    assert type(judge(part(6, 15), uncommitted=Uncommitted(LIVE, highest_seq=5), jump=10)) is tuple
-    assert judge(
+    assert (
+        type(validate(part(6, 15), uncommitted=Uncommitted(LIVE, highest_seq=5), jump=10)) is tuple
+    )
+    assert validate(
         part(6, 16), uncommitted=Uncommitted(LIVE, highest_seq=5), jump=10
     ) == SequenceJump(KEY, 5, 16)
     assert (
-        type(judge(part(17), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7), jump=10))
+        type(validate(part(17), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7), jump=10))
         is tuple
     )
-    assert judge(part(18), uncommitted=Uncommitted(LIVE, 5, 7), jump=10) == SequenceJump(KEY, 7, 18)
+    assert validate(part(18), uncommitted=Uncommitted(LIVE, 5, 7), jump=10) == SequenceJump(
+        KEY, 7, 18
+    )
     assert (
-        type(judge(part(2**64 - 1), uncommitted=Uncommitted(LIVE, highest_seq=5), jump=0)) is tuple
+        type(validate(part(2**64 - 1), uncommitted=Uncommitted(LIVE, highest_seq=5), jump=0))
+        is tuple
     )
 
 
@@ -207,24 +220,24 @@ def test_a_sequence_jump_is_measured_from_the_highest_sequence_seen() -> None:
 
 
 def test_a_first_write_begins_at_one() -> None:
-    head = head_of(judge(part(1, 2), uncommitted=Uncommitted()))
+    head = head_of(validate(part(1, 2), uncommitted=Uncommitted()))
     assert head == Head(Lifecycle.LIVE, 1, 1, 2, 1, False, False, 500, CLIENT, USER)
 
 
 def test_a_write_gets_one_version_and_a_number_for_each_event() -> None:
-    head = head_of(judge(part(1, 2, 3), uncommitted=Uncommitted(LIVE)))
+    head = head_of(validate(part(1, 2, 3), uncommitted=Uncommitted(LIVE)))
     assert head == Head(Lifecycle.LIVE, 1, 6, 12, 2, False, False, 500, CLIENT, USER)
 
 
 def test_a_continuing_recreate_keeps_numbering_and_has_a_new_first_version() -> None:
     head = head_of(
-        judge(part(1), uncommitted=Uncommitted(replace(DELETED, allow_continuation=True)))
+        validate(part(1), uncommitted=Uncommitted(replace(DELETED, allow_continuation=True)))
     )
     assert head == Head(Lifecycle.LIVE, 2, 6, 10, 6, False, False, 500, CLIENT, USER)
 
 
 def test_a_resetting_recreate_starts_at_version_one() -> None:
-    head = head_of(judge(part(1, 2), uncommitted=Uncommitted(DELETED)))
+    head = head_of(validate(part(1, 2), uncommitted=Uncommitted(DELETED)))
     assert head == Head(Lifecycle.LIVE, 2, 1, 2, 1, False, False, 500, CLIENT, USER)
 
 
@@ -232,12 +245,12 @@ def test_the_first_failing_part_is_the_response_and_good_parts_change_nothing() 
     good = part(6)
     taken, stale = part(5)._replace(key=OTHER), part(6, at=0)
     uncommitted = Uncommitted(LIVE, highest_seq=5)
-    assert judge(good, taken, stale, uncommitted=uncommitted) == SequenceTaken(OTHER, 5, 5)
-    assert judge(good, stale, taken, uncommitted=uncommitted) == VersionConflict(KEY, 0, 5)
+    assert validate(good, taken, stale, uncommitted=uncommitted) == SequenceTaken(OTHER, 5, 5)
+    assert validate(good, stale, taken, uncommitted=uncommitted) == VersionConflict(KEY, 0, 5)
 
 
 def test_every_part_gets_its_own_step_in_request_order() -> None:
-    result = judge(
+    result = validate(
         part(6), part(8, 7)._replace(key=OTHER), uncommitted=Uncommitted(LIVE, highest_seq=5)
     )
     assert type(result) is tuple

@@ -74,7 +74,7 @@ class SimpleState:
         del self.flying[:count]
 
 
-def judge(change: Mutation, uncommitted: SimpleState) -> object:
+def validate(change: Mutation, uncommitted: SimpleState) -> object:
     if isinstance(change, Write):
         return validate_write(change, uncommitted, now_ms=1, seq_jump_max=JUMP_MAX)
     if isinstance(change, Trim):
@@ -129,7 +129,7 @@ def compare(history: list[Mutation | int | None]) -> Counter[str]:
             uncommitted.settle(step)
             model.settle(step)
         else:
-            result, expected = judge(step, uncommitted), model.take(step)
+            result, expected = validate(step, uncommitted), model.take(step)
             if type(result) is not tuple:
                 seen[type(result).__name__] += 1
                 assert result == expected

@@ -30,7 +30,7 @@ class Scene:
         self.facts.append((name, fields))
 
     def count(self, name: str) -> int:
-        return sum(noted == name for noted, _ in self.facts)
+        return sum(recorded == name for recorded, _ in self.facts)
 
 
 @asynccontextmanager

@@ -80,16 +80,16 @@ class Peer:
     async def response(self):
         """The answer to the oldest request that has none yet."""
         operation, correlation = self._send_read.popleft()
-        while (answered := self.wire.next_response(operation)) is NEED_DATA:
+        while (responded := self.wire.next_response(operation)) is NEED_DATA:
             data = await self.reader.read(65_536)
             if not data:
                 raise EOFError("the server closed without an answer")
             self.wire.receive(data)
-        if answered.correlation is not None:
-            assert correlation == answered.correlation
-        return answered.response
+        if responded.correlation is not None:
+            assert correlation == responded.correlation
+        return responded.response
 
-    async def answers(self, count: int) -> list:
+    async def responses(self, count: int) -> list:
         return [await self.response() for _ in range(count)]
 
     async def ask(self, request: WireRequest):

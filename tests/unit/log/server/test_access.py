@@ -49,7 +49,7 @@ def callers(folder: Path, **lines: str) -> Path:
 
 
 @contextmanager
-def refused(words: str) -> Iterator[None]:
+def rejected(words: str) -> Iterator[None]:
     with pytest.raises(NotAllowedError, match=words):
         yield
 
@@ -60,11 +60,11 @@ async def test_a_caller_can_write_only_under_its_own_client_id(tmp_path):
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, api_key=KEY) as log:
             assert (await log.write(write(1, 1))).versions == (1,)
-            with refused("till must use client ID"):
+            with rejected("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
-            with refused("till must use client ID"):
+            with rejected("till must use client ID"):
                 await log.trim(Trim(key(1), 2, ClientId(OTHER)))
-            with refused("till must use client ID"):
+            with rejected("till must use client ID"):
                 part = DeletePart(key(1), None, allow_recreate=False, allow_continuation=False)
                 await log.delete(Delete(ClientId(OTHER), (part,)))
 
@@ -80,7 +80,7 @@ async def test_a_key_pair_is_identified_by_its_public_key(tmp_path, capsys):
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, identity_key=str(mine)) as log:
             await log.write(write(1, 1, client=pair.client_id))
-            with refused("till must use client ID"):
+            with rejected("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
         public = base64.b64encode(pair.public).decode()
         for proof in ({"identity_key": str(other)}, {"api_key": public[:256]}):
@@ -137,7 +137,7 @@ async def test_a_read_only_caller_cannot_write(tmp_path):
     ) as scene:
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, api_key=KEY) as log:
-            with refused("till has read-only access"):
+            with rejected("till has read-only access"):
                 await log.write(write(1, 1))
             assert (await log.feed(FeedRead(0))).entries == ()
 
@@ -148,16 +148,16 @@ async def test_an_organisation_is_closed_to_callers_of_others(tmp_path):
     async with running(host=str(tmp_path / "log"), access=elsewhere) as scene:
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, api_key=KEY) as log:
-            for asked in (
+            for requested in (
                 log.write(write(1, 1)),
                 log.read(Read(key(1))),
                 log.details(key(1)),
                 log.trim(Trim(key(1), 1, ClientId(CLIENT))),
                 anext(log.aggregates()),
             ):
-                with refused(f"till is restricted to organization {OTHER}"):
-                    await asked
-            with refused("cannot read the feed"):
+                with rejected(f"till is restricted to organization {OTHER}"):
+                    await requested
+            with rejected("cannot read the feed"):
                 await log.feed(FeedRead(0))
             assert [found async for found in log.aggregates(org=OTHER)] == []
 
@@ -216,7 +216,7 @@ async def test_mutual_tls_identifies_the_caller_and_verifies_both_sides(tmp_path
         till, thief = authority.issue("till.example"), stranger.issue("till.example.org")
         async with await landed.connect(url, tls_ca=str(authority.ca), tls_cert=str(till)) as log:
             await log.write(write(1, 1))
-            with refused("till must use client ID"):
+            with rejected("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
         async with await landed.connect(url, tls_ca=str(stranger.ca), tls_cert=str(till)) as log:
             with pytest.raises(ConnectFailedError, match="CERTIFICATE_VERIFY_FAILED"):

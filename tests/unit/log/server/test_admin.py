@@ -11,7 +11,7 @@ from tests.unit.log.server.harness import running
 from tests.unit.log.server.peer import dial, write
 
 
-async def ask(port: int, request: bytes) -> bytes:
+async def send(port: int, request: bytes) -> bytes:
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(request)
     response = await reader.read()
@@ -30,8 +30,8 @@ async def test_admin_pages_match_the_counters_and_events():
         facts("writer.committed", {})
         admin = await serve_admin(pages(scene.server, facts), host="127.0.0.1", port=0)
         await peer.send(write(1), write(1), Probe())
-        await peer.answers(3)
-        head, _, body = (await ask(admin.port, get("/metrics"))).partition(b"\r\n\r\n")
+        await peer.responses(3)
+        head, _, body = (await send(admin.port, get("/metrics"))).partition(b"\r\n\r\n")
         assert head.startswith(b"HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4")
         assert f"Content-Length: {len(body)}".encode() in head
         lines = body.decode().splitlines()
@@ -55,11 +55,11 @@ async def test_the_server_is_live_from_the_start_and_ready_until_it_closes():
     async with running() as scene:
         facts = EventCounts(scene.on_event)
         admin = await serve_admin(pages(scene.server, facts), host="127.0.0.1", port=0)
-        assert b" 200 " in await ask(admin.port, get("/healthz"))
-        assert b" 200 " in await ask(admin.port, get("/readyz?probe=1"))
+        assert b" 200 " in await send(admin.port, get("/healthz"))
+        assert b" 200 " in await send(admin.port, get("/readyz?probe=1"))
         await scene.server.close()
-        assert b" 200 " in await ask(admin.port, get("/healthz"))
-        assert b" 503 " in await ask(admin.port, get("/readyz"))
+        assert b" 200 " in await send(admin.port, get("/healthz"))
+        assert b" 503 " in await send(admin.port, get("/readyz"))
         await admin.close()
 
 
@@ -78,7 +78,7 @@ async def test_an_unknown_admin_request_is_rejected(request_, status):
         admin = await serve_admin(
             pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0
         )
-        assert status in (await ask(admin.port, request_)).split(b"\r\n")[0]
+        assert status in (await send(admin.port, request_)).split(b"\r\n")[0]
         await admin.close()
 
 
@@ -103,7 +103,7 @@ async def test_idle_connections_do_not_block_health_checks():
             pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0
         )
         silent = [await asyncio.open_connection("127.0.0.1", admin.port) for _ in range(100)]
-        assert b" 200 " in await ask(admin.port, get("/healthz"))
+        assert b" 200 " in await send(admin.port, get("/healthz"))
         for _reader, writer in silent:
             writer.close()
         await admin.close()

@@ -41,7 +41,7 @@ def header(version: int = 3, type: int = 3, size: int = 0, compression: int = 0)
 async def test_garbage_ends_its_connection_after_the_responses_before_it(garbage, farewell):
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         await peer.send_bytes(peer.frames([write(1), Read(key(1)), write(1)]) + garbage)
-        first, page, second = await peer.answers(3)
+        first, page, second = await peer.responses(3)
         assert [Appended((1,)), Appended((2,))] == [first, second]
         assert [1] == [batch.version for batch in page.batches]
         assert farewell == await peer.rest()
@@ -214,7 +214,7 @@ async def test_a_connection_with_too_many_requests_waiting_is_not_read():
         assert isinstance(await other.ask(Probe()), tuple)
         scene.engine.gate.release()
         await task
-        assert [Appended((version,)) for version in range(1, 201)] == await peer.answers(200)
+        assert [Appended((version,)) for version in range(1, 201)] == await peer.responses(200)
         assert 0 == scene.server.admission.held
 
 
@@ -266,8 +266,8 @@ async def test_one_connection_more_than_allowed_is_closed_at_once():
         async with dial(scene.port) as a, dial(scene.port) as b, dial(scene.port) as c:
             for peer in (a, b, c):
                 await peer.ask(Probe())
-            async with dial(scene.port) as refused:
-                assert b"" == await refused.rest()
+            async with dial(scene.port) as rejected:
+                assert b"" == await rejected.rest()
             assert 1 == scene.server.counters.connections_refused
             await a.ask(Probe())
         await until(lambda: 0 == scene.server.connections)
@@ -277,12 +277,12 @@ async def test_one_connection_more_than_allowed_is_closed_at_once():
 
 async def test_a_full_server_closes_a_connection_that_sent_no_request():
     """Guards against a stranger who opens connections, says nothing, and so keeps all others out."""
-    async with running(Limits(connections_max=3)) as scene, dial(scene.port) as asking:
-        await asking.ask(Probe())
+    async with running(Limits(connections_max=3)) as scene, dial(scene.port) as requesting:
+        await requesting.ask(Probe())
         async with dial(scene.port) as silent, dial(scene.port), dial(scene.port) as late:
             await late.ask(Probe())
             assert await silent.rest() == b""
-            await asking.ask(Probe())
+            await requesting.ask(Probe())
 
 
 async def test_a_storm_of_connections_gets_a_response():
@@ -292,8 +292,8 @@ async def test_a_storm_of_connections_gets_a_response():
             async with dial(scene.port) as peer:
                 return await peer.ask(write(number))
 
-        answers = await asyncio.gather(*(client(number) for number in range(512)))
-        assert [Appended((1,))] * 512 == list(answers)
+        responses = await asyncio.gather(*(client(number) for number in range(512)))
+        assert [Appended((1,))] * 512 == list(responses)
 
 
 async def test_a_client_with_expensive_requests_leaves_half_of_the_time_to_others():
@@ -327,7 +327,7 @@ async def test_queued_expensive_requests_are_throttled_too():
         await modest.ask(write(1))
         now = asyncio.get_running_loop().time
         began = now()
-        await greedy.answers(1 + len(large))
+        await greedy.responses(1 + len(large))
         await greedy.ask(Probe())
         assert now() - began > len(large) * count * EVENT_S
 
@@ -348,15 +348,15 @@ async def test_the_cost_of_small_requests_counts_their_events():
     """Guards against a client that stays just below the size from which requests are weighed."""
     async with running() as scene, dial(scene.port) as greedy:
         few = [event(0, b"")] * 1_000
-        asked = [
+        requested = [
             Write.to(key(n), few, client_id=CLIENT, expected_version=None, enforce_sequence=False)
             for n in range(20)
         ]
         now = asyncio.get_running_loop().time
         began = now()
-        await greedy.send(*asked)
-        await greedy.answers(len(asked))
-        assert now() - began > 0.8 * len(asked) * len(few) * EVENT_S
+        await greedy.send(*requested)
+        await greedy.responses(len(requested))
+        assert now() - began > 0.8 * len(requested) * len(few) * EVENT_S
 
 
 async def test_a_failure_within_a_batch_of_writes_releases_their_bytes(monkeypatch):

@@ -20,7 +20,7 @@ async def test_shutdown_responds_to_complete_requests_and_starts_no_new_ones():
         await peer.send(write(2))
         await asyncio.sleep(0.5)
         scene.engine.gate.release()
-        first, page, second = await peer.answers(3)
+        first, page, second = await peer.responses(3)
         assert [Appended((1,)), Appended((2,))] == [first, second]
         assert [1] == [batch.version for batch in page.batches]
         with pytest.raises(EOFError):
@@ -54,7 +54,7 @@ async def test_a_waiting_feed_does_not_delay_shutdown_and_skips_nothing():
         loop = asyncio.get_running_loop()
         began = loop.time()
         closing = asyncio.ensure_future(scene.server.close())
-        for page in await peer.answers(2):
+        for page in await peer.responses(2):
             assert ((), 0) == (page.entries, page.next_after)
         await peer.close()
         await closing

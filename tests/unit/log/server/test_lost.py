@@ -74,7 +74,7 @@ async def test_a_half_closed_client_gets_every_response_and_then_the_end():
         await peer.send(write(), Read(key(1)), write())
         await peer.send_bytes(peer.frames([write()])[:-1])  # never complete
         peer.writer.write_eof()
-        first, page, second = await peer.answers(3)
+        first, page, second = await peer.responses(3)
         assert [Appended((1,)), Appended((2,))] == [first, second]
         assert [1] == [batch.version for batch in page.batches]
         assert b"" == await peer.rest()

@@ -29,7 +29,7 @@ from tests.unit.log.server.peer import CLIENT, dial, key, write
 async def test_a_read_behind_writes_sees_all_of_them_and_none_after_it():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), write(), Read(key(1)), write(), GetDetails(key(1)))
-        first, second, page, third, details = await peer.answers(5)
+        first, second, page, third, details = await peer.responses(5)
         assert [Appended((1,)), Appended((2,)), Appended((3,))] == [first, second, third]
         assert isinstance(page, Page)
         assert [1, 2] == [batch.version for batch in page.batches]
@@ -44,7 +44,7 @@ async def test_a_read_waits_for_the_flush_of_the_write_before_it():
         await other.ask(Probe())  # the server has long looked at everything it received
         assert 1 == scene.server.counters.responses
         scene.engine.gate.release()
-        landed, page = await peer.answers(2)
+        landed, page = await peer.responses(2)
         assert Appended((1,)) == landed
         assert [1] == [batch.version for batch in page.batches]
 
@@ -52,14 +52,14 @@ async def test_a_read_waits_for_the_flush_of_the_write_before_it():
 async def test_a_write_behind_a_read_waits_for_its_response():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2))
-        await peer.answers(2)
+        await peer.responses(2)
         await peer.send(Read(key(2)), write(2), Read(key(2)), Trim(key(2), 2, CLIENT), Read(key(2)))
-        before, landed, after, trimmed, refused = await peer.answers(5)
+        before, landed, after, trimmed, rejected = await peer.responses(5)
         assert [1] == [batch.version for batch in before.batches]
         assert Appended((2,)) == landed
         assert [1, 2] == [batch.version for batch in after.batches]
         assert Trimmed() == trimmed
-        assert 2 == refused.first_version
+        assert 2 == rejected.first_version
 
 
 async def test_writes_of_one_connection_share_a_flush_and_their_responses_a_write():
@@ -67,7 +67,7 @@ async def test_writes_of_one_connection_share_a_flush_and_their_responses_a_writ
         await peer.ask(write(99))
         flushes, writes = scene.count("writer.committed"), scene.server.counters.writes
         await peer.send(*(write(number) for number in range(16)))
-        assert [Appended((1,))] * 16 == await peer.answers(16)
+        assert [Appended((1,))] * 16 == await peer.responses(16)
         assert flushes + 1 == scene.count("writer.committed")
         assert writes + 1 == scene.server.counters.writes
 
@@ -75,7 +75,7 @@ async def test_writes_of_one_connection_share_a_flush_and_their_responses_a_writ
 async def test_an_early_rejection_waits_for_the_responses_before_it():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(1, 5), write(1, 5), write(1, expected=9))
-        landed, in_flight, conflict = await peer.answers(3)
+        landed, in_flight, conflict = await peer.responses(3)
         assert Appended((1,)) == landed
         assert SequenceInFlight(None, 5, 5) == in_flight
         assert VersionConflict(None, 9, 1) == conflict
@@ -85,7 +85,7 @@ async def test_an_early_rejection_waits_for_the_responses_before_it():
 async def test_responses_keep_their_order_although_a_later_one_is_ready_first():
     async with running(Limits(group_writes_max=1)) as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2), write(3), write(3, expected=9), write(4))
-        *landed, conflict, last = await peer.answers(5)  # each is matched by its correlation id
+        *landed, conflict, last = await peer.responses(5)  # each is matched by its correlation id
         assert [Appended((1,))] * 3 == landed
         assert VersionConflict(None, 9, 1) == conflict
         assert Appended((1,)) == last
@@ -122,7 +122,7 @@ PROTOCOL_ERROR = struct.pack("<IIIIB", 3, 6, 1, 1, 0) + b"\x90"
 async def test_a_probe_returns_the_log_id_and_position():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), write(), Probe())
-        *_, facts = await peer.answers(3)
+        *_, facts = await peer.responses(3)
         identity = scene.engine.identity
         assert ProbedLog(identity.log_id, identity.restore_epoch, 2) == facts
 
@@ -134,7 +134,7 @@ async def test_a_waiting_feed_blocks_only_its_own_connection():
         began = loop.time()
         assert Appended((1,)) == await other.ask(write(1))
         assert loop.time() - began < 1
-        feed, facts = await peer.answers(2)
+        feed, facts = await peer.responses(2)
         assert isinstance(feed, FeedPage)
         assert [1] == [entry.version for entry in feed.entries]
         assert 1 == facts.position
@@ -143,8 +143,8 @@ async def test_a_waiting_feed_blocks_only_its_own_connection():
 async def test_a_raw_read_from_zero_is_rejected_with_the_first_version():
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write())
-        refused = await peer.ask(Read(key(1), ReadFilters(from_version=0)))
-        assert (0, 1) == (refused.requested, refused.first_version)
+        rejected = await peer.ask(Read(key(1), ReadFilters(from_version=0)))
+        assert (0, 1) == (rejected.requested, rejected.first_version)
 
 
 async def test_a_failed_flush_is_unknown_and_the_connection_stays():

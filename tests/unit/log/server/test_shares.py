@@ -63,9 +63,9 @@ async def time_taken(greedy: list[Peer], modest: Peer | None) -> float:
 
     writing = asyncio.gather(*[four(number, peer) for number, peer in enumerate(greedy, 10)])
     while modest is not None and not writing.done():
-        asked_at = now()
+        requested_at = now()
         await modest.ask(write(1))
-        assert now() - asked_at < 0.01
+        assert now() - requested_at < 0.01
         await asyncio.sleep(0.001)
     await writing
     return now() - began
@@ -107,7 +107,7 @@ async def flood(peer: Peer) -> None:
     """Small requests, as many at once as one connection may have."""
     for _ in range(TIMES):
         await peer.send(*[Probe()] * AT_ONCE)
-        await peer.answers(AT_ONCE)
+        await peer.responses(AT_ONCE)
 
 
 async def test_a_full_server_closes_a_connection_of_the_caller_with_the_most(tmp_path):
@@ -136,14 +136,16 @@ async def test_rejections_deletes_and_trims_are_logged_with_caller_and_target(tm
         await stranger.ask(write(1))
         till = await known(stack, scene, "till")
         await till.send(write(1), write(1), Trim(key(1), 2, CLIENT))
-        await till.answers(3)
+        await till.responses(3)
         await till.ask(Delete(CLIENT, (DeletePart(key(1), None, True, False),)))
         await till.ask(FeedRead(0))
-        told = [(name, fields["who"]) for name, fields in scene.facts if name.startswith("audit.")]
-        assert [name for name, _ in told] == [
+        reported = [
+            (name, fields["who"]) for name, fields in scene.facts if name.startswith("audit.")
+        ]
+        assert [name for name, _ in reported] == [
             *("audit.rejected", "audit.trimmed", "audit.deleted", "audit.rejected")
         ]
-        assert [who for _, who in told[1:]] == ["till"] * 3
+        assert [who for _, who in reported[1:]] == ["till"] * 3
         assert str(key(1)) in dict(scene.facts)["audit.deleted"]["aggregates"]
     assert {"audit.rejected", "audit.trimmed"} <= PROVOKED
     assert "audit.deleted" not in PROVOKED, "one delete would hide another"
@@ -162,4 +164,4 @@ async def test_a_request_sent_before_the_half_close_gets_a_response_however_late
         till.writer.write_eof()
         await asyncio.sleep(1)
         scene.engine.gate.release()
-        assert [type(response) for response in await till.answers(2)] == [Appended, Deleted]
+        assert [type(response) for response in await till.responses(2)] == [Appended, Deleted]

@@ -38,7 +38,7 @@ def frame(*changes: Change) -> bytes:
 def test_changes_are_written_byte_for_byte() -> None:
     assert frame().hex() == "03000000080000000200000002000000009190"
     ids = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in (3, 4, 5)]
-    told = frame(
+    reported = frame(
         Change(ids[0], ChangeKind.CREATED),
         Change(ids[0], ChangeKind.WRITTEN, 1, 3),
         Change(ids[1], ChangeKind.TRIMMED, keep_from=200),
@@ -48,7 +48,7 @@ def test_changes_are_written_byte_for_byte() -> None:
     last = ["c410" + "00" * 15 + f"{n:02x}" for n in (3, 3, 4, 5)]
     ends = ["05c0c0c0", "010103c0", "03c0c0ccc8", "00c0c0c0"]
     events = "".join(key + id_ + end for id_, end in zip(last, ends, strict=True))
-    assert told.hex() == "0300000008000000ef000000ef000000009194" + events
+    assert reported.hex() == "0300000008000000ef000000ef000000009194" + events
 
 
 async def heard(peer: Peer) -> bytes:
@@ -182,7 +182,7 @@ async def test_watches_are_charged_to_the_share_of_their_address() -> None:
         peers = await watch_everything(stack, scene.port, 60)
         began = now()
         await writer.send(*[write(number) for number in range(1, 501)])
-        await writer.answers(500)
+        await writer.responses(500)
         await writer.ask(Delete(ME, (DeletePart(key(1), None, True, True),)))
         assert now() - began < 0.03
         for peer in peers:
@@ -195,6 +195,6 @@ async def test_watches_that_fall_too_far_behind_are_disconnected(monkeypatch) ->
     async with running() as scene, dial(scene.port) as writer, AsyncExitStack() as stack:
         await watch_everything(stack, scene.port, 60)
         await writer.send(*[write(number) for number in range(1, 501)])
-        await writer.answers(500)
+        await writer.responses(500)
         await until(lambda: scene.server.connections == 1)
         assert scene.server.counters.dropped_slow == 60

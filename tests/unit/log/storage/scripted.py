@@ -27,7 +27,7 @@ class ScriptedStore(MemoryStore):
         """What the next call of a name raises, instead of doing anything."""
         self.damaged: set[AggregateKey] = set()
         """What no lookup can read."""
-        self.lose_answer: BaseException | None = None
+        self.lose_response: BaseException | None = None
         """What the next commit raises after it has stored everything."""
 
     def _maybe_fail(self, name: str) -> None:
@@ -53,7 +53,7 @@ class ScriptedStore(MemoryStore):
         self.commits.append(list(group))
         self._maybe_fail("commit")
         super().commit(group)
-        error, self.lose_answer = self.lose_answer, None
+        error, self.lose_response = self.lose_response, None
         if error is not None:
             raise error
 

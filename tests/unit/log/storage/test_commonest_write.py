@@ -61,18 +61,20 @@ def test_the_fast_path_agrees_with_the_general_rules():
             steps = validate_trim(Trim(key(1), 3, B), uncommitted, now_ms=201)
             if type(steps) is tuple:
                 uncommitted.accept(steps, None)
-        asked = write(seq, expected, client=client, create=create, major=major)
-        judged = validate_write(asked.as_write(), uncommitted, now_ms=300, seq_jump_max=JUMP_MAX)
+        requested = write(seq, expected, client=client, create=create, major=major)
+        validated = validate_write(
+            requested.as_write(), uncommitted, now_ms=300, seq_jump_max=JUMP_MAX
+        )
         before = uncommitted.head(key(1))
-        staged = uncommitted.accept_plain(asked, 300, 2, JUMP_MAX)
+        staged = uncommitted.accept_plain(requested, 300, 2, JUMP_MAX)
         if staged is None:
             assert uncommitted.head(key(1)) is before
             continue
         taken += 1
-        assert judged == ((key(1), staged.head, staged.highest_seq),)
+        assert validated == ((key(1), staged.head, staged.highest_seq),)
         assert uncommitted.head(key(1)) is staged.head
         assert uncommitted.in_flight(key(1), client) == seq
-        assert staged.events == (asked.event._replace(event_seq=staged.head.event_seq),)
+        assert staged.events == (requested.event._replace(event_seq=staged.head.event_seq),)
     assert taken, "the commonest write takes it"
 
 
@@ -82,8 +84,8 @@ async def test_the_fast_path_also_applies_after_a_lookup(monkeypatch):
     )
     writer, store = await open_scripted(Limits(cached_heads_max=0, cached_sequences_max=0))
     for seqs in ((1, 2), (3, 4)):
-        answers = await submit_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])
-        assert answers == [Appended((seq,)) for seq in seqs]
+        results = await submit_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])
+        assert results == [Appended((seq,)) for seq in seqs]
     assert len(store.loads) == 2
     assert (writer._arrivals.count, writer._arrivals.bytes) == (0, 0)
     await writer.close()

@@ -32,10 +32,10 @@ from tests.unit.log.storage.scripted import ScriptedStore, open_scripted
 
 async def filled(count: int, *, size: int = 0, limits: Limits | None = None) -> ScriptedStore:
     writer, store = await open_scripted(limits)
-    answers = await submit_all(
+    results = await submit_all(
         writer, [write(key(1), seq, value=bytes(size)) for seq in range(1, count + 1)]
     )
-    assert answers[-1] == Appended((count,))
+    assert results[-1] == Appended((count,))
     await writer.close()
     return store
 
@@ -74,14 +74,14 @@ async def test_a_read_is_bounded_by_the_head_it_is_given() -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "refusal"),
+    ("change", "rejection"),
     [
         (Trim(key(1), 3, A), BelowFirstVersion(1, 3)),
         (delete(key(1)), AggregateMissing(key(1))),
     ],
 )
 async def test_a_page_with_concurrently_reclaimed_batches_is_rejected(
-    change: Trim | Delete, refusal: BelowFirstVersion | AggregateMissing
+    change: Trim | Delete, rejection: BelowFirstVersion | AggregateMissing
 ) -> None:
     """The explorer's find (seed 4409): dropped behind the commit, before readers saw the commit."""
     writer, store = await open_scripted(None)
@@ -90,7 +90,7 @@ async def test_a_page_with_concurrently_reclaimed_batches_is_rejected(
     await submit_request(writer, change)
     await writer.close()
     store.reclaim()
-    assert store.read(Read(key(1)), seen, 1_000_000) == refusal
+    assert store.read(Read(key(1)), seen, 1_000_000) == rejection
 
 
 async def test_an_unexplained_gap_in_a_page_or_feed_is_corruption() -> None:

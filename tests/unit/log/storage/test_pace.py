@@ -215,11 +215,11 @@ async def test_responses_do_not_wait_for_the_next_inline_commit() -> None:
     async with opened(disk, group_writes_max=1) as writer:
         await write_many(writer, 1, 40)
 
-        async def commits_when_answered(seq: int) -> int:
+        async def commits_at_response(seq: int) -> int:
             await write(writer, seq)
             return len(disk.threads)
 
-        assert await asyncio.gather(*map(commits_when_answered, (41, 42, 43))) == [41, 42, 43]
+        assert await asyncio.gather(*map(commits_at_response, (41, 42, 43))) == [41, 42, 43]
 
 
 async def test_flushing_continues_after_a_fault_between_two_commits() -> None:
@@ -295,7 +295,7 @@ async def test_clients_of_one_flush_share_the_next_across_loop_iterations() -> N
                 writing.append(asyncio.ensure_future(write(writer, seq, number=number)))
                 if seq == 3 and number % 2:
                     await asyncio.sleep(0)  # the loop turns between them
-            assert all(isinstance(answer, Appended) for answer in await asyncio.gather(*writing))
+            assert all(isinstance(result, Appended) for result in await asyncio.gather(*writing))
             commits.append(len(disk.threads))
         assert commits[1:] == [commits[0] + 1, commits[0] + 2]
 
@@ -306,12 +306,12 @@ async def test_a_single_write_waits_at_most_one_loop_iteration() -> None:
         await write_many(writer, 1, 40)  # by then commits are known to be fast, so on this thread
         await asyncio.gather(*[write(writer, 1, number=number) for number in range(10, 18)])
         commits, turns = len(disk.threads), 0
-        answer = asyncio.ensure_future(write(writer, 41))
+        result = asyncio.ensure_future(write(writer, 41))
         while len(disk.threads) == commits:
             await asyncio.sleep(0)
             turns += 1
             assert turns < 6
-        assert isinstance(await answer, Appended)
+        assert isinstance(await result, Appended)
 
 
 def test_a_group_waits_only_while_it_grows_and_up_to_the_previous_size() -> None:

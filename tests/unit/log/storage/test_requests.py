@@ -10,8 +10,8 @@ from tests.unit.log.storage.scripted import open_scripted
 
 async def test_responses_are_returned_in_request_order() -> None:
     writer, _ = await open_scripted()
-    answers = await submit_all(writer, [write(key(1), 1), GetDetails(key(2)), write(key(1), 2)])
-    assert answers == [Appended((1,)), AggregateMissing(key(2)), Appended((2,))]
+    results = await submit_all(writer, [write(key(1), 1), GetDetails(key(2)), write(key(1), 2)])
+    assert results == [Appended((1,)), AggregateMissing(key(2)), Appended((2,))]
     await writer.close()
 
 

@@ -68,11 +68,11 @@ async def test_clients_acknowledged_together_share_the_next_flush() -> None:
     finished = [asyncio.get_running_loop().create_future() for _ in range(8)]
 
     def again(id: int, seq: int) -> None:
-        def done(answer: LogResponse) -> None:
+        def done(result: LogResponse) -> None:
             if seq < 10:
                 again(id, seq + 1)
             else:
-                finished[id].set_result(answer)
+                finished[id].set_result(result)
 
         writer.submit(write(key(id), seq), done)
 
@@ -128,8 +128,8 @@ async def test_a_cached_write_does_not_overtake_one_that_waits_for_a_lookup() ->
     writer, store = await open_scripted()
     await warm(writer, 1)
     both = Write(A, (part(key(1), 2), part(key(2), 1)))
-    answers = await submit_all(writer, [both, write(key(1), 3), delete(key(1), at=3)])
-    assert [type(answer).__name__ for answer in answers] == ["Appended", "Appended", "Deleted"]
+    results = await submit_all(writer, [both, write(key(1), 3), delete(key(1), at=3)])
+    assert [type(result).__name__ for result in results] == ["Appended", "Appended", "Deleted"]
     assert [staged.key for staged in store.commits[-1]] == [key(1), key(2), key(1), key(1)]
     await writer.close()
 
@@ -180,7 +180,7 @@ async def test_caches_are_bounded_and_what_is_in_flight_stays() -> None:
         assert (await submit_request(writer, GetDetails(key(id)))).version == 3  # type: ignore[union-attr]
     assert len(store.loads) == lookups, "a head that is looked up again may not be visible yet"
     writer.gate.release()
-    assert [await answer for answer in pending] == [Appended((4,))] * 50
+    assert [await result for result in pending] == [Appended((4,))] * 50
     await last
     assert len(writer._uncommitted._states) <= 5
     await writer.close()
@@ -211,7 +211,7 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
 
     uncommitted.begin_lookup = lookup_begins
     arrive()
-    assert count(VersionConflict, [await answer for answer in pending]) == 50
+    assert count(VersionConflict, [await result for result in pending]) == 50
     assert max(sizes) == 5
     assert len(store.loads) == 51
     await writer.close()
@@ -226,7 +226,7 @@ async def test_what_a_waiting_change_needs_is_not_evicted() -> None:
     pending = [submit_request(writer, Write(client, (part(key(1), 2, at=7),))) for client in (A, B)]
     await asyncio.sleep(0)  # their lookup begins
     both = submit_request(writer, Write(A, (part(key(1), 2), part(key(2), 1))))
-    assert count(VersionConflict, [await answer for answer in pending]) == 2
+    assert count(VersionConflict, [await result for result in pending]) == 2
     assert await both == Appended((2, 1))
     assert store.loads[1:] == [([key(2)], [(key(2), A)])]
     await writer.close()
@@ -263,7 +263,7 @@ async def test_corruption_fails_only_requests_for_the_corrupt_aggregate() -> Non
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     store.damaged.add(key(2))
-    answers = await submit_all(
+    results = await submit_all(
         writer,
         [
             write(key(1), 1),
@@ -286,10 +286,10 @@ async def test_corruption_fails_only_requests_for_the_corrupt_aggregate() -> Non
         Unknown,
         AggregateMissing,
     ]
-    assert [type(answer) for answer in answers] == sound
-    for answer in answers:
-        if isinstance(answer, NotLoaded | Unknown):
-            assert "is damaged" in answer.detail
+    assert [type(result) for result in results] == sound
+    for result in results:
+        if isinstance(result, NotLoaded | Unknown):
+            assert "is damaged" in result.detail
     assert "writer.load_failed" in facts.names
     assert await submit_request(writer, write(key(2), 1)) == NotLoaded(
         f"the head of {key(2)} is damaged"
@@ -304,14 +304,14 @@ async def test_corruption_fails_only_requests_for_the_corrupt_aggregate() -> Non
 async def test_resubmitting_on_a_failed_lookup_does_not_spin() -> None:
     writer, store = await open_scripted()
     store.fail["load"] = StorageError("cannot read")
-    answered = asyncio.get_running_loop().create_future()
+    responded = asyncio.get_running_loop().create_future()
 
-    def again(answer: LogResponse) -> None:
-        assert answer == Busy()
-        writer.submit(write(key(1), 1), answered.set_result)
+    def again(result: LogResponse) -> None:
+        assert result == Busy()
+        writer.submit(write(key(1), 1), responded.set_result)
 
     writer.submit(write(key(1), 1), again)
-    assert await answered == Appended((1,))
+    assert await responded == Appended((1,))
     await writer.close()
 
 
@@ -323,8 +323,8 @@ async def test_a_known_failure_is_logged_and_the_writer_continues() -> None:
     writer, store = await open_scripted(facts=facts)
     await warm(writer, 1)
     store.fail["commit"] = StorageError("disk full")
-    answers = await submit_all(writer, [write(key(1), 2), write(key(1), 3)])
-    assert count(Unknown, answers) == 2
+    results = await submit_all(writer, [write(key(1), 2), write(key(1), 3)])
+    assert count(Unknown, results) == 2
     assert "writer.flush_failed" in facts.names
     assert await submit_request(writer, write(key(1), 2, at=1)) == Appended((2,))
     assert writer.is_stopped is False
@@ -340,15 +340,15 @@ async def test_an_unknown_outcome_stops_the_writer_permanently(error: BaseExcept
     await warm(writer, 1)
     feed = submit_request(writer, FeedRead(writer.position, wait_ms=30_000))
     writer.gate.hold()
-    in_doubt = submit_request(writer, write(key(1), 2))
+    unknown = submit_request(writer, write(key(1), 2))
     on_top = submit_request(writer, write(key(1), 3))
     gone = submit_request(writer, delete(key(1)))
     put_off = submit_request(writer, write(key(1), 4))
-    store.lose_answer = error
+    store.lose_response = error
     writer.gate.release()
     waiting = submit_request(writer, write(key(2), 1))
-    for answer in (in_doubt, on_top, gone, put_off, waiting):
-        assert isinstance(await answer, Unknown)
+    for result in (unknown, on_top, gone, put_off, waiting):
+        assert isinstance(await result, Unknown)
     assert await feed == FeedPage((), 1, True)
     assert writer.is_stopped is True
     assert "writer.stopped" in facts.names
@@ -387,8 +387,8 @@ async def test_a_callback_that_raises_does_not_block_other_responses() -> None:
         lambda _loop, context: raised.append(context["exception"])
     )
 
-    def bad(answer: LogResponse) -> None:
-        raise ValueError(answer)
+    def bad(result: LogResponse) -> None:
+        raise ValueError(result)
 
     writer.submit(write(key(1), 2), bad)
     writer.submit(write(key(1), 3), bad)
@@ -457,8 +457,8 @@ async def test_a_store_error_on_close_is_raised_once() -> None:
 async def test_a_read_above_the_newest_version_touches_no_store() -> None:
     writer, store = await open_scripted()
     await warm(writer, 1)
-    answer = await submit_request(writer, Read(key(1), ReadFilters(2)))
-    assert answer == Page((), None)
+    result = await submit_request(writer, Read(key(1), ReadFilters(2)))
+    assert result == Page((), None)
     assert store.reads == []
     await writer.close()
 
@@ -474,16 +474,16 @@ async def test_a_page_read_during_reclaiming_is_validated_again() -> None:
         return page._replace(batches=page.batches[2:])
 
     store.read = cut_short  # type: ignore[method-assign]
-    answer = submit_request(writer, Read(key(1)))
+    result = submit_request(writer, Read(key(1)))
     writer._reads.reclaiming()
     writer._uncommitted._states[key(1).packed].visible = structs.replace(
         writer._uncommitted.visible(key(1)), first_version=3
     )
-    assert await answer == BelowFirstVersion(1, 3)
-    answer = submit_request(writer, Read(key(1), ReadFilters(3)))
+    assert await result == BelowFirstVersion(1, 3)
+    result = submit_request(writer, Read(key(1), ReadFilters(3)))
     writer._reads.reclaiming()
     del writer._uncommitted._states[key(1).packed]
-    assert isinstance(await answer, Page), "looked up again and decided again"
+    assert isinstance(await result, Page), "looked up again and decided again"
     await writer.close()
 
 
@@ -513,7 +513,7 @@ async def test_feed_reads_that_wait_for_the_same_entry_share_one_query() -> None
     store.feed = counted  # type: ignore[method-assign]
     waiting = [submit_request(writer, FeedRead(0, wait_ms=30_000)) for _ in range(20)]
     await submit_request(writer, write(key(1), 1))
-    pages = [await answer for answer in waiting]
+    pages = [await result for result in waiting]
     assert all(page == pages[0] for page in pages)
     assert looks == 1
     await writer.close()
@@ -542,8 +542,8 @@ async def test_buffered_feed_entries_match_the_store() -> None:
                 writer, draw.choice([Trim(key(9), seq, A), delete(one, recreate=True)])
             )
         after = writer.position - draw.randrange(1, 12)
-        asked = FeedRead(max(after, 0), limit=draw.randrange(1, 12))
-        assert await submit_request(writer, asked) == feed(asked, 1_000_000)
+        requested = FeedRead(max(after, 0), limit=draw.randrange(1, 12))
+        assert await submit_request(writer, requested) == feed(requested, 1_000_000)
     assert 20 < looks < 180, "both ways were gone"
     await writer.close()
 

@@ -74,7 +74,7 @@ async def assert_readers_see(writer: GroupCommitWriter, durable: Model, key: Agg
     assert read_back == expected
 
 
-def rests_on_flight(answer: object, change: Mutation, model: Model) -> bool:
+def rests_on_flight(result: object, change: Mutation, model: Model) -> bool:
     """Whether the writer may put the answer off until what is in flight has settled (W19)."""
     in_flight = [each.change for each in model.accepted if not each.is_durable]
     named = {
@@ -83,8 +83,8 @@ def rests_on_flight(answer: object, change: Mutation, model: Model) -> bool:
         for part in (each.parts if hasattr(each, "parts") else (each,))
     }
     mine = {part.key for part in change.parts} if hasattr(change, "parts") else {change.key}
-    is_soft = isinstance(answer, (AggregateClosed, AggregateMissing, TrimBeyondEnd)) or answer == ()
-    return is_soft and not isinstance(answer, Write) and bool(named & mine)
+    is_soft = isinstance(result, (AggregateClosed, AggregateMissing, TrimBeyondEnd)) or result == ()
+    return is_soft and not isinstance(result, Write) and bool(named & mine)
 
 
 async def run(history: list[Mutation | int | None], limits: Limits) -> int:
@@ -103,9 +103,9 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
             if step is None and any(not each.is_durable for each in model.accepted):
                 writer.gate.fails_next = StorageError("made to fail")
             writer.gate.release()
-            answers = [await answer for answer, _ in pending]
-            for answer, (_, expected) in zip(answers, pending, strict=True):
-                assert answer == (expected if step is not None else Unknown(_detail(answer)))
+            results = [await result for result, _ in pending]
+            for result, (_, expected) in zip(results, pending, strict=True):
+                assert result == (expected if step is not None else Unknown(_detail(result)))
             if step is None:
                 model.roll_back()
             else:
@@ -121,22 +121,22 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
         if not admitted and rests_on_flight(expected, step, model):
             model.accepted = before
             continue  # put off: what it is answered in the end has requirements of its own
-        answer = submit_request(writer, step)
+        result = submit_request(writer, step)
         if not admitted:
-            assert await answer == (Trimmed() if expected == () else expected)
+            assert await result == (Trimmed() if expected == () else expected)
             checked += 1
         elif isinstance(step, Write):
-            pending.append((answer, Appended(expected)))  # type: ignore[arg-type]
+            pending.append((result, Appended(expected)))  # type: ignore[arg-type]
         else:
-            pending.append((answer, Trimmed() if hasattr(step, "keep_from") else Deleted()))
+            pending.append((result, Trimmed() if hasattr(step, "keep_from") else Deleted()))
     writer.gate.release()
     await writer.close()
     return checked
 
 
-def _detail(answer: object) -> str:
-    assert isinstance(answer, Unknown), answer
-    return answer.detail
+def _detail(result: object) -> str:
+    assert isinstance(result, Unknown), result
+    return result.detail
 
 
 @pytest.mark.parametrize(

@@ -116,7 +116,7 @@ async def closing_sends_what_was_written_first(seen):
     server.close()
 
 
-async def a_half_closed_connection_still_carries_the_answer(seen):
+async def a_half_closed_connection_still_carries_the_response(seen):
     server, client, peer = await pair(seen, keep_open=True)
     client.transport.write(b"question")
     client.transport.write_eof()
@@ -141,7 +141,7 @@ async def an_end_of_stream_closes_by_default(seen):
     server.close()
 
 
-async def aborting_tells_both(seen):
+async def aborting_notifies_both_ends(seen):
     server, client, peer = await pair(seen)
     client.transport.abort()
     client.transport.abort()
@@ -203,7 +203,7 @@ async def a_buffered_protocol_gets_every_byte_in_order(seen):
     server.close()
 
 
-async def a_port_nobody_listens_on_refuses(seen):
+async def a_closed_port_refuses_connections(seen):
     loop = asyncio.get_running_loop()
     server = await loop.create_server(asyncio.Protocol, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
@@ -215,7 +215,7 @@ async def a_port_nobody_listens_on_refuses(seen):
     assert server.sockets == ()
 
 
-async def a_port_in_use_says_so(seen):
+async def binding_a_port_in_use_fails(seen):
     loop = asyncio.get_running_loop()
     server = await loop.create_server(asyncio.Protocol, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
@@ -228,13 +228,13 @@ async def a_port_in_use_says_so(seen):
 
 async def both_sides_know_their_addresses(seen):
     server, client, peer = await pair(seen)
-    ours, theirs = client.transport, peer.transport
-    assert ours.get_extra_info("peername") == theirs.get_extra_info("sockname")
-    assert ours.get_extra_info("sockname") == theirs.get_extra_info("peername")
-    ours.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    assert ours.get_extra_info("socket").getpeername() == ours.get_extra_info("peername")
-    assert ours.get_extra_info("nonsense", "none") == "none"
-    ours.close()
+    own, theirs = client.transport, peer.transport
+    assert own.get_extra_info("peername") == theirs.get_extra_info("sockname")
+    assert own.get_extra_info("sockname") == theirs.get_extra_info("peername")
+    own.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    assert own.get_extra_info("socket").getpeername() == own.get_extra_info("peername")
+    assert own.get_extra_info("nonsense", "none") == "none"
+    own.close()
     await peer.lost
     await client.lost
     server.close()
@@ -295,14 +295,14 @@ async def what_is_ready_keeps_its_order(seen):
 
 SCRIPTS = [
     closing_sends_what_was_written_first,
-    a_half_closed_connection_still_carries_the_answer,
+    a_half_closed_connection_still_carries_the_response,
     an_end_of_stream_closes_by_default,
-    aborting_tells_both,
+    aborting_notifies_both_ends,
     a_paused_reader_gets_nothing_until_it_resumes,
     a_full_window_pauses_the_writer_and_resumes_it,
     a_buffered_protocol_gets_every_byte_in_order,
-    a_port_nobody_listens_on_refuses,
-    a_port_in_use_says_so,
+    a_closed_port_refuses_connections,
+    binding_a_port_in_use_fails,
     both_sides_know_their_addresses,
     streams_work,
     groups_timeouts_events_and_threads_work,
@@ -312,11 +312,11 @@ SCRIPTS = [
 
 def sides(seen: list[object]) -> dict[object, list[object]]:
     """What each side saw, in its order: across two hosts no order is promised."""
-    told: dict[object, list[object]] = {}
+    reported: dict[object, list[object]] = {}
     for item in seen:
         side = item[0] if isinstance(item, tuple) else "script"
-        told.setdefault(side, []).append(item)
-    return told
+        reported.setdefault(side, []).append(item)
+    return reported
 
 
 @pytest.mark.real_loop

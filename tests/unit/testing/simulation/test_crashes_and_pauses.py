@@ -51,12 +51,12 @@ async def test_a_paused_host_runs_nothing_and_resumes_in_order():
 async def test_a_crashed_host_causes_a_reset_or_silence(is_silent):
     network = testing.sim_loop().network
 
-    async def answer(reader, writer):
+    async def respond(reader, writer):
         with suppress(ConnectionError):
             writer.write(await reader.readexactly(1))
 
     with testing.on_host("machine"):
-        server = await asyncio.start_server(answer, "machine", 7)
+        server = await asyncio.start_server(respond, "machine", 7)
     reader, writer = await asyncio.open_connection("machine", 7)
     network.cut_off("machine", is_silent=is_silent)
     writer.write(b"x")
@@ -90,10 +90,10 @@ async def opened(disk: Disk) -> tuple[GroupCommitWriter, SimStore]:
 async def versions(disk: Disk) -> int:
     """What the next server process finds of the aggregate."""
     writer, _ = await opened(disk)
-    answer = await submit_request(writer, Read(key(1)))
+    response = await submit_request(writer, Read(key(1)))
     await writer.close()
-    assert isinstance(answer, Page)
-    return len(answer.batches)
+    assert isinstance(response, Page)
+    return len(response.batches)
 
 
 @pytest.mark.parametrize("engine", ["memory", "sqlite"])
@@ -101,8 +101,8 @@ async def versions(disk: Disk) -> int:
     ("flaw", "is_stopped", "left"),
     [
         (Flaw.FULL, False, {1}),
-        (Flaw.DOUBT_LOST, True, {1}),
-        (Flaw.DOUBT_KEPT, True, {2}),
+        (Flaw.UNKNOWN_LOST, True, {1}),
+        (Flaw.UNKNOWN_STORED, True, {2}),
         (Flaw.CRASH_BEFORE, True, {1}),
         (Flaw.CRASH_TORN, True, {1, 2}),
         (Flaw.CRASH_AFTER, True, {2}),
@@ -137,13 +137,13 @@ async def test_a_crashed_server_makes_no_further_changes():
 async def test_a_response_before_its_flush_is_detected():
     disk = Disk("memory")
     writer, store = await opened(disk)
-    asked = write(key(1), 1)
-    seen = store.see(asked)
-    assert list(store.untrue(asked, Appended((1,)), seen))
-    assert isinstance(await submit_request(writer, asked), Appended)
-    assert not list(store.untrue(asked, Appended((1,)), seen))
-    assert list(store.untrue(asked, SequenceTaken(key(1), 2, 1), seen))
-    assert not list(store.untrue(asked, SequenceTaken(key(1), 1, 1), seen))
+    requested = write(key(1), 1)
+    seen = store.see(requested)
+    assert list(store.untrue(requested, Appended((1,)), seen))
+    assert isinstance(await submit_request(writer, requested), Appended)
+    assert not list(store.untrue(requested, Appended((1,)), seen))
+    assert list(store.untrue(requested, SequenceTaken(key(1), 2, 1), seen))
+    assert not list(store.untrue(requested, SequenceTaken(key(1), 1, 1), seen))
     await writer.close()
 
 

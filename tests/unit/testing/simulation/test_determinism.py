@@ -20,7 +20,7 @@ ROUGH = testing.FaultSettings(
 async def many_talk() -> None:
     """Ten clients talk to a server that answers from threads."""
 
-    async def answer(reader, writer):
+    async def respond(reader, writer):
         try:
             while line := await reader.readline():
                 writer.write(await asyncio.to_thread(bytes.upper, line))
@@ -49,7 +49,7 @@ async def many_talk() -> None:
             finally:
                 writer.transport.abort()
 
-    server = await asyncio.start_server(answer, "127.0.0.1", 7)
+    server = await asyncio.start_server(respond, "127.0.0.1", 7)
     async with asyncio.TaskGroup() as group:
         for number in range(10):
             group.create_task(talk(number))

@@ -40,14 +40,14 @@ class Lifecycle:
     async def does(self, request):
         """Ask, and insist that the true answer is taken for true."""
         seen = self.store.see(request)
-        answer = await submit_request(self.writer, request)
+        response = await submit_request(self.writer, request)
         self.store.published()
-        assert list(self.store.untrue(request, answer, seen)) == []
+        assert list(self.store.untrue(request, response, seen)) == []
         assert self.disk.durable.broken == []
-        return answer
+        return response
 
-    def is_untrue(self, request, answer) -> bool:
-        return bool(list(self.store.untrue(request, answer, self.store.see(request))))
+    def is_untrue(self, request, response) -> bool:
+        return bool(list(self.store.untrue(request, response, self.store.see(request))))
 
 
 @pytest.fixture(params=["memory", "sqlite"])
@@ -123,7 +123,9 @@ async def test_the_checker_detects_a_sequence_reused_after_a_delete(disk: Disk):
     await life.does(delete(ONE, recreate=True))
     again = write(ONE, 1)
     seen = life.store.see(again)
-    assert any("landed again" in told for told in life.store.untrue(again, Appended((1,)), seen))
+    assert any(
+        "landed again" in reported for reported in life.store.untrue(again, Appended((1,)), seen)
+    )
     assert isinstance(await life.does(write(ONE, 1, client=B)), Appended)
     await life.writer.close()
 
@@ -144,8 +146,8 @@ async def test_the_checker_detects_different_data_after_a_restart(disk: Disk, mo
     later = await born(disk)
     assert disk.durable.broken == []
     monkeypatch.setattr(SimStore, "load", lossy)
-    told = list(disk.durable.disagrees(later.store))
-    assert len(told) == 2  # the first version, and the sequence
+    reported = list(disk.durable.disagrees(later.store))
+    assert len(reported) == 2  # the first version, and the sequence
     await later.writer.close()
 
 
@@ -159,13 +161,13 @@ async def test_a_file_may_lack_only_deleted_or_trimmed_data():
     assert await life.writer.reclaim() == 2
     await life.writer.close()
     assert disk.path is not None
-    acts = filed(disk.path).acts
+    operations = filed(disk.path).operations
     durable = disk.durable
-    assert len(acts) == len(durable.acts) - 2
-    assert list(durable.misses(acts)) == []
-    for at in range(len(acts)):
-        assert len(list(durable.misses([*acts[:at], *acts[at + 1 :]]))) == 1
-    assert list(durable.misses([*acts, acts[0]._replace(position=99)]))
-    changed = acts[0]._replace(version=7)
-    assert list(durable.misses([changed, *acts[1:]]))
+    assert len(operations) == len(durable.operations) - 2
+    assert list(durable.misses(operations)) == []
+    for at in range(len(operations)):
+        assert len(list(durable.misses([*operations[:at], *operations[at + 1 :]]))) == 1
+    assert list(durable.misses([*operations, operations[0]._replace(position=99)]))
+    changed = operations[0]._replace(version=7)
+    assert list(durable.misses([changed, *operations[1:]]))
     disk.erase()

@@ -28,7 +28,7 @@ from tests.simulation.fleet.bank.domain import (
 )
 from tests.simulation.fleet.checks import INVARIANTS, OF_A_SUBJECT
 from tests.simulation.fleet.checks.log_contents import the_file_holds_acknowledged_writes
-from tests.simulation.fleet.disk.expected_log import Act
+from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import as_filed
 from tests.simulation.fleet.history import (
     CallerRequest,
@@ -37,7 +37,7 @@ from tests.simulation.fleet.history import (
     RecordedCall,
     Shipped,
     TimelineEntry,
-    WriterAct,
+    WriterOperation,
 )
 
 SERVICE = ClientId(UUID(int=77))
@@ -87,11 +87,11 @@ def history():
         PlainRead(KEY_A, "replica-1", 4.0, 4.1, 30, 2),
         PlainRead(KEY_B, "replica-1", 0, 1, 0, 0),
     ]
-    told_feed(history)
+    reported_feed(history)
     return history
 
 
-def told_feed(history):
+def reported_feed(history):
     entries = [(key, each) for key, batches in history.truth.batches.items() for each in batches]
     history.truth.feed = tuple(
         FeedEntry(position, key, FeedKind.WRITTEN, each, each.version)
@@ -110,19 +110,19 @@ def test_a_correct_history_violates_no_invariant(history):
 def test_a_duplicated_event_is_a_violation(history):
     twice = batch(3, deposited(50), seq=3)
     history.truth.batches[KEY_A] += (twice,)
-    told_feed(history)
+    reported_feed(history)
     assert {"a_request_commits_at_most_once"} == broken(history)
 
 
 def test_another_services_event_with_the_same_id_is_not_a_violation(history):
     history.truth.batches[KEY_A] += (batch(3, deposited(5), seq=1, client=CLIENT),)
-    told_feed(history)
+    reported_feed(history)
     assert set() == broken(history)
 
 
 def test_half_a_transfer_is_a_violation(history):
     history.truth.batches[KEY_B] = ()
-    told_feed(history)
+    reported_feed(history)
     assert "a_transfer_is_atomic" in broken(history)
 
 
@@ -132,15 +132,15 @@ def test_a_success_that_is_not_in_the_log_is_a_violation(history):
 
 
 @pytest.mark.parametrize(
-    "told",
+    "reported",
     [
         Done((answer(A, 51, 1),), (1,), ResponseSource.FRESH),
         Done((answer(A, 30, 2),), (2,), ResponseSource.ORIGINAL),
         Done((answer(A, 50, 9),), (9,), ResponseSource.FRESH),
     ],
 )
-def test_a_success_with_a_wrong_balance_or_version_is_a_violation(history, told):
-    history.calls[0].outcome = told
+def test_a_success_with_a_wrong_balance_or_version_is_a_violation(history, reported):
+    history.calls[0].outcome = reported
     assert "every_success_is_in_the_log" in broken(history)
 
 
@@ -205,7 +205,7 @@ def test_a_negative_balance_is_a_violation(history):
     history.truth.batches[KEY_B] += (
         batch(2, Movement(BankEventType.WITHDRAWN, 21), seq=2, event_id=EventId(UUID(int=9))),
     )
-    told_feed(history)
+    reported_feed(history)
     assert {"balances_fold_from_the_log"} == broken(history)
 
 
@@ -232,18 +232,18 @@ def test_a_read_that_misses_an_acknowledged_write_is_a_violation(history):
 )
 def test_a_log_number_out_of_order_is_a_violation(history, wrong):
     history.truth.batches[KEY_A] += (wrong,)
-    told_feed(history)
+    reported_feed(history)
     assert "versions_have_no_gap" in broken(history)
 
 
 def test_a_feed_that_omits_or_reorders_entries_is_a_violation(history):
     history.truth.feed = history.truth.feed[:-1]
     assert {"the_feed_agrees_with_the_log"} == broken(history)
-    told_feed(history)
+    reported_feed(history)
     first, second, third = history.truth.feed
     history.truth.feed = (second._replace(position=1), first._replace(position=2), third)
     assert {"the_feed_agrees_with_the_log"} == broken(history)
-    told_feed(history)
+    reported_feed(history)
     history.truth.feed = (first, second._replace(position=1), third)
     assert {"the_feed_agrees_with_the_log"} == broken(history)
 
@@ -263,33 +263,34 @@ def test_a_file_that_lacks_visible_or_acknowledged_data_is_a_violation(history):
     )  # what is shown, and three calls
 
 
-def act(history, *landed_on, is_told=True):
+def action(history, *landed_on, is_reported=True):
     """A write of a writer on these aggregates, and the acts it left on them."""
     event = Event.new(1, b"1", client_seq=1, event_id=ONE)
     parts = tuple(Part(each, (event,), None, True, True) for each in (KEY_A, KEY_B))
-    history.random_writes = [WriterAct(Write(CLIENT, parts), is_told)]
+    history.random_writes = [WriterOperation(Write(CLIENT, parts), is_reported)]
     made = Batch(1, ClientId(CLIENT), None, 1, (event._replace(event_seq=1),))
-    history.truth.acts = [
-        Act(at, each, FeedKind.WRITTEN, 1, made, 1) for at, each in enumerate(landed_on, start=1)
+    history.truth.operations = [
+        LogChange(at, each, FeedKind.WRITTEN, 1, made, 1)
+        for at, each in enumerate(landed_on, start=1)
     ]
 
 
 def test_a_partial_lost_or_duplicated_write_is_a_violation(history):
-    act(history, KEY_A, KEY_B)
+    action(history, KEY_A, KEY_B)
     assert set() == broken(history)
-    act(history, is_told=False)
+    action(history, is_reported=False)
     assert set() == broken(history)
     for parts in ((KEY_A,), (), (KEY_A, KEY_B, KEY_B)):
-        act(history, *parts)
+        action(history, *parts)
         assert {"acknowledged_random_writes_are_stored"} == broken(history)
 
 
 def test_a_reported_delete_that_did_not_happen_is_a_violation(history):
     history.random_writes = [
-        WriterAct(Delete(CLIENT, (DeletePart(KEY_A, None, True, True),)), is_told=True)
+        WriterOperation(Delete(CLIENT, (DeletePart(KEY_A, None, True, True),)), is_reported=True)
     ]
     assert {"acknowledged_random_writes_are_stored"} == broken(history)
-    history.truth.acts = [Act(1, KEY_A, FeedKind.DELETED, 1, None, 1)]
+    history.truth.operations = [LogChange(1, KEY_A, FeedKind.DELETED, 1, None, 1)]
     assert set() == broken(history)
 
 
@@ -322,12 +323,12 @@ def test_a_lost_or_duplicated_event_without_expected_version_is_a_violation(hist
     assert {"an_unguarded_write_commits_once"} == broken(history)
     theirs = batch(3, deposited(5), seq=1, event_id=event_id, client=CLIENT)
     history.truth.batches[KEY_A] += (theirs,)
-    told_feed(history)
+    reported_feed(history)
     assert set() == broken(history)
     history.truth.batches[KEY_A] += (
         batch(4, deposited(5), seq=1, event_id=event_id, client=CLIENT),
     )
-    told_feed(history)
+    reported_feed(history)
     assert {"an_unguarded_write_commits_once"} == broken(history)
 
 
@@ -355,7 +356,7 @@ def broken_of_a_subject(history) -> set[str]:
 def test_generic_invariants_apply_to_any_domain(history):
     assert set() == broken_of_a_subject(history)
     history.truth.batches[KEY_B] = ()
-    told_feed(history)
+    reported_feed(history)
     assert {"a_command_is_atomic", "every_success_is_at_its_version"} == broken_of_a_subject(
         history
     )

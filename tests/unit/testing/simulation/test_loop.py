@@ -56,28 +56,28 @@ async def test_one_executor_thread_runs_and_completes_calls_in_order():
     loop = asyncio.get_running_loop()
     executor = ThreadPoolExecutor(max_workers=1)
     ran: list[int] = []
-    told: list[int] = []
+    reported: list[int] = []
     for number in range(20):
         future = loop.run_in_executor(executor, ran.append, number)
-        future.add_done_callback(lambda _, number=number: told.append(number))
+        future.add_done_callback(lambda _, number=number: reported.append(number))
     await future
     await asyncio.sleep(0)
-    assert ran == told == list(range(20))
+    assert ran == reported == list(range(20))
     assert threading.active_count() == len(threading.enumerate())
     assert not executor._threads  # nothing was started
 
 
 def test_several_executor_threads_complete_calls_in_seeded_order():
     async def order() -> tuple[int, ...]:
-        told: list[int] = []
+        reported: list[int] = []
 
         async def call(number: int) -> None:
-            told.append(await asyncio.to_thread(abs, number))
+            reported.append(await asyncio.to_thread(abs, number))
 
         async with asyncio.TaskGroup() as group:
             for number in range(6):
                 group.create_task(call(number))
-        return tuple(told)
+        return tuple(reported)
 
     orders = [testing.run(order(), seed=seed) for seed in range(20)]
     assert len(set(orders)) > 10
@@ -213,17 +213,17 @@ async def test_a_task_group_cancels_its_tasks_in_creation_order():
 
 async def test_stepping_one_hosts_wall_clock_affects_no_other_clock():
     loop = testing.sim_loop()
-    ours, theirs = loop.clock("ours"), loop.clock("theirs")
-    assert loop.clock("ours") is ours
+    own, theirs = loop.clock("ours"), loop.clock("theirs")
+    assert loop.clock("ours") is own
     with testing.on_host("ours"):
-        assert loop.clock() is ours
-    before = ours.monotonic_ms()
-    ours.step_wall(-60_000)
-    assert ours.wall_ms() - theirs.wall_ms() == -60_000
-    assert ours.monotonic_ms() == before
+        assert loop.clock() is own
+    before = own.monotonic_ms()
+    own.step_wall(-60_000)
+    assert own.wall_ms() - theirs.wall_ms() == -60_000
+    assert own.monotonic_ms() == before
     await asyncio.sleep(1)
-    assert ours.monotonic_ms() == before + 1000
-    assert ours.wall_ms() - theirs.wall_ms() == -60_000
+    assert own.monotonic_ms() == before + 1000
+    assert own.wall_ms() - theirs.wall_ms() == -60_000
 
 
 async def test_signal_handlers_are_accepted_and_never_called():

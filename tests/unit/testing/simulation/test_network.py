@@ -8,7 +8,7 @@ import pytest
 from landed.log import testing
 
 REQUEST = bytes(range(200))
-ANSWER = b"answer"
+RESPONSE = b"answer"
 
 
 @dataclass
@@ -18,7 +18,7 @@ class Seen:
     arrived: bytes = b""
     """What the listening side got."""
     server_end: str = "open"
-    answer: bytes = b""
+    response: bytes = b""
     client_end: str = ""
     facts: list[str] = field(default_factory=list)
 
@@ -34,7 +34,7 @@ async def exchange(seen: Seen) -> None:
         def data_received(self, data):
             seen.arrived += data
             if seen.arrived == REQUEST:
-                self.transport.write(ANSWER)
+                self.transport.write(RESPONSE)
 
         def eof_received(self):
             seen.server_end = "eof"
@@ -54,7 +54,7 @@ async def exchange(seen: Seen) -> None:
     try:
         writer.write(REQUEST)
         async with asyncio.timeout(10):
-            seen.answer = await reader.readexactly(len(ANSWER))
+            seen.response = await reader.readexactly(len(RESPONSE))
         seen.client_end = "answered"
     except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
         seen.client_end = type(error).__name__
@@ -83,7 +83,7 @@ def outcomes(faults: testing.FaultSettings, seeds: int = 100) -> list[Seen]:
 
 def test_a_network_without_faults_delivers_everything():
     for seen in outcomes(testing.CALM):
-        assert (seen.arrived, seen.answer, seen.client_end) == (REQUEST, ANSWER, "answered")
+        assert (seen.arrived, seen.response, seen.client_end) == (REQUEST, RESPONSE, "answered")
         assert set(seen.facts) == {"net.landed"}
 
 
@@ -96,7 +96,7 @@ def test_a_request_lost_before_delivery_never_arrives():
 def test_a_request_lost_after_delivery_arrives_but_gets_no_response():
     every = outcomes(testing.FaultSettings(lose_after=1.0))
     assert {seen.arrived for seen in every} == {REQUEST}
-    assert {seen.answer for seen in every} == {b""}
+    assert {seen.response for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
@@ -113,7 +113,7 @@ def test_a_reset_comes_after_any_number_of_bytes_of_either_side():
     assert len(cut) > 50
     assert {0, len(REQUEST)} < cut
     assert all(seen.arrived == REQUEST[: len(seen.arrived)] for seen in every)
-    assert any(seen.arrived == REQUEST and not seen.answer for seen in every)
+    assert any(seen.arrived == REQUEST and not seen.response for seen in every)
     assert {seen.client_end for seen in every} >= {"answered", "ConnectionResetError"}
 
 
@@ -124,8 +124,8 @@ def test_a_half_close_ends_one_direction():
 
 
 def test_a_connection_attempt_may_be_refused_or_hang():
-    refused = outcomes(testing.FaultSettings(refuse=1.0))
-    assert {seen.client_end for seen in refused} == {"ConnectionRefusedError"}
+    rejected = outcomes(testing.FaultSettings(refuse=1.0))
+    assert {seen.client_end for seen in rejected} == {"ConnectionRefusedError"}
     unanswered = outcomes(testing.FaultSettings(unanswered=1.0))
     assert {seen.client_end for seen in unanswered} == {"TimeoutError"}
 

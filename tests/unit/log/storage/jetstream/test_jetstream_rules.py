@@ -21,8 +21,8 @@ def test_only_another_message_resolves_an_unknown_publish_as_failed() -> None:
         outcome = rules.classify_publish(result, found, was_unknown=True)
         is_proof = result is PublishResult.OTHER_SEQUENCE and found is SequenceOwner.OTHER_NODE
         assert (outcome in (Outcome.DEPOSED, Outcome.NOT_STORED)) == is_proof, (result, found)
-    refused = rules.classify_publish(PublishResult.REJECTED, SequenceOwner.NONE, was_unknown=False)
-    assert refused is Outcome.NOT_STORED
+    rejected = rules.classify_publish(PublishResult.REJECTED, SequenceOwner.NONE, was_unknown=False)
+    assert rejected is Outcome.NOT_STORED
 
 
 def test_an_own_message_at_the_expected_sequence_is_committed() -> None:
@@ -74,7 +74,7 @@ def test_a_snapshot_is_triggered_by_change_volume_and_by_time() -> None:
 
 
 @pytest.mark.parametrize(
-    ("address", "options", "told"),
+    ("address", "options", "reported"),
     [
         ("//a/orders", {}, "?file="),
         ("//a", {"file": "x"}, "nats://host"),
@@ -86,12 +86,12 @@ def test_a_snapshot_is_triggered_by_change_volume_and_by_time() -> None:
     ],
 )
 def test_an_invalid_address_is_rejected_with_the_correct_form(
-    address: str, options: dict[str, str], told: str
+    address: str, options: dict[str, str], reported: str
 ) -> None:
     """Guards against a mistake in the URL that shows at the first write."""
     with pytest.raises(ConfigurationError) as caught:
         parse_address(address, options)
-    assert told in str(caught.value)
+    assert reported in str(caught.value)
     assert "secret" not in str(caught.value)
 
 

@@ -71,8 +71,8 @@ async def test_the_largest_group_fits_one_message(kind: str) -> None:
     limits = fit_limits(Limits(), MIB)
     trial, store = await measured(limits)
     small = [write(key(10_000 + n), 1, value=b"") for n in range(limits.group_writes_max - 1)]
-    answers = await trial.ask_all([*small, largest(limits, kind)])
-    assert {type(answer) for answer in answers} == {Appended}
+    results = await trial.submit_all([*small, largest(limits, kind)])
+    assert {type(result) for result in results} == {Appended}
     assert len(store.messages) == 1, "all of it is one group"
     assert len(store.messages[0]) < MIB - 1024
     too_large = write(key(2), 1, value=b"v" * limits.max_request_size)
@@ -90,6 +90,6 @@ async def test_a_group_round_trips_through_its_message() -> None:
     await trial.land(write(key(1), 9))
     for data, group in zip(store.messages, store.groups, strict=True):
         read = decode_group(decode(data), lambda _key: AggregateState(key(1), NEVER))
-        told = attrgetter("key", "kind", "position", "head", "events", "highest_seq")
-        assert list(map(told, read)) == list(map(told, group))
+        reported = attrgetter("key", "kind", "position", "head", "events", "highest_seq")
+        assert list(map(reported, read)) == list(map(reported, group))
     await trial.close()

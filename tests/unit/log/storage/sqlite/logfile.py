@@ -152,9 +152,9 @@ class LogFile:
     def page(self, key: AggregateKey, filters: ReadFilters | None = None, **more: int) -> Page:
         head = self.head(key)
         filters = filters or ReadFilters(head.first_version)
-        answer = self.store.read(Read(key, filters), head, more.get("budget", BUDGET))
-        assert isinstance(answer, Page), answer
-        return answer
+        result = self.store.read(Read(key, filters), head, more.get("budget", BUDGET))
+        assert isinstance(result, Page), result
+        return result
 
     def batches(self, key: AggregateKey) -> tuple[Batch, ...]:
         page = self.page(key)

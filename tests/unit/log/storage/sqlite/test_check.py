@@ -38,11 +38,11 @@ def findings(
 
 
 def test_an_intact_log_has_no_findings_and_is_counted(path: Path) -> None:
-    told: list[tuple[int, int]] = []
-    report = verify(path, progress=lambda done, all_: told.append((done, all_)))
+    reported: list[tuple[int, int]] = []
+    report = verify(path, progress=lambda done, all_: reported.append((done, all_)))
     assert [] == report.findings
     assert (report.entries, report.aggregates, report.sequences) == (282, 3, 6)
-    assert told[-1][0] == told[-1][1] > 282
+    assert reported[-1][0] == reported[-1][1] > 282
     with opened(path) as log:
         while log.store.reclaim():
             pass

@@ -94,17 +94,17 @@ def test_a_writer_waits_for_another_process_and_then_writes(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log, raw(path) as foreign:
-        judged, stage = threading.Event(), log.stage
+        validated, stage = threading.Event(), log.stage
 
         def staged(group: Group, change: Mutation) -> None:
             stage(group, change)
-            judged.set()
+            validated.set()
 
         monkeypatch.setattr(log, "stage", staged)
         foreign.execute("BEGIN IMMEDIATE")
         with ThreadPoolExecutor(1) as pool:
             writing = pool.submit(log.write, key(1), 1)
-            assert judged.wait(60), "its commit never began"
+            assert validated.wait(60), "its commit never began"
             with pytest.raises(TimeoutError):
                 writing.result(0.1)
             foreign.execute("COMMIT")

@@ -62,7 +62,7 @@ def read(log: LogFile, one: AggregateKey) -> object:
     return log.store.read(Read(one, ReadFilters(head.first_version)), head, BUDGET)
 
 
-def answers(path: Path) -> list[Any] | None:
+def responses(path: Path) -> list[Any] | None:
     """Every answer, or None in place of an error; None if it does not even open."""
     found: list[Any] = []
     try:
@@ -80,20 +80,22 @@ def answers(path: Path) -> list[Any] | None:
 def disagreements(sound: list[Any], found: list[Any] | None) -> list[tuple[Any, Any]]:
     """Answers that are neither right nor an error. A feed page may end before what is damaged."""
     return [
-        (right, told)
-        for right, told in zip(sound, found or [], strict=False)
-        if told is not None
-        and right != told
-        and not (isinstance(told, FeedPage) and ends_early(right, told))
+        (right, reported)
+        for right, reported in zip(sound, found or [], strict=False)
+        if reported is not None
+        and right != reported
+        and not (isinstance(reported, FeedPage) and ends_early(right, reported))
     ]
 
 
-def ends_early(right: FeedPage, told: FeedPage) -> bool:
+def ends_early(right: FeedPage, reported: FeedPage) -> bool:
     return (
-        not told.is_at_end
-        and told.next_after < right.next_after
-        and told.entries == right.entries[: len(told.entries)]
-        and all(entry.position > told.next_after for entry in right.entries[len(told.entries) :])
+        not reported.is_at_end
+        and reported.next_after < right.next_after
+        and reported.entries == right.entries[: len(reported.entries)]
+        and all(
+            entry.position > reported.next_after for entry in right.entries[len(reported.entries) :]
+        )
     )
 
 
@@ -114,10 +116,10 @@ def damage(path: Path, table: str, column: str, where: str, at: int = 0) -> None
 def test_a_change_to_any_byte_of_a_pack_is_detected_and_others_are_served(
     path: Path, column: str, at: int
 ) -> None:
-    sound = answers(path)
+    sound = responses(path)
     assert sound is not None
     damage(path, "packs", column, "position = 1", at)
-    found = answers(path)
+    found = responses(path)
     assert found is not None
     assert [] == disagreements(sound, found)
     differing = [at for at, right in enumerate(sound) if found[at] != right]
@@ -130,10 +132,10 @@ def test_a_change_to_any_byte_of_a_pack_is_detected_and_others_are_served(
 def test_a_change_to_any_byte_of_a_head_is_detected_and_others_are_served(
     path: Path, at: int
 ) -> None:
-    sound = answers(path)
+    sound = responses(path)
     assert sound is not None
     damage(path, "heads", "states", "chunk = 0", 112 + at % 112)  # number 0 is no aggregate's
-    found = answers(path)
+    found = responses(path)
     assert found is not None
     assert [] == disagreements(sound, found)
     assert found[0] is None
@@ -155,12 +157,12 @@ def test_a_missing_head_value_is_reported_as_corruption(path: Path, column: int)
 def test_a_change_to_a_highest_sequence_is_detected_and_others_are_served(
     path: Path, column: str
 ) -> None:
-    sound = answers(path)
+    sound = responses(path)
     assert sound is not None
     # Of client A on aggregate 2, where B wrote last.
     first = "SELECT min(pair) FROM sequences WHERE pair > x'0000000000000002'"
     damage(path, "sequences", column, f"pair = ({first})")
-    found = answers(path)
+    found = responses(path)
     assert found is not None
     assert [] == disagreements(sound, found)
     assert found.count(None) in {1, 2, 3}, "the pair, and pairs that would have been beside it"
@@ -247,7 +249,7 @@ def records(content: bytes, page: int) -> Iterator[int]:
 @pytest.mark.parametrize("bit", [3, 5, 7])
 def test_a_moved_pack_does_not_corrupt_the_feed(path: Path, bit: int) -> None:
     """A position is no column; where it is damaged, searches for its neighbours go wrong."""
-    sound = answers(path)
+    sound = responses(path)
     content = path.read_bytes()
     assert sound is not None
     for at in row_numbers(content, leaves(path, "packs")[0]):
@@ -255,7 +257,7 @@ def test_a_moved_pack_does_not_corrupt_the_feed(path: Path, bit: int) -> None:
         damaged[at] ^= 1 << bit
         copy = path.with_name("copy.db")
         copy.write_bytes(damaged)
-        assert [] == disagreements(sound, answers(copy)), f"position {content[at]}"
+        assert [] == disagreements(sound, responses(copy)), f"position {content[at]}"
         for file in path.parent.glob("copy.db*"):
             file.unlink()
 
@@ -274,7 +276,7 @@ def row_numbers(content: bytes, page: int) -> list[int]:
 
 def flip(path: Path, place: str, count: int, generator: random.Random) -> None:
     """Flip one bit at a time in the records of a table or index, and ask everything each time."""
-    sound = answers(path)
+    sound = responses(path)
     assert sound is not None
     content = path.read_bytes()
     used = [at for page in leaves(path, place) for at in records(content, page)]
@@ -284,7 +286,7 @@ def flip(path: Path, place: str, count: int, generator: random.Random) -> None:
         damaged[at] ^= 1 << generator.randrange(8)
         copy = path.with_name("copy.db")
         copy.write_bytes(damaged)
-        found = answers(copy)
+        found = responses(copy)
         assert [] == disagreements(sound, found), f"byte {at % 4096} of page {at // 4096 + 1}"
         detected += found is None or None in found
         for file in path.parent.glob("copy.db*"):
@@ -293,7 +295,7 @@ def flip(path: Path, place: str, count: int, generator: random.Random) -> None:
 
 
 def test_garbage_behind_the_end_of_the_file_is_harmless(path: Path) -> None:
-    sound = answers(path)
+    sound = responses(path)
     with path.open("ab") as file:
         file.write(random.Random(1).randbytes(10_000))
     with opened(path) as log:

@@ -200,9 +200,9 @@ async def test_rows_rolled_back_before_their_flush_are_not_reported_as_durable(p
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     store, prepare = writer._store, writer._store.prepare
     store.prepare = lambda group: (prepare(group), store._writer.rollback())
-    answer = await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
+    result = await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
     await writer.close()
-    assert isinstance(answer, Unknown)
+    assert isinstance(result, Unknown)
 
 
 @pytest.mark.real_loop
@@ -239,9 +239,9 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     try:
         for _ in range(2):
-            answer = await submit_request(writer, Read(key(1)))
-            assert isinstance(answer, Unknown)
-            assert "could not be read" in answer.detail
+            result = await submit_request(writer, Read(key(1)))
+            assert isinstance(result, Unknown)
+            assert "could not be read" in result.detail
             page = await submit_request(writer, Read(key(2)))
             assert isinstance(page, Page)
             assert len(page.batches) == 299
@@ -249,10 +249,10 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
             Write(A, (Part(key(number), (event(seq),), ANY, True, True),))
             for number, seq in ((2, 300), (1, 5), (3, 1))
         ]
-        before, refused, after = await submit_all(writer, writes)
+        before, rejected, after = await submit_all(writer, writes)
         assert (before, after) == (Appended((300,)), Appended((1,)))
-        assert isinstance(refused, NotLoaded)
-        assert "aggregate" in refused.detail
+        assert isinstance(rejected, NotLoaded)
+        assert "aggregate" in rejected.detail
     finally:
         await writer.close()
 
@@ -261,13 +261,13 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
 def test_an_unstorable_value_fails_with_a_known_outcome(
     path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:
-    def refuse(*_: object) -> bytes:
+    def reject(*_: object) -> bytes:
         raise OverflowError("int too big to convert")
 
     with opened(path) as log:
         log.fill(key(1), seqs=[1])
         with monkeypatch.context() as broken:
-            broken.setattr(f"landed.log.storage.sqlite.{where}", refuse)
+            broken.setattr(f"landed.log.storage.sqlite.{where}", reject)
             before = log.position
             with pytest.raises(StorageError) as caught:
                 log.fill(key(1), key(2), seqs=[2])
@@ -306,9 +306,9 @@ async def test_the_loop_is_not_blocked_while_another_process_locks_the_file(path
     with raw(path) as foreign:
         foreign.execute("BEGIN IMMEDIATE")
         waiting = submit_request(writer, Write(A, (Part(key(1), (event(2),), ANY, True, True),)))
-        answered, _ = await asyncio.wait([waiting], timeout=0.05)
+        responded, _ = await asyncio.wait([waiting], timeout=0.05)
         foreign.execute("COMMIT")
     await writer.close()
-    assert not answered
+    assert not responded
     assert await waiting == Appended((2,))
     assert verify(path).is_sound

@@ -70,9 +70,9 @@ async def test_a_log_whose_files_are_removed_stops_and_returns_unknown(
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))
     take_away(path)
-    answer = await submit_request(log, _write(2))
-    assert isinstance(answer, Unknown)
-    assert "removed, renamed or replaced while it was open" in str(answer)
+    result = await submit_request(log, _write(2))
+    assert isinstance(result, Unknown)
+    assert "removed, renamed or replaced while it was open" in str(result)
     assert log.is_stopped
     # As a kill leaves it: what was acknowledged is in the file itself.
     found = next(each for each in (path, tmp_path / "moved.db") if each.exists())

@@ -59,6 +59,6 @@ async def test_an_aggregate_that_is_not_cached_is_looked_up_once_for_its_write(
     monkeypatch.delattr("landed.log.storage.sqlite.writes.find_head")
     for version in (1, 2):
         log = await open_sqlite(tmp_path / "log.db", limits=Limits(), clock=SystemClock())
-        answer = await submit_request(log, write(OLD, version))
+        result = await submit_request(log, write(OLD, version))
         await log.close()
-        assert answer == Appended((version,))
+        assert result == Appended((version,))

@@ -30,7 +30,7 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "log.db"
 
 
-def refusal(path: Path, kind: type[LandedError], **settings: object) -> str:
+def rejection(path: Path, kind: type[LandedError], **settings: object) -> str:
     """Open it, which must fail; return what is said. The lock is free again afterwards."""
     with pytest.raises(kind) as caught:
         SqliteStore(path, limits=Limits(**settings)).open()  # type: ignore[arg-type]
@@ -38,17 +38,17 @@ def refusal(path: Path, kind: type[LandedError], **settings: object) -> str:
 
 
 def test_a_directory_is_rejected_as_a_log_file(tmp_path: Path) -> None:
-    assert "is a directory. Specify a file in it" in refusal(tmp_path, ConfigurationError)
+    assert "is a directory. Specify a file in it" in rejection(tmp_path, ConfigurationError)
 
 
 def test_a_missing_directory_is_named(tmp_path: Path) -> None:
-    assert "Create it first" in refusal(tmp_path / "no" / "log.db", ConfigurationError)
+    assert "Create it first" in rejection(tmp_path / "no" / "log.db", ConfigurationError)
 
 
 @pytest.mark.parametrize("content", [b"hello", b"hello" * 1000, b"SQLite format 3\x00"])
 def test_a_file_that_is_no_database_is_left_alone(path: Path, content: bytes) -> None:
     path.write_bytes(content)
-    assert "is not a SQLite database" in refusal(path, IncompatibleStorageError)
+    assert "is not a SQLite database" in rejection(path, IncompatibleStorageError)
     assert content == path.read_bytes()
 
 
@@ -57,7 +57,7 @@ def test_another_applications_database_is_left_alone(path: Path) -> None:
         connection.execute("CREATE TABLE mine (x)")
         connection.commit()
     before = path.read_bytes()
-    assert "of another application" in refusal(path, IncompatibleStorageError)
+    assert "of another application" in rejection(path, IncompatibleStorageError)
     assert before == path.read_bytes()
     assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
 
@@ -69,7 +69,7 @@ def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int
         pass
     with raw(path) as connection:
         connection.execute(f"PRAGMA user_version = {version}")
-    message = refusal(path, IncompatibleStorageError)
+    message = rejection(path, IncompatibleStorageError)
     assert (
         f"has schema version {version}, but this version of Landed requires {SCHEMA_VERSION}"
         in message
@@ -79,9 +79,9 @@ def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int
 def test_shards_and_routing_are_frozen_by_the_first_start(path: Path) -> None:
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         log.write(key(1), 1)
-    message = refusal(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
+    message = rejection(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
     assert "Start with --set num_shards=4" in message
-    message = refusal(path, IncompatibleStorageError, num_shards=4)
+    message = rejection(path, IncompatibleStorageError, num_shards=4)
     assert "Start with --set routing_rule=org_id" in message
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         assert [1] == log.versions(key(1))
@@ -95,13 +95,13 @@ def test_an_unreadable_file_has_a_clear_error(path: Path, monkeypatch: pytest.Mo
         raise PermissionError(13, "Permission denied")
 
     monkeypatch.setattr(Path, "open", deny)
-    message = refusal(path, ConfigurationError)
+    message = rejection(path, ConfigurationError)
     assert "Permission denied. The log must be readable and writable" in message
 
 
 def test_a_lock_file_that_cannot_be_created_has_a_clear_error(path: Path) -> None:
     path.with_name("log.db.lock").mkdir()
-    assert "Cannot create the lock file" in refusal(path, ConfigurationError)
+    assert "Cannot create the lock file" in rejection(path, ConfigurationError)
 
 
 def test_a_file_cut_off_after_its_header_is_damaged(path: Path) -> None:
@@ -109,7 +109,7 @@ def test_a_file_cut_off_after_its_header_is_damaged(path: Path) -> None:
         log.write(key(1), 1)
     with path.open("rb+") as file:
         file.truncate(4096)
-    assert "is truncated" in refusal(path, StorageDamagedError)
+    assert "is truncated" in rejection(path, StorageDamagedError)
 
 
 def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
@@ -117,18 +117,18 @@ def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
         log.write(key(1), 1)
     with path.open("rb+") as file:
         file.truncate(path.stat().st_size - 2 * 4096)
-    assert "landed log verify" in refusal(path, StorageDamagedError)
+    assert "landed log verify" in rejection(path, StorageDamagedError)
 
 
 def test_a_missing_file_with_a_leftover_wal_is_not_recreated(path: Path) -> None:
     path.with_name("log.db-wal").write_bytes(bytes(5000))
-    assert "Restore the log file" in refusal(path, StorageDamagedError)
+    assert "Restore the log file" in rejection(path, StorageDamagedError)
     assert not path.exists()
 
 
 def test_a_special_file_is_not_replaced_by_a_regular_one(path: Path) -> None:
     os.mkfifo(path)
-    assert "is not a regular file" in refusal(path, ConfigurationError)
+    assert "is not a regular file" in rejection(path, ConfigurationError)
     assert path.is_fifo()
 
 
@@ -139,8 +139,8 @@ def test_a_file_with_hard_links_is_rejected(
         pass
     other = path.with_name("other.db")
     other.hardlink_to(path)
-    assert "has 2 hard links" in refusal(path, ConfigurationError)
-    assert "has 2 hard links" in refusal(other, ConfigurationError)
+    assert "has 2 hard links" in rejection(path, ConfigurationError)
+    assert "has 2 hard links" in rejection(other, ConfigurationError)
     other.unlink()
     with opened(path) as log:
         log.write(key(1), 1)
@@ -148,7 +148,7 @@ def test_a_file_with_hard_links_is_rejected(
 
 def test_an_invalid_path_has_a_clear_error() -> None:
     for impossible in ("a\0b", "x" * 5000):
-        assert "Invalid log path" in refusal(Path(impossible), ConfigurationError)
+        assert "Invalid log path" in rejection(Path(impossible), ConfigurationError)
 
 
 def test_an_interrupted_creation_is_restarted(path: Path) -> None:
@@ -164,7 +164,7 @@ def test_a_corrupt_setting_is_detected(path: Path) -> None:
         pass
     with raw(path) as connection:
         connection.execute("UPDATE meta SET value = '2' WHERE name = 'num_shards'")
-    assert "'num_shards' is corrupt" in refusal(path, StorageDamagedError)
+    assert "'num_shards' is corrupt" in rejection(path, StorageDamagedError)
 
 
 def test_a_log_with_a_corrupt_newest_entry_is_not_opened(path: Path) -> None:
@@ -172,7 +172,7 @@ def test_a_log_with_a_corrupt_newest_entry_is_not_opened(path: Path) -> None:
         log.fill(key(1), seqs=range(1, 10))
     with raw(path) as connection:
         connection.execute("UPDATE packs SET entries = zeroblob(length(entries))")
-    assert "the pack at position 1 " in refusal(path, StorageDamagedError)
+    assert "the pack at position 1 " in rejection(path, StorageDamagedError)
 
 
 def test_a_head_that_lags_behind_its_newest_entry_is_not_opened(path: Path) -> None:
@@ -184,7 +184,7 @@ def test_a_head_that_lags_behind_its_newest_entry_is_not_opened(path: Path) -> N
         log.write(key(1), 2)
     with raw(path) as connection:
         connection.execute("REPLACE INTO heads VALUES (?, ?)", old)
-    assert "does not match its latest entry" in refusal(path, StorageDamagedError)
+    assert "does not match its latest entry" in rejection(path, StorageDamagedError)
 
 
 def test_a_log_keeps_its_identity(path: Path) -> None:
@@ -201,7 +201,7 @@ def test_a_log_keeps_its_identity(path: Path) -> None:
 
 def test_a_second_opening_in_the_same_process_is_rejected(path: Path) -> None:
     with opened(path) as log:
-        message = refusal(path, StorageInUseError)
+        message = rejection(path, StorageInUseError)
         assert f"log.db is in use by pid {os.getpid()}: use landed log serve" in message
         log.write(key(1), 1)
     with opened(path) as log:
@@ -212,7 +212,7 @@ def test_a_link_to_an_open_log_is_the_same_log(path: Path) -> None:
     link = path.with_name("link.db")
     link.symlink_to(path)
     with opened(path):
-        refusal(link, StorageInUseError)
+        rejection(link, StorageInUseError)
 
 
 def test_another_process_sees_the_lock_owner_and_takes_over_after_a_kill(
@@ -232,7 +232,7 @@ def test_another_process_sees_the_lock_owner_and_takes_over_after_a_kill(
     ) as owner:
         assert owner.stdout is not None
         assert next_line(owner) == b"open\n"
-        assert f"in use by pid {owner.pid}:" in refusal(path, StorageInUseError)
+        assert f"in use by pid {owner.pid}:" in rejection(path, StorageInUseError)
         owner.kill()
         owner.wait(60)
         assert f"{owner.pid}" in path.with_name("log.db.lock").read_text()
@@ -246,4 +246,4 @@ def test_closing_twice_does_not_release_a_later_lock(path: Path) -> None:
     store.close()
     with opened(path):
         store.close()
-        refusal(path, StorageInUseError)
+        rejection(path, StorageInUseError)

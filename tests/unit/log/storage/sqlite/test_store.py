@@ -299,9 +299,9 @@ def test_a_page_contains_nothing_above_the_requested_head(path: Path) -> None:
         log.write(key(1), 1)
         head = log.head(key(1))
         log.write(key(1), 2)
-        answer = log.store.read(Read(key(1)), head, BUDGET)
-        assert isinstance(answer, Page)
-        assert [1] == [batch.version for batch in answer.batches]
+        result = log.store.read(Read(key(1)), head, BUDGET)
+        assert isinstance(result, Page)
+        assert [1] == [batch.version for batch in result.batches]
 
 
 def test_a_read_that_a_trim_or_delete_overtook_is_rejected_not_shortened(path: Path) -> None:
@@ -318,12 +318,12 @@ def test_a_read_that_a_trim_or_delete_overtook_is_rejected_not_shortened(path: P
             assert len(before.batches) == 10
         while log.store.reclaim():
             pass
-        answers = [log.store.read(Read(key(at)), head, BUDGET) for at, head in heads.items()]
+        results = [log.store.read(Read(key(at)), head, BUDGET) for at, head in heads.items()]
         assert [
             BelowFirstVersion(1, 6),
             AggregateMissing(key(2)),
             AggregateMissing(key(3)),
-        ] == answers
+        ] == results
 
 
 # --- lives

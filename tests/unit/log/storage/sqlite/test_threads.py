@@ -79,9 +79,9 @@ class Writers:
         for _ in range(rounds):
             self._at += 1
             turn = [self._one() for _ in range(self._rng.randint(1, 12))]
-            answers = [submit_request(self._writer, change) for change in turn]
-            for change, answer in zip(turn, answers, strict=True):
-                self._take(change, await answer)
+            results = [submit_request(self._writer, change) for change in turn]
+            for change, result in zip(turn, results, strict=True):
+                self._take(change, await result)
 
     def _one(self) -> Mutation:
         rng = self._rng
@@ -108,8 +108,8 @@ class Writers:
         event = Event.new(1, b"x" * 40, client_seq=seq, event_id=None)
         return Part(pair[0], (event,), ANY, True, True)
 
-    def _take(self, change: Mutation, answer: object) -> None:
-        if isinstance(change, Write) and isinstance(answer, Appended):
+    def _take(self, change: Mutation, result: object) -> None:
+        if isinstance(change, Write) and isinstance(result, Appended):
             for part in change.parts:
                 seqs = self.landed.setdefault((part.key, change.client_id), [])
                 seqs += [event.client_seq for event in part.events]
@@ -142,8 +142,8 @@ async def test_concurrent_threads_neither_duplicate_nor_lose_writes(
         one._used = writers[0]._used
         one.landed = writers[0].landed
     is_over = asyncio.Event()
-    told: list[list[FeedEntry]] = [[], []]
-    followers = [asyncio.create_task(follow(writer, into, is_over)) for into in told]
+    reported: list[list[FeedEntry]] = [[], []]
+    followers = [asyncio.create_task(follow(writer, into, is_over)) for into in reported]
     await asyncio.gather(*[one.write_for_a_while(rounds) for one in writers])
     is_over.set()
     await asyncio.gather(*followers)
@@ -156,7 +156,7 @@ async def test_concurrent_threads_neither_duplicate_nor_lose_writes(
     readable: list[FeedEntry] = []
     await follow(again, readable, is_over)
     await again.close()
-    for entries in told:
+    for entries in reported:
         positions = [entry.position for entry in entries]
         assert positions == sorted(set(positions))
         missed = {entry.position for entry in readable} - set(positions)

@@ -42,7 +42,7 @@ ROOT = Path(__file__).parents[2]
 def dying(app: str, kills: int, environ: Mapping[str, str]) -> Iterator[str]:
     """Run an application for the time of the block, and kill it so often; gives its address."""
     listening = socket.create_server(("127.0.0.1", 0))
-    program = [sys.executable, "-m", "tests.integration.dying_program"]
+    program = [sys.executable, "-m", "tests.integration.dying_app"]
     path = os.pathsep.join([str(ROOT / "examples"), os.environ.get("PYTHONPATH", "")])
     running = forked.Popen(
         [*program, app, str(listening.fileno()), str(kills)],
@@ -60,7 +60,7 @@ def dying(app: str, kills: int, environ: Mapping[str, str]) -> Iterator[str]:
 
 
 @contextmanager
-def outside(answer: Any) -> Iterator[str]:
+def outside(response: Any) -> Iterator[str]:
     """Another system: ``answer(path, headers, body)`` gives its JSON, or None where the answer is lost."""
 
     class Outside(BaseHTTPRequestHandler):
@@ -69,7 +69,7 @@ def outside(answer: Any) -> Iterator[str]:
             body = self.rfile.read(length)
             if len(body) < length:  # killed while it asked: half a request is none
                 return
-            found = answer(self.path, self.headers, body.decode())
+            found = response(self.path, self.headers, body.decode())
             if found is None:
                 return
             self.send_response(200)

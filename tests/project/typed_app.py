@@ -57,7 +57,7 @@ async def issue(card: Card, cents: int) -> Card:
     return card
 
 
-async def ask() -> None:
+async def send() -> None:
     page: Result = await refund.now(1, cents=5)
     await refund.now(1, cents="5")  # type: ignore[call-overload]
     issued: Card = await landed.run(issue, key="1", card="gift-1", cents=5)

@@ -21,7 +21,7 @@ notes = Table("notes", MetaData(), Column("id", Integer, primary_key=True), Colu
 """The program's own rows."""
 
 
-class Program:
+class SampleApp:
     """A program named ``tests``, with Stripe's webhooks and an API that answers as a test says."""
 
     def __init__(self, db: AppDb, driver: str | None = None, *, is_pooled: bool = False) -> None:
@@ -39,16 +39,16 @@ class Program:
         self.sessions = sessions
         self.landed = Landed("tests", sessions, caller="anonymous")
         self.stripe = self.landed.webhooks(Stripe(SECRET))
-        self.asked: list[httpx.Request] = []
-        self.answers: Any = lambda _request: httpx.Response(200, json={"ok": True})
+        self.requested: list[httpx.Request] = []
+        self.responses: Any = lambda _request: httpx.Response(200, json={"ok": True})
         self.api = Api("acme", "https://acme.example")
-        self.api.transport = httpx.MockTransport(self._answer)
+        self.api.transport = httpx.MockTransport(self._record_and_respond)
         with db.engine.begin() as conn:
             notes.metadata.create_all(conn)
 
-    def _answer(self, request: httpx.Request) -> httpx.Response:
-        self.asked.append(request)
-        return self.answers(request)  # type: ignore[no-any-return]
+    def _record_and_respond(self, request: httpx.Request) -> httpx.Response:
+        self.requested.append(request)
+        return self.responses(request)  # type: ignore[no-any-return]
 
     async def __aenter__(self) -> Self:
         await self.landed.start()

@@ -22,27 +22,27 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
         done = call.done
         if done is None:
             continue
-        for key, answer in zip(call.request.targets, done.results, strict=True):
-            told = f"call {call.number} returned version {answer.aggregate_version} of {history.names[key]}"
+        for key, response in zip(call.request.targets, done.results, strict=True):
+            reported = f"call {call.number} returned version {response.aggregate_version} of {history.names[key]}"
             landed = history.landed(key, call.request.event_id)
             if not any(_is_of(call, key, batch.events) for batch in landed):
-                yield f"{told}, but no event of request {call.request.number} is in the log"
+                yield f"{reported}, but no event of request {call.request.number} is in the log"
                 continue
             known = balances[key]
-            if not 1 <= answer.aggregate_version <= len(known):
-                yield f"{told}, but it has {len(known)} versions"
-            elif known[answer.aggregate_version - 1] != answer.balance_cents:
+            if not 1 <= response.aggregate_version <= len(known):
+                yield f"{reported}, but it has {len(known)} versions"
+            elif known[response.aggregate_version - 1] != response.balance_cents:
                 yield (
-                    f"{told} with balance {answer.balance_cents}, "
-                    f"but it was {known[answer.aggregate_version - 1]}"
+                    f"{reported} with balance {response.balance_cents}, "
+                    f"but it was {known[response.aggregate_version - 1]}"
                 )
-            elif answer.aggregate_version < landed[0].version:
-                yield f"{told}, which is older than the event at version {landed[0].version}"
+            elif response.aggregate_version < landed[0].version:
+                yield f"{reported}, which is older than the event at version {landed[0].version}"
             elif (
                 done.source is not ResponseSource.REBUILT
-                and answer.aggregate_version != landed[0].version
+                and response.aggregate_version != landed[0].version
             ):
-                yield f"{told}, but the event is at version {landed[0].version}"
+                yield f"{reported}, but the event is at version {landed[0].version}"
 
 
 def balances_of(history: History, key: AggregateKey) -> list[int]:

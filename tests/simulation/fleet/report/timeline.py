@@ -78,7 +78,7 @@ def tell(history: History, *, last: int | None = None) -> list[str]:
     return lines if last is None else lines[-last:]
 
 
-def tell_log(history: History) -> list[str]:
+def record_log(history: History) -> list[str]:
     """What the log held at the end, one line a batch."""
     return [
         f"{history.names[key]} version {batch.version}: sequence {event.client_seq}, "
@@ -96,7 +96,7 @@ def sentence(entry: TimelineEntry, names: Mapping[AggregateKey, str]) -> str:
     who = f"call {call}: " if call else ""
     match entry.what:
         case "call.began":
-            order = _say(fields["order"], names)
+            order = _describe(fields["order"], names)
             return f"{who}begins, request {fields['request']}: {order}"
         case "call.ended":
             return f"{who}ends: {_outcome(fields['outcome'])}"
@@ -111,22 +111,22 @@ def sentence(entry: TimelineEntry, names: Mapping[AggregateKey, str]) -> str:
             return f"{who}write returned {fields['answer']}" + (f" ({detail})" if detail else "")
         case "log.read" if "key" in fields:
             since, versions = fields["since"], fields["versions"]
-            return f"{who}reads {_say(fields['key'], names)} from {since}: {versions}"
+            return f"{who}reads {_describe(fields['key'], names)} from {since}: {versions}"
         case "log.read" | "log.details" | "log.info" if "answer" in fields:
             return f"{who}{entry.what.removeprefix('log.')} returned {fields['answer']}"
         case "loop.backed_off":
             pause_ms = 1000 * float(str(fields["pause_s"]))
             return f"{who}waits {pause_ms:.1f} ms, because: {fields['result']}"
         case what if what in _IN_WORDS:
-            told = {name: _say(value, names) for name, value in fields.items()}
-            return who + _IN_WORDS[what].format(**told)
+            reported = {name: _describe(value, names) for name, value in fields.items()}
+            return who + _IN_WORDS[what].format(**reported)
         case _:
             pass
-    rest = ", ".join(f"{name} {_say(value, names)}" for name, value in fields.items())
+    rest = ", ".join(f"{name} {_describe(value, names)}" for name, value in fields.items())
     return f"{who}{entry.what}" + (f" ({rest})" if rest else "")
 
 
-def _say(value: object, names: Mapping[AggregateKey, str]) -> str:
+def _describe(value: object, names: Mapping[AggregateKey, str]) -> str:
     match value:
         case (str() as host, int() as port):
             return f"{host}:{port}"
@@ -162,12 +162,12 @@ def _outcome(outcome: object) -> str:
         case None:
             return "cut off"
         case Done() if not all(isinstance(one, AccountResponse) for one in outcome.results):
-            answers = ", ".join(str(one) for one in outcome.results)
-            return f"Done, {outcome.source.value}: {answers}"
+            responses = ", ".join(str(one) for one in outcome.results)
+            return f"Done, {outcome.source.value}: {responses}"
         case Done():
             results = ", ".join(
-                f"{answer.balance_cents} at version {answer.aggregate_version}"
-                for answer in outcome.results
+                f"{response.balance_cents} at version {response.aggregate_version}"
+                for response in outcome.results
             )
             return f"Done, {outcome.source.value}: {results}"
         case CommandRejected():
