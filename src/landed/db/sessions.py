@@ -40,14 +40,20 @@ class CommitGuard:
     response. An early commit would separate them. The guard does not detect commits inside stored
     functions, or statements sent directly to the driver's connection.
 
+    Args:
+        conn: The connection.
+        savepoint: The name of a savepoint that the previous statement has created. It is used if the
+            block begins by asking for one, which saves a round trip.
+
     Raises:
         ConfigurationError: Code in the ``with`` block tried to end the transaction. If that code
             catches this error, the error is raised again at the end of the block.
         StorageError: SQLite rolled back the transaction after an error, and the code continued.
     """
 
-    def __init__(self, conn: Connection) -> None:
+    def __init__(self, conn: Connection, savepoint: str | None = None) -> None:
         self._conn = conn
+        self._savepoint = savepoint
         self._has_rejected = False
         self._seen_open: RootTransaction | None = None
 
@@ -57,6 +63,8 @@ class CommitGuard:
         event.listen(self._conn, "commit", self._roll_back)
         # Replace the methods, because the transaction is unusable by the time their events fire.
         vars(self._conn).update(commit=self._reject, rollback=self._reject)
+        if self._savepoint is not None:
+            vars(self._conn)["_savepoint_impl"] = self._take_savepoint
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_rest: object) -> None:
@@ -64,10 +72,21 @@ class CommitGuard:
         event.remove(self._conn, "commit", self._roll_back)
         for name in ("commit", "rollback"):
             vars(self._conn).pop(name, None)
+        self._forget_savepoint()
         if self._has_rejected and (kind is None or issubclass(kind, SQLAlchemyError)):
             self._reject()
         if kind is None:
             self._check_open()
+
+    def _take_savepoint(self, _name: None = None) -> str | None:
+        name = self._savepoint
+        self._forget_savepoint()
+        return name
+
+    def _forget_savepoint(self) -> None:
+        if self._savepoint is not None:
+            self._savepoint = None
+            del vars(self._conn)["_savepoint_impl"]
 
     def _roll_back(self, conn: Connection) -> None:
         conn.connection.rollback()  # SQLAlchemy does not roll back after a commit that raises
@@ -92,6 +111,7 @@ class CommitGuard:
         self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any
     ) -> None:
         self._check_open()
+        self._forget_savepoint()  # a rollback to it would also undo this statement
         statement = statement.lower()
         if ENDS_TRANSACTION.match(statement):
             self._reject()

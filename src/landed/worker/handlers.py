@@ -21,13 +21,9 @@ from uuid import UUID
 
 from sqlalchemy import (
     Connection,
-    Select,
     delete,
     event,
     false,
-    func,
-    literal_column,
-    select,
     text,
 )
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
@@ -41,6 +37,7 @@ from landed._internal.keys import PayloadUnreadableError, readable
 from landed._internal.task_errors import RetryTransactionError
 from landed._internal.tenants import format_subject, unscoped
 from landed.db.connection import (
+    DATABASE_CLOCK,
     DURABLE,
     AppConnection,
     as_retry,
@@ -48,11 +45,11 @@ from landed.db.connection import (
     is_outage,
     is_postgres,
     is_retryable,
+    run_script,
 )
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, current_deadline
 from landed.db.sessions import CommitGuard
-from landed.db.statements import ID, TEXT, Prepared, StatementParts
 from landed.db.tables import tasks as task_rows
 from landed.worker import incidents, queue, tasks
 from landed.worker.dispatcher import QueueRunner
@@ -64,6 +61,7 @@ from landed.worker.transactions import (
     AsyncHandler,
     Cause,
     OuterTransaction,
+    SyncHandler,
     Tx,
     attach_tx,
     commit_session,
@@ -73,39 +71,21 @@ from landed.worker.transactions import (
 
 # --- Landed's statements in a handler's transaction
 
-_SETTINGS: Final = (
-    "pg_catalog.current_setting('role')",
-    "pg_catalog.current_setting('search_path')",
-    DURABLE,
+_SETTINGS: Final = ("role", "search_path")
+_REMEMBER: Final = ", ".join(
+    f"pg_catalog.set_config('landed.{name}', pg_catalog.current_setting('{name}'), true)"
+    for name in _SETTINGS
 )
-"""Reads the role and the search path, and makes the commit durable."""
-_READ: Final = f"SELECT {', '.join(_SETTINGS)}"
-
-
-def _build_begin(parts: StatementParts, *timeouts: str) -> Select[*tuple[Any, ...]]:
-    return select(
-        func.landed.landed_begin(parts["task"], parts["token"], parts.at),
-        *map(literal_column, _SETTINGS),
-        *(
-            func.pg_catalog.set_config(literal_column(name), parts["ms"], literal_column("true"))
-            for name in timeouts
-        ),
-    )
-
-
-_BEGIN_IN_TEST: Final = Prepared(_build_begin, task=ID, token=ID)
-_BEGIN: Final = Prepared(
-    lambda parts: _build_begin(
-        parts, "'statement_timeout'", "'idle_in_transaction_session_timeout'"
-    ),
-    task=ID,
-    token=ID,
-    ms=TEXT,
+# A RESET ALL forgets the remembered values. Both settings then stay as the function has left them.
+_READ: Final = f"SELECT {DURABLE}" + "".join(
+    f", pg_catalog.current_setting('{name}'), coalesce(nullif("
+    f"pg_catalog.current_setting('landed.{name}'), ''), pg_catalog.current_setting('{name}'))"
+    for name in _SETTINGS
 )
-_CONFIGURE: Final = text(
-    f"{_READ}, pg_catalog.set_config('statement_timeout', :ms, true),"
-    " pg_catalog.set_config('idle_in_transaction_session_timeout', :ms, true)"
-)
+"""Makes the commit durable, and reads the current and the initial value of each setting."""
+_CLOCK: Final = str(DATABASE_CLOCK)
+_SAVEPOINT: Final = "landed_handler"
+_IS_MARKED: Final = "SELECT WHERE pg_catalog.current_setting('landed.is_marked') = 'true'"
 _WRITE: Final = text(
     "SELECT pg_catalog.set_config('role', :role, :is_local),"
     " pg_catalog.set_config('search_path', :search_path, :is_local)"
@@ -122,7 +102,8 @@ class CallTransaction(ABC):
 
     def __init__(self, db: AppConnection) -> None:
         self._db = db
-        self._initial: dict[str, str] | None = None
+        self.savepoint: str | None = None
+        """The savepoint that ``begin`` has created for the function's session, if any."""
 
     @abstractmethod
     def begin(self, timeout_s: float) -> bool:
@@ -130,13 +111,16 @@ class CallTransaction(ABC):
 
     def configure(self, timeout_s: float) -> None:
         """Set the transaction's timeouts, and remember its role and search path."""
-        conn = self._db.conn
+        if is_postgres(self._db.conn.dialect):
+            self._db.conn.exec_driver_sql(self._build_settings(timeout_s))
+
+    def _build_settings(self, timeout_s: float) -> str:
         # In a test's transaction, timeouts would outlast the function.
-        if is_postgres(conn.dialect) and not conn.in_nested_transaction():
-            row = conn.execute(_CONFIGURE, {"ms": str(max(1, int(timeout_s * 1000)))}).one()
-            self._initial = {"role": row[0], "search_path": row[1]}
-        else:
-            self._initial = self._read_settings()
+        is_test, ms = self._db.conn.in_nested_transaction(), max(1, int(timeout_s * 1000))
+        timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
+        return f"SELECT {_REMEMBER}" + "".join(
+            f", pg_catalog.set_config('{name}', '{ms}', true)" for name in timeouts
+        )
 
     def finish(self) -> None:
         """Complete the bookkeeping after the function has returned.
@@ -144,21 +128,18 @@ class CallTransaction(ABC):
         This fails if the function left the transaction unusable.
         """
         conn = self._db.conn
-        current = self._read_settings()
-        if current != self._initial and self._initial is not None:
-            conn.execute(_WRITE, {**self._initial, "is_local": False})
+        current = initial = {}
+        if is_postgres(conn.dialect):
+            row = conn.exec_driver_sql(_READ).one()
+            current, initial = (dict(zip(_SETTINGS, row[at::2], strict=True)) for at in (1, 2))
+        if current != initial:
+            conn.execute(_WRITE, {**initial, "is_local": False})
         self._complete()
-        if current != self._initial and current is not None:
+        if current != initial:
             conn.execute(_WRITE, {**current, "is_local": True})
 
     def _complete(self) -> None:  # noqa: B027  # optional
         """Write what must follow the function, with Landed's own role."""
-
-    def _read_settings(self) -> dict[str, str] | None:
-        if not is_postgres(self._db.conn.dialect):
-            return None
-        role, search_path, _ = self._db.conn.exec_driver_sql(_READ).one()
-        return {"role": role, "search_path": search_path}
 
 
 @dataclass(slots=True)
@@ -194,6 +175,7 @@ class HandlerTransaction(CallTransaction):
     def __init__(self, task: LoadedTask, db: AppConnection) -> None:
         super().__init__(db)
         self._claim = task.claim
+        self._has_session = isinstance(task.handler.function, AsyncHandler | SyncHandler)
         self._ends_at_commit = False
 
     def begin(self, timeout_s: float) -> bool:
@@ -205,17 +187,17 @@ class HandlerTransaction(CallTransaction):
         db, task, token = self._db, self._claim.task_id, self._claim.token
         if not is_postgres(db.conn.dialect):
             return tasks.mark_done(db, task, token)
-        # A test's transaction never commits, and timeouts would outlast the handler.
-        is_test = db.conn.in_nested_transaction()
-        if is_test:
-            result = _BEGIN_IN_TEST.execute(db, task=task, token=token)
-        else:
-            ms = str(max(1, int(timeout_s * 1000)))
-            result = _BEGIN.execute(db, task=task, token=token, ms=ms)
-        is_marked, role, search_path = tuple(result.one())[:3]
-        self._initial = {"role": role, "search_path": search_path}
+        is_test = db.conn.in_nested_transaction()  # such a transaction never commits
+        mark = f"landed.landed_begin('{task}', '{token}', {_CLOCK})::text"
+        script = [
+            f"{self._build_settings(timeout_s)}, pg_catalog.set_config('landed.is_marked', {mark}, true)"
+        ]
+        if self._has_session and not is_test:
+            self.savepoint = _SAVEPOINT
+            script.append(f"SAVEPOINT {_SAVEPOINT}")
+        is_marked = run_script(db.conn, *script, _IS_MARKED) == 1
         self._ends_at_commit = is_marked and not is_test
-        return bool(is_marked)
+        return is_marked
 
     def _complete(self) -> None:
         """Delete the task's row unless a trigger does so at the commit, and close its incidents."""
@@ -279,6 +261,14 @@ async def run_in_session(
         attach_tx(sync, Tx(db, cause=task.call.cause, event=task.call.event, session=sync))
         return outer, transaction, is_new
 
+    def commit(_: Session) -> None:
+        nonlocal is_committing
+        transaction.finish()
+        if is_new:
+            on_event("crash_point", {"point": "crash-7"})
+        is_committing = True
+        begun.commit()
+
     async def close() -> None:
         if outer is not None and is_postgres(outer.conn.dialect):
             await pacer.wait()
@@ -291,14 +281,11 @@ async def run_in_session(
             if is_new:
                 async with asyncio.timeout(task.timeout_s):
                     with task.traced() as update_span:
-                        await _call(handler, begun.conn, session, task.call.argument)
+                        argument, savepoint = task.call.argument, transaction.savepoint
+                        await _call(handler, begun.conn, session, argument, savepoint)
                         update_span(outcome="returned")
             deadline.restart()
-            await session.run_sync(lambda _: transaction.finish())
-            if is_new:
-                on_event("crash_point", {"point": "crash-7"})
-            is_committing = True
-            await session.run_sync(lambda _: begun.commit())
+            await session.run_sync(commit)
         except DBAPIError as e:
             failure = failure_of(e, is_committing=is_committing, deadline=deadline)
             raise (as_retry(e) or failure) from e
@@ -352,10 +339,14 @@ async def run_discarded(
 
 
 async def _call(
-    handler: AsyncHandler, conn: Connection, session: AsyncSession, argument: Any
+    handler: AsyncHandler,
+    conn: Connection,
+    session: AsyncSession,
+    argument: Any,
+    savepoint: str | None = None,
 ) -> None:
     try:
-        with in_managed_transaction(), CommitGuard(conn):
+        with in_managed_transaction(), CommitGuard(conn, savepoint):
             await handler.function(session, argument)
             await session.run_sync(commit_session, conn)
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
@@ -433,7 +424,7 @@ class HandlerCaller:
         with cancellation.covering(conn):
             transaction, is_new = task.begin(db)
             if is_new:
-                with CommitGuard(conn):
+                with CommitGuard(conn, transaction.savepoint):
                     _call_sync(task, Tx(db, cause=task.call.cause, event=task.call.event))
             transaction.finish()
         if is_new:

@@ -368,7 +368,7 @@ def in_transaction(
         return AsyncHandler(run_as_tenant, sessions, function.limits)
     if function.is_async:
         raise _mismatch_error(function, "a synchronous", "def")
-    return _SyncHandler(call, sessions, function.limits, tenants)
+    return SyncHandler(call, sessions, function.limits, tenants)
 
 
 @contextmanager
@@ -392,7 +392,7 @@ def _as_tenant(tenants: Tenants | None, tx: Tx, session: Session) -> Iterator[No
 
 
 @dataclass(frozen=True)
-class _SyncHandler:
+class SyncHandler:
     """Calls a synchronous function with a session of the application, in the handler's transaction."""
 
     call: Callable[[Any, Any], Any]
