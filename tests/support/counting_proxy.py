@@ -21,7 +21,7 @@ class CountingProxy:
         self.target: str | None = target
         """``None`` refuses connections."""
         self.completed: list[str] = []
-        """The command tag of each statement, such as ``BEGIN`` or ``UPDATE``."""
+        """The command tags of each round trip, such as ``BEGIN`` or ``SELECT SAVEPOINT SELECT``."""
         self._server = socket.create_server(("127.0.0.1", 0))
         self._sockets: list[socket.socket] = []
         port = self._server.getsockname()[1]
@@ -69,10 +69,14 @@ class CountingProxy:
                 client.sendall(b"N")
             server.sendall(size + startup)
             threading.Thread(target=_forward, args=(client, server), daemon=True).start()
+            tags: list[str] = []
             while True:
                 kind, body = read_message(server)
                 if kind == b"C":
-                    self.completed.append(body.rstrip(b"\0").decode().split()[0])
+                    tags.append(body.rstrip(b"\0").decode().split()[0])
+                elif kind == b"Z" and tags:
+                    self.completed.append(" ".join(tags))
+                    tags = []
                 client.sendall(message(kind, body))
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
@@ -24,6 +24,7 @@ from sqlalchemy import (
     func,
     insert,
     literal,
+    null,
     or_,
     select,
     update,
@@ -80,6 +81,7 @@ from landed.effects.transitions import (
     trigger_of,
     weakest,
 )
+from landed.worker.subscriptions import effect_topic, select_subscribers
 
 _LOG: Final = logging.getLogger("landed")
 
@@ -512,16 +514,11 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
     The same transaction updates the queue and incidents, and enqueues the ``@effect.done``
     callbacks.
     """
-    closed = _close(db, finished)
-    in_time = [
-        one.is_newest and (one.effect.effect_id, one.attempt_no) in closed for one in finished
-    ]
-    moved = _move(db, [one for one, is_open in zip(finished, in_time, strict=True) if is_open])
+    _CLOSE.run(db, [_closing_values(db, one) for one in finished if not one.is_newest])
+    moved = _move(db, [one for one in finished if one.is_newest])
     ended = []
-    for one, is_open in zip(finished, in_time, strict=True):
-        to = moved.get(one.effect.effect_id) if is_open else None
-        if is_open and to is None:
-            to = _move_again(db, one)
+    for one in finished:
+        to = (moved.get(one.effect.effect_id) or _move_again(db, one)) if one.is_newest else None
         ended.append(_late(db, one) if to is None else AttemptEnd(to, was_late=False))
     return ended
 
@@ -535,7 +532,8 @@ def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
         return None
-    return _move(db, [replace(one, effect=fresh)]).get(fresh.effect_id)
+    one = replace(one, effect=fresh)
+    return _move(db, [one]).get(fresh.effect_id) if one.is_newest else None
 
 
 def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
@@ -561,8 +559,6 @@ def abandon(
     if effect.state is not EffectState.SENDING:
         return False
     one = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
-    if not _close(db, [one]):
-        return False
     return effect.effect_id in _move(db, [one])
 
 
@@ -593,25 +589,18 @@ def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
-def _close(db: AppConnection, finished: Sequence[FinishedAttempt]) -> set[tuple[UUID, int]]:
-    """Write the outcome and end time to the rows of attempts that have not ended yet.
-
-    Return the ``(effect id, attempt number)`` of each updated row.
-    """
-    rows = [
-        {
-            "effect_id": one.effect.effect_id,
-            "attempt_no": one.attempt_no,
-            "outcome": outcome_of(one.outcome),
-            "traceback": one.traceback,
-            **evidence_of(db, one.outcome),
-        }
-        for one in finished
-    ]
-    return {(effect_id, number) for effect_id, number in _CLOSE.returned(db, rows)}
+def _closing_values(db: AppConnection, one: FinishedAttempt) -> Values:
+    return {
+        "effect_id": one.effect.effect_id,
+        "attempt_no": one.attempt_no,
+        "outcome": outcome_of(one.outcome),
+        "traceback": one.traceback,
+        **evidence_of(db, one.outcome),
+    }
 
 
 def _closing(each: StatementParts) -> Update:
+    """Build the statement that writes the outcomes of attempts that have not ended yet."""
     return (
         update(attempts)
         .where(
@@ -627,20 +616,19 @@ def _closing(each: StatementParts) -> Update:
             error=each["error"],
             traceback=each["traceback"],
         )
-        .returning(attempts.c.task_id, attempts.c.attempt_no)
     )
 
 
-_CLOSE: Final = Each(
-    _closing,
-    effect_id=ID,
-    attempt_no=NUMBER,
-    outcome=TEXT,
-    response_code=TEXT,
-    response_digest=BYTES,
-    error=PAYLOAD_TEXT,
-    traceback=PAYLOAD_TEXT,
-)
+_CLOSING: Final[Mapping[str, Any]] = {
+    "effect_id": ID,
+    "attempt_no": NUMBER,
+    "outcome": TEXT,
+    "response_code": TEXT,
+    "response_digest": BYTES,
+    "error": PAYLOAD_TEXT,
+    "traceback": PAYLOAD_TEXT,
+}
+_CLOSE: Final = Each(_closing, **_CLOSING)
 
 
 class _Target(Struct, frozen=True, gc=False):
@@ -687,15 +675,14 @@ def _target(one: FinishedAttempt) -> _Target:
 
 
 def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, EffectState]:
-    """Move each effect to the state that follows from its attempt's outcome.
+    """End open attempts, and move each effect to the state that follows from its outcome.
 
     Return the new states by effect id. Effects that another transaction changed first are left out.
     """
     targets = {one.effect.effect_id: _target(one) for one in finished}
     rows = [
         {
-            "effect_id": one.effect.effect_id,
-            "attempt_no": one.attempt_no,
+            **_closing_values(db, one),
             "has_late_success": one.effect.has_late_success,
             "to": target.to.value,
             "first_unknown_attempt": target.first_unknown_attempt,
@@ -711,13 +698,20 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
         }
         for one, target in ((one, targets[one.effect.effect_id]) for one in finished)
     ]
-    written = {effect_id for (effect_id,) in _MOVE.returned(db, rows)}
+    if not is_postgres(db.conn.dialect):
+        _CLOSE.run(db, [{name: row[name] for name in _CLOSING} for row in rows])
+    written = dict(_MOVE.returned(db, rows))
     moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
     completion.after_moves(
         db,
         [
             completion.Moved(
-                one.effect, one.contract, moved[one.effect.effect_id], one.delays, one.outcome
+                one.effect,
+                one.contract,
+                moved[one.effect.effect_id],
+                one.delays,
+                one.outcome,
+                written[one.effect.effect_id],
             )
             for one in finished
             if one.effect.effect_id in moved
@@ -727,8 +721,12 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
 
 
 def _moving(each: StatementParts) -> Update:
+    """Build the statement that moves effects.
+
+    To save round trips on PostgreSQL, it also ends their attempts and reads their ``done`` functions.
+    """
     is_terminal = each["certainty"].is_not(None)
-    return (
+    moving = (
         update(effects)
         .where(
             each.has_id(effects.c.effect_id, "effect_id"),
@@ -748,14 +746,17 @@ def _moving(each: StatementParts) -> Update:
             result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
             finished_at=case((is_terminal, each.at), else_=effects.c.finished_at),
         )
-        .returning(effects.c.effect_id)
     )
+    if not each.is_postgres:
+        return moving.returning(effects.c.effect_id, null())
+    subscribers = select_subscribers(effect_topic("") + effects.c.function)
+    closed = _closing(each).cte("closed")
+    return moving.returning(effects.c.effect_id, subscribers).add_cte(closed)
 
 
 _MOVE: Final = Each(
     _moving,
-    effect_id=ID,
-    attempt_no=NUMBER,
+    **_CLOSING,
     has_late_success=FLAG,
     to=TEXT,
     first_unknown_attempt=NUMBER,

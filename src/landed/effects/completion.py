@@ -108,6 +108,13 @@ class Moved(Struct, frozen=True, gc=False):
     to: EffectState
     delays: Delays
     outcome: AttemptOutcome | None = None
+    subscribers: Sequence[str] | None = None
+    """The effect's ``done`` functions in all releases, if they have been read."""
+
+    @property
+    def is_done_local(self) -> bool:
+        """Whether it is known that no other release has further ``done`` functions."""
+        return self.subscribers is not None and {*self.subscribers} <= {*self.delays.done_handlers}
 
 
 def after_move(
@@ -135,7 +142,11 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     get their next step scheduled. Incidents are opened or closed as needed.
     """
     ended = [move for move in moves if move.to in TERMINAL]
-    notified = _finish(db, [(move.effect, move.to, move.delays.done_handlers) for move in ended])
+    notified = _finish(
+        db,
+        [(move.effect, move.to, move.delays.done_handlers) for move in ended],
+        is_done_local=all(move.is_done_local for move in ended),
+    )
     for move in ended:
         if move.to is EffectState.REJECTED:
             _after_rejection(db, move.effect, has_done=move.effect.effect_id in notified)
@@ -150,7 +161,10 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
 
 
 def _finish(
-    db: AppConnection, ended: Sequence[tuple[EffectView, EffectState, tuple[str, ...] | None]]
+    db: AppConnection,
+    ended: Sequence[tuple[EffectView, EffectState, tuple[str, ...] | None]],
+    *,
+    is_done_local: bool = False,
 ) -> set[UUID]:
     """Dequeue finished effects, enqueue their ``done`` tasks, and wake whatever waited for them.
 
@@ -158,7 +172,8 @@ def _finish(
     ``None`` to call none. Return the ids of the effects that got a ``done`` task.
     """
     # During a rolling deploy, another release may have callbacks that this one lacks.
-    subscribers = Subscribers(db.conn, {effect_topic(effect.function) for effect, *_ in ended})
+    topics = {effect_topic(effect.function) for effect, *_ in ended}
+    subscribers = Subscribers(db.conn, () if is_done_local else topics)
     done = [
         _done_task(effect, handler)
         for effect, _, local in ended

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from sqlalchemy import Connection, delete, or_, select, update
+from sqlalchemy import ColumnElement, Connection, delete, func, or_, select, update
 
 from landed._internal.tenants import unscoped
 from landed.db.connection import insert_into
@@ -44,6 +44,12 @@ def event_topic(source: str, type: str, version: str | None = None) -> str:
 def effect_topic(function: str) -> str:
     """Return ``effect/TYPE``, the name under which callbacks subscribe to an effect's result."""
     return f"effect/{function}"
+
+
+def select_subscribers(topic: ColumnElement[str]) -> ColumnElement[Sequence[str]]:
+    """Return a PostgreSQL expression for the names that subscribe to a topic, in all releases."""
+    names = select(functions.c.function).where(functions.c.topic == topic)
+    return func.array(names.correlate_except(functions).scalar_subquery())
 
 
 def register(conn: Connection, declared: Iterable[Subscription]) -> None:

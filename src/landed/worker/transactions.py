@@ -401,6 +401,7 @@ class SyncHandler:
     tenants: Tenants | None
 
     def __call__(self, tx: Tx, argument: Any) -> None:
+        """Call the function, and flush its session."""
         with (
             session_in(tx, self.sessions) as session,
             in_managed_transaction(),
