@@ -46,7 +46,7 @@ async def test_batched_attempts_use_the_same_statements_as_a_single_attempt(app_
         with worker_lives.statements(app_db.engine) as ran:
             assert await acme.executor.run_once() == MANY
         assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
-        assert len(ran) == (6 if app_db.is_postgres else 12), "claim, begin and end"
+        assert len(ran) == (4 if app_db.is_postgres else 12), "claim, begin and end"
 
 
 async def test_an_effect_that_cannot_start_blocks_no_other(app_db):
