@@ -164,14 +164,16 @@ def redacted(address: str) -> str:
 
 
 _URL_SECRETS: Final = re.compile(
-    r"""(https?://)(?:[^\s/]*@)?([^\s/?'"]*[/?])[^\s'"]+|(?<=with url: )\S+|(?<=\?)[^\s?='"]+=[^\s'"]*"""
+    # Everything after the scheme is optional, so a hostile text causes no backtracking.
+    r"""((?i:https?)://)(?:[^\s/]*@(?=[^\s/?@]*/)|[^\s/?]*@)?([^\s/?'"]*[/?]?)([^\s'"]*)"""
+    r"""|((?<=with url: )\S+|(?<=\?)[^\s?='"]+=[^\s'"]*)"""
 )
 """Providers take secrets in a URL's user, path and query. urllib3 prints a path after ``with url:``."""
 
 
 def mask_urls(text: str) -> str:
     """Replace everything but the scheme and host of each URL in an error message with ``***``."""
-    return _URL_SECRETS.sub(r"\1\2***", text)
+    return _URL_SECRETS.sub(lambda url: url.expand(r"\1\2") + "***" * bool(url[3] or url[4]), text)
 
 
 def printable(text: str) -> str:

@@ -18,12 +18,14 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, providers
+from landed._internal.config import mask_urls
 from landed.inbox import Message
 from landed.inbox.admission import read_provider_events
 from landed.inbox.classification import find_differences
 from landed.inbox.provider import Provider
 from landed.inbox.registry import sources_of
 from landed.log.model import Appended, Write
+from landed.worker.failures import format_traceback
 from tests.support import forked, growth
 from tests.support.growth import assert_linear, assert_linear_in_headers, repeat
 from tests.unit.log.server.harness import running
@@ -236,6 +238,32 @@ def test_cost_of_a_providers_response_is_linear_and_bounded(landed):
             )
             assert cost.peak_bytes < 6 * api.max_response_bytes
         runner.run(stack.aclose())
+
+
+def test_cost_of_an_error_that_quotes_a_response_is_linear():
+    def format(text: bytes) -> None:
+        mask_urls(text.decode("latin-1"))
+        format_traceback(ValueError(text.decode("latin-1")))
+
+    units = ("@", "a@?", "?a", "http://", "with url: ", " ", '\n  File "')
+    shapes = {unit: repeat(unit, "http://") for unit in units}
+    assert_linear(format, shapes | growth.HEADERS, growth.HEADER_BYTES)
+
+
+@pytest.mark.parametrize(
+    ("url", "shown"),
+    [
+        ("https://ann:secret@shop.example", "https://shop.example"),
+        ("https://ann:secret@shop.example/", "https://shop.example/"),
+        ("https://ann:se?c@ret@shop.example/secret", "https://shop.example/***"),
+        ("https://shop.example?to=ann@secret.example", "https://shop.example?***"),
+        ("HTTPS://shop.example/secret", "HTTPS://shop.example/***"),
+        ("with url: /secret", "with url: ***"),
+        ("/hook?token=secret", "/hook?***"),
+    ],
+)
+def test_an_error_shows_only_the_host_of_a_url(url, shown):
+    assert mask_urls(f"Failed {url} twice") == f"Failed {shown} twice"
 
 
 def test_cost_of_a_dashboard_request_is_linear(landed):
