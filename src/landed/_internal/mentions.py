@@ -16,8 +16,8 @@ _BEGINS: Final = (
     rb"|(?:(?<=%[0-7][0-9a-f])|(?<=\\u00[0-7][0-9a-f]))(?<!2[bde]))"
 )
 """Matches at a word boundary, including after an escaped line break or bracket."""
-BINARY: Final = re.compile(rb"[\x00-\x08\x0e-\x1f]")
-"""Matches a byte that text does not contain."""
+BINARY: Final = re.compile(rb"(?:[\x00-\x08\x0e-\x1f]|\A[\x80-\xc1])")
+"""Matches a byte that text does not contain, or the first byte of CBOR or MessagePack."""
 
 
 def reference_pattern(reference: str) -> re.Pattern[bytes] | None:

@@ -7,7 +7,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from landed._internal.mentions import reference_pattern
+from landed._internal.mentions import BINARY, reference_pattern
 
 PERSON = "jörg.o'neil+shop@example.org"
 
@@ -47,6 +47,11 @@ def test_a_binary_string_is_found_by_its_length(size: int, factor: int) -> None:
     assert sought.search(b"\x08\x01\n" + encode(name))
     assert not sought.search(b"\x08\x01\n" + encode(name + "b"))
     assert not finds(name, json.dumps([name + "b"]))
+
+
+def test_cbor_without_a_control_byte_counts_as_binary() -> None:
+    assert BINARY.search(b"\xa1eemailoann@example.org")
+    assert not BINARY.search("é, \N{GRINNING FACE}".encode())
 
 
 def test_a_number_is_found_only_if_it_is_long() -> None:
