@@ -89,7 +89,8 @@ class Braintree(Provider):
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         # As JSON, the event can be searched by an erasure, and is stored without its signature.
-        xml = base64.b64decode(_parse_form(body)[1]).decode().strip()
+        payload = _parse_form(body)[1].replace(b"\n", b"")
+        xml = base64.b64decode(payload, validate=True).decode().strip()
         if "<!DOCTYPE" in xml:
             raise ValueError("The XML has a document type, whose entities could be of any size.")
         try:

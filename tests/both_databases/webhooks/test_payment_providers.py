@@ -157,6 +157,13 @@ async def test_braintree_xml_with_entities_is_quarantined(app_db):
         )
 
 
+def test_a_braintree_payload_must_be_only_base64():
+    body = payments.braintree("<notification><kind>paid</kind></notification>").body
+    for prefix, type in ((b"", "paid"), (b"-.", "")):
+        (event,) = Braintree(SECRET).read({}, body.replace(b"bt_payload=", b"bt_payload=" + prefix))
+        assert event.type == type
+
+
 # --- PayPal's certificate
 
 
