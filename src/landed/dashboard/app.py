@@ -34,7 +34,7 @@ from landed._internal.errors import StorageError
 from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
 from landed._internal.process import on_thread
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
-from landed._internal.task_errors import ActionRejectedError
+from landed._internal.task_errors import ActionRejectedError, ApprovalMissingError
 from landed.dashboard import activity
 from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.dashboard.events import Events
@@ -398,7 +398,7 @@ class Dashboard:
             entry = await runtime.database.transact(work)
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
-        except ActionRejectedError as e:
+        except (ActionRejectedError, ApprovalMissingError) as e:
             return 409, {
                 "title": str(e),
                 "incident": await self._read(lambda t: t.one_or_resolved(id)),

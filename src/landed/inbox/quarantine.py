@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, RowMapping, insert, select, update
+from sqlalchemy import Connection, Row, RowMapping, insert, select, update
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
@@ -219,6 +219,13 @@ _OWN: Final = (
 """The columns that are not copied from the first receipt to the second."""
 
 
+def newest_conflict(conn: Connection, receipt_id: UUID) -> Row[Any] | None:
+    """Return the row of the conflicting payload that an event's incident is about."""
+    query = select(receipt_conflicts).where(receipt_conflicts.c.receipt_id == receipt_id)
+    order = receipt_conflicts.c.received_at.desc(), receipt_conflicts.c.conflict_id.desc()
+    return conn.execute(query.order_by(*order).limit(1)).first()
+
+
 def accept(
     db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
 ) -> UUID:
@@ -235,13 +242,8 @@ def accept(
         .mappings()
         .one()
     )
-    second = db.conn.execute(
-        select(receipt_conflicts)
-        .where(receipt_conflicts.c.receipt_id == receipt_id)
-        .order_by(receipt_conflicts.c.received_at.desc())
-        .limit(1)
-    ).one()
-    if second.body is None or first["event_id"] is None:
+    second = newest_conflict(db.conn, receipt_id)
+    if second is None or second.body is None or first["event_id"] is None:
         raise ActionRejectedError(
             f"The conflicting payload of event {receipt_id} was erased, so it cannot be handled."
         )

@@ -710,7 +710,12 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
     ).first()
     if recorded is not None:
         fields = _find_differences(db.conn, arrival, known)
-        incidents.open_incident(db, _conflict_incident(arrival, known, fields))
+        # A decision or an approval about an earlier payload must not apply to this one.
+        replaced = incidents.close_subjects(
+            db, [known.receipt_id], only=_CONFLICT, note="another payload has arrived"
+        )
+        incident = _conflict_incident(arrival, known, fields)
+        incidents.open_incident(db, replace(incident, is_known=bool(replaced)))
     return ConflictingReceipt(known.receipt_id, is_new=recorded is not None)
 
 

@@ -22,18 +22,17 @@ from landed._internal.tenants import format_subject, unscoped
 from landed.db.tables import (
     attempts,
     quarantine,
-    receipt_conflicts,
     receipts,
 )
 from landed.effects.models import TERMINAL, EffectReason, EffectState
 from landed.effects.records import EFFECT, EffectView, views
 from landed.effects.steps import UNRESOLVED, Step, actions_of, is_stopped, next_step
 from landed.inbox.classification import QuarantineReason
+from landed.inbox.quarantine import newest_conflict
 from landed.inbox.receipts import RECEIPT
 from landed.providers import get_display_name
 from landed.worker import subscriptions
 from landed.worker.incidents import NO_KEY, STILL_FAILING
-from landed.worker.pauses import read_pauses
 from landed.worker.tasks import TASK, all_tasks
 
 # --- Templates
@@ -649,8 +648,7 @@ class Subjects:
 
     def _queue(self, kind: str, incident: IncidentRow) -> SubjectInfo:
         name = incident["subject_id"]
-        pause = read_pauses(self._conn).get(name)
-        words = {"detail": pause.reason if pause else incident["description"]}
+        words = {"detail": incident["description"]}
         if kind == "database_restored":
             words["command"] = "landed restore --app MODULE:APP --reason TEXT"
         return SubjectInfo(kind, name, words)
@@ -663,15 +661,16 @@ class Subjects:
         """
         query = select(receipts.c.body).where(receipts.c.receipt_id == receipt_id)
         first = _leaves(if_readable(self._conn.execute(query).scalar()))
-        conflicting = select(receipt_conflicts.c.body).where(
-            receipt_conflicts.c.receipt_id == receipt_id
-        )
-        newest = self._conn.execute(conflicting.order_by(receipt_conflicts.c.received_at)).scalar()
-        second = _leaves(if_readable(newest))
+        newest = newest_conflict(self._conn, receipt_id)
+        second = _leaves(None if newest is None else if_readable(newest.body))
         names_ = [
             name for name in first if name in second and str(first[name]) != str(second[name])
         ]
-        shown = [n for n in names_ if _MONEY.fullmatch(str(first[n]) + "")][:_DIFFERENCES_MAX]
+        shown = [
+            name
+            for name in names_
+            if all(_MONEY.fullmatch(str(one[name])) for one in (first, second))
+        ][:_DIFFERENCES_MAX]
         return [
             (title, ", ".join(f"{name} {found[name]}" for name in shown))
             for title, found in (("First payload", first), ("Second payload", second))

@@ -64,6 +64,10 @@ from landed.worker.runtime import Runtime
 
 WHY_CHARS_MIN: Final = 3
 REASON_MISSING: Final = "Enter a short reason. It is stored in the audit log with your name."
+_NEED_REVIEW: Final = (
+    *("discard", "reject", "mark-failed", "mark-failed-only", "mark-succeeded"),
+    *("accept-both", "keep-first"),
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,7 +135,8 @@ def decide(
     if known is not None:
         stored: Json = json.loads(known["after"])["entry"]
         return stored
-    rows = _locked(db.conn, id)
+    # The second statement sees a row that replaced the one whose lock the first waited for.
+    rows = _locked(db.conn, id) or _locked(db.conn, id)
     incident_list = IncidentList(db, external)
     entry = incident_list.one(id)
     if entry is None or request.action not in {option["action"] for option in entry["actions"]}:
@@ -176,7 +181,7 @@ def decide(
         else:
             _Resolver(db, registry, action, approvers, value).apply(id, chosen, request.action)
         now = _afterwards(IncidentList(db, external), id, entry, request)
-        # Errors and details may quote a payload, and the audit log cannot be erased.
+        # Errors and details may quote a payload, and the audit log is not encrypted.
         after["entry"] = {**now, "error": None, "details": [], "requests": []}
         info = {name: entry[name] for name in ("subject", "summary", "count")}
         if needs_two or option.get("needs_approver"):
@@ -308,14 +313,17 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
 def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
     """Select the rows of an incident, one per affected item, that an operator's action applies to.
 
-    ``retry-first`` selects only the oldest. Actions that discard items or set their outcome skip
-    the rows that were added after the operator viewed the incident.
+    ``retry-first`` selects only the oldest. Actions that discard items, set their outcome or choose
+    a payload skip the rows that were added after the operator viewed the incident.
     """
     still = [row for row in rows if row["state"] == "open"]
     if request.action == "retry-first":
         return still[:1]
-    if request.action in ("discard", "reject", "mark-failed", "mark-failed-only", "mark-succeeded"):
-        return [row for row in still if row["opened_at"] <= request.seen_us]
+    if request.action in _NEED_REVIEW:
+        seen = [row for row in still if row["opened_at"] <= request.seen_us]
+        if still and not seen:
+            raise ActionRejectedError("The incident has changed since you saw it. Review it again.")
+        return seen
     return still
 
 
@@ -343,7 +351,8 @@ def _afterwards(
             "subject": before["subject"],
         }
         end = {**info, "resolution": PAST_TENSE[request.action], "reason": request.reason}
-        return {**before, "version": incident_list.now_us, "timeline": None, "ended": end}
+        closed = {**before, "description": ""}  # it may quote a payload, and the result is audited
+        return {**closed, "version": incident_list.now_us, "timeline": None, "ended": end}
     if request.action == "retry-first":
         now["note"] = {"text": "Retrying the oldest one.", "tone": "good"}
     elif request.action == "retry":

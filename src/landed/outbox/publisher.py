@@ -323,7 +323,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
         )
 
     def _stop(self, db: AppConnection, error: str) -> None:
-        if not pauses.pause(db, self.queue, by="publish", why=error):
+        # The error may quote a payload, and only the incident's description is encrypted.
+        if not pauses.pause(db, self.queue, by="publish", why="the destination is gone"):
             return
         incidents.open_incident(
             db,
@@ -332,7 +333,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                 subject_kind="queue",
                 subject_id=self.queue,
                 severity="critical",
-                description=f"{self.queue} is paused: {error}",
+                description=error,
             ),
         )
 

@@ -363,7 +363,7 @@ def test_a_destination_that_is_gone_stops_its_queue_and_keeps_its_messages(app_d
         pump(publisher(made, bus))
         assert states(made) == {"a": "queued", "b": "queued"}
         with made.engine.connect() as conn:
-            assert pauses.read_pauses(conn)["publish:bus"].reason == "410"
+            assert pauses.read_pauses(conn)["publish:bus"].reason == "the destination is gone"
             assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["destination_gone"]
         requested = len(bus.reached)
         make_due(made)

@@ -19,7 +19,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed, cli
 from landed.cli.app import run
 from landed.ops import incident_text, retention
-from landed.outbox import Delivered
+from landed.outbox import Delivered, Gone
 from landed.providers import Stripe
 from landed.testing import deliver, settle
 from landed.worker import history
@@ -163,6 +163,58 @@ async def test_sending_again_needs_two_operators_for_each_effect(app_db: AppDb) 
         await shop.resolve(found["incident"], "mark-failed", "bob")
         await settle(shop.landed)
         assert len(shop.sent) == 5, "a request is used only once"
+
+
+async def test_only_the_conflicting_payload_that_both_operators_saw_is_handled(
+    app_db: AppDb,
+) -> None:
+    shop, amounts = Shop(app_db.url, second_operator=True), []
+
+    @shop.stripe.on("charged")
+    def charged(event: Any, db: Session) -> None:
+        amounts.append(event.object["cents"])
+
+    async def conflict(cents: object) -> Json:
+        await deliver(shop.landed, "stripe", "charged", {"cents": cents})
+        await settle(shop.landed)
+        (incident,) = await shop.incidents()
+        return incident
+
+    async with shop.running():
+        await deliver(shop.landed, "stripe", "charged", {"cents": 1})
+        stale = await conflict(2)
+        await shop.resolve(stale, "accept-both", "ann")
+        assert PERSON not in str(await conflict(PERSON))
+        current = await conflict(3)
+        assert ["Second payload", "cents 3"] in current["details"]
+        for action in ("accept-both", "keep-first"):
+            assert "has changed" in (await shop.resolve(stale, action, "bob"))["title"]
+        await shop.resolve(current, "accept-both", "bob")
+        await settle(shop.landed)
+        assert amounts == [1], "the first request was about another payload"
+        await shop.resolve(current, "accept-both", "ann")
+        await settle(shop.landed)
+        assert amounts == [1, 3]
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_resolution_copies_no_error_to_an_unencrypted_column(app_db: AppDb) -> None:
+    shop = Shop(app_db.url, encryption_keys=[base64.b64encode(bytes(range(32))).decode()])
+
+    class Sink:
+        def send(self, message: Any) -> Gone:
+            return Gone(f"{PERSON} has unsubscribed")
+
+    stock = shop.landed.outbox("stock", Sink())
+    async with shop.running():
+        with shop.sessions.begin() as db:
+            stock.publish(db, "sold", {})
+        await shop.work()
+        (incident,) = await shop.incidents()
+        assert PERSON in incident["description"]
+        assert PERSON not in str(stored(app_db))
+        assert (await shop.resolve(incident, "resume"))["incident"]["ended"]
+        assert PERSON not in str(stored(app_db))
 
 
 async def test_a_replay_needs_two_operators_and_a_command_is_not_one(
