@@ -19,6 +19,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed, cli
 from landed.cli.app import run
 from landed.ops import incident_text, retention
+from landed.ops.replays import plans
 from landed.outbox import Delivered, Gone
 from landed.providers import Stripe
 from landed.testing import deliver, settle
@@ -242,6 +243,20 @@ async def test_a_replay_needs_two_operators_and_a_command_is_not_one(
         await shop.resolve(draft, "approve", "bob")
         await settle(shop.landed)
         assert shop.handled == ["evt_1", "evt_1"]
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_the_requester_cannot_approve_a_sensitive_replay(app_db: AppDb) -> None:
+    shop = Shop(app_db.url)
+    plan = plans.ReplayPlan(
+        kind=plans.REPROCESS, label="old", source="stripe", input="quarantine", is_sensitive=True
+    )
+    async with shop.running():
+        create = partial(plans.create, plan=plan, by="ann", why="outage")
+        await shop.landed.runtime.database.transact(create)
+        (draft,) = await shop.incidents()
+        assert (await shop.resolve(draft, "approve", "ann"))["status"] == 409
+        assert (await shop.resolve(draft, "approve", "bob"))["status"] == 200
 
 
 def add_failing_functions(shop: Shop, failures: int) -> Callable[[], None]:
