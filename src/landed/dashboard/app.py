@@ -29,6 +29,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response, StreamingResponse
 
 from landed._internal.admin_server import Reply
+from landed._internal.asgi import with_full_path
 from landed._internal.config import dev_token
 from landed._internal.errors import StorageError
 from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
@@ -225,6 +226,7 @@ class Dashboard:
         """Handle an ASGI request."""
         if scope["type"] != "http":
             return
+        scope = with_full_path(scope)
         path = scope["path"].removeprefix(scope.get("root_path", "")).strip("/")
         if path in self._intake.sources and self._only != "dashboard":
             receiving = await self._intake.app()

@@ -22,6 +22,7 @@ from starlette.requests import ClientDisconnect
 from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from landed._internal.asgi import with_full_path
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, LandedError, Rejected
 from landed.idempotency.key_store import is_anonymous, name_of
 from landed.log.aggregates.base import Aggregate, add_metadata, fold, validate_arguments
@@ -241,6 +242,7 @@ class Gateway:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle an ASGI request."""
+        scope = with_full_path(scope)
         path = scope.get("path", "").removeprefix(scope.get("root_path", ""))
         if self._fallback is not None and not path.startswith("/offline/"):
             await self._fallback(scope, receive, send)
