@@ -26,6 +26,7 @@ from landed.ops import endpoints
 
 _EXTENSION: Final = "landed"
 _END_REQUEST: Final = "landed.end_request"
+_IS_EARLY: Final = "landed.is_early"
 
 
 class Extension:
@@ -75,6 +76,7 @@ class Extension:
         for rule in (f"{prefix}/", f"{prefix}/<path:path>"):
             app.add_url_rule(rule, _EXTENSION, _serve, methods=["GET", "POST", "OPTIONS"])
         app.before_request_funcs.setdefault(None, []).insert(0, self._before_request)
+        app.process_response = _unless_early(app.process_response)
         app.teardown_request(_end_request)
         app.add_template_global(idempotency_key)
         app.cli.add_command(command)
@@ -99,7 +101,7 @@ class Extension:
             request.environ[_END_REQUEST] = self._database.count_request()
         path = (request.view_args or {}).get("path", "")
         if request.endpoint == _EXTENSION and path.strip("/") in endpoints.PATHS:
-            return self.serve(path)
+            return self._serve_early(path)
         runtime = self._store.unprepared()
         if runtime is not None and runtime.sessions.kw["bind"].dialect.name == "sqlite":
             # Later, the request may hold the write lock. If the database matters, later() reports a failure.
@@ -111,7 +113,11 @@ class Extension:
             csrf, "exempt"
         ):
             csrf.exempt(_serve)  # the dashboard checks the origin of its requests itself
-        return self.serve(path) if path.strip("/") in intake.sources else None
+        return self._serve_early(path) if path.strip("/") in intake.sources else None
+
+    def _serve_early(self, path: str) -> Any:
+        flask.request.environ[_IS_EARLY] = True
+        return self.serve(path)
 
     def serve(self, path: str) -> Any:
         """Handle an incoming webhook or a request for Landed's dashboard, and return the response."""
@@ -141,6 +147,14 @@ class Extension:
 
 def _serve(path: str = "") -> Any:
     return flask.current_app.extensions[_EXTENSION].serve(path)
+
+
+def _unless_early(process: Callable[[Any], Any]) -> Callable[[Any], Any]:
+    """Skip the ``after_request`` functions if Landed has skipped the ``before_request`` functions.
+
+    They often need what those have left in ``g``, such as a start time.
+    """
+    return lambda response: response if _IS_EARLY in flask.request.environ else process(response)
 
 
 def _end_request(_error: BaseException | None) -> None:

@@ -160,7 +160,8 @@ def is_routed(function: Callable[..., Any], places: Iterable[Any]) -> bool:
 class _SkipView(HTTPException):  # type: ignore[misc]
     """An exception that makes Flask send a given response, such as a stored one.
 
-    It is raised rather than returned, because the view's decorators expect its own return value.
+    It is raised rather than returned, because the view's decorators expect its own return value. They
+    or an error handler may catch it, so ``Exchange.restore_skip`` has the last word.
     """
 
 
@@ -179,7 +180,10 @@ class Exchange:
         self._transaction: IdempotentTransaction | None = None
         self._error: Exception | None = None
         self._response = StoredResponse(500)
-        self._has_key = False
+        self._skip: Any = None
+        """The response that is sent instead of the view's."""
+        self._has_key = self._is_running = False
+        self._calls = 0
         self._count_replay: Callable[[], None] = lambda: None
         self._restore_cookie: Callable[[], None] = lambda: None
         self.outer_sessions: set[Session] = set()
@@ -196,17 +200,30 @@ class Exchange:
         Yield extra keyword arguments for the view: ``{"db": session}`` if it has such a parameter.
         For a retry or a rejected request, raise ``_SkipView`` with the response instead.
         """
-        if self.once is not None:
+        if self._skip is not None:  # a decorator calls the view again
+            raise _SkipView(response=self._skip)
+        if self._is_running:
             yield {} if once.session is None else {once.session: self._session}
             return
-        self.once = once
-        if flask.request.method in SAFE_METHODS:
-            with self._without_key(once) as given:
+        self.once, self._is_running = once, True
+        is_safe = flask.request.method in SAFE_METHODS
+        block = self._without_key(once) if is_safe else self._with_key(once, caller, arguments)
+        try:
+            with block as given:
                 yield given
-            return
+        except _SkipView as skip:
+            self._skip = copy.deepcopy(skip.response)  # whoever catches it may change it
+            raise
+        finally:
+            self._is_running = False
+
+    @contextmanager
+    def _with_key(
+        self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]
+    ) -> Iterator[dict[str, Any]]:
         if self._waiting is not None:
             self._waiting.append(self)
-        transaction = self._begin(once, caller, arguments)
+        transaction, self._error = self._transaction or self._begin(once, caller, arguments), None
         try:
             with transaction.running(once.function.__name__), sharing(transaction.session):
                 yield {} if once.session is None else {once.session: transaction.session}
@@ -223,11 +240,12 @@ class Exchange:
                 transaction.session.rollback()
             raise
         finally:
-            flask.after_this_request(functools.partial(self._after_view, once))
+            self._calls += 1
+            flask.after_this_request(functools.partial(self._after_view, once, self._calls))
 
     @contextmanager
     def _without_key(self, once: OnceFunction) -> Iterator[dict[str, Any]]:
-        expects_key = views.expects_key(once)
+        expects_key = views.expects_key(once) or _has_only_safe_methods()
         if once.session is None and not expects_key:
             yield {}
             return
@@ -340,6 +358,10 @@ class Exchange:
 
     # --- Instead of the view ----------------------------------------------------------------------
 
+    def restore_skip(self, response: Any) -> Any:
+        """Return the response of ``_SkipView`` if it was raised, whatever the application made of it."""
+        return response if self._skip is None else self._skip
+
     def expect(self, once: OnceFunction, caller: Caller) -> None:
         """Prepare for a check before the view that a retry fails, such as "the basket is empty"."""
         restore = _snapshot_cookie_session()
@@ -361,9 +383,8 @@ class Exchange:
         """Return the response to a retry, or ``None`` if the request is not one."""
         try:
             request = self._identify(once, caller, None)
-        # The caller may be unknown, if a check responded before the authentication.
-        except (Rejected, HTTPException, AttributeError, LookupError):
-            return None
+        except Exception as e:  # noqa: BLE001  # `caller` may fail if the authentication has not run
+            return _problem(database_busy()) if is_transient(e) else None
         if request.key is None:
             return None
         with self._cleanup:
@@ -391,13 +412,16 @@ class Exchange:
 
     # --- After the view ---------------------------------------------------------------------------
 
-    def _after_view(self, once: OnceFunction, response: Any) -> Any:
+    def _after_view(self, once: OnceFunction, call: int, response: Any) -> Any:
         """Store the response and commit it with the view's writes. Return the response to send.
 
         If the session still has uncommitted writes, the commit waits until after Flask's teardown.
+        If a decorator called the view several times, only the last ``call`` counts.
         """
-        if self._transaction is None:
+        if self._transaction is None or call != self._calls:
             return response
+        if response.status_code >= 500 and isinstance(self._error, Rejected):
+            response = _problem(self._error)  # a catch-all took it for a crash, as in Flask-RESTful
         if response.status_code >= 500:
             self.close()
             return response
@@ -441,6 +465,13 @@ class Exchange:
         replacement = None if transaction.stored is None else self._replay()
         self.close()
         return replacement
+
+    def is_overruled_by(self, status: int) -> bool:
+        """Return whether the application finally responds with a failure that the view did not.
+
+        For example, the commit in an ``after_request`` function failed.
+        """
+        return status >= 500 or status >= 400 > self._response.status
 
     def added_headers(self, sent: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
         """Return the headers in ``sent`` that ``after_request`` functions added, such as CORS.
@@ -505,7 +536,7 @@ class _TeardownMiddleware:
                 body = self._wsgi_app(environ, start_or_defer)
             if not deferred:
                 return body
-            if int(deferred[-1][0][:3]) < 500:
+            if not exchanges[0].is_overruled_by(int(deferred[-1][0][:3])):
                 with self._app_context():
                     replacement = exchanges[0].finish(can_wait=False)
                 if replacement is not None:
@@ -536,6 +567,7 @@ def _start_exchange(app: flask.Flask, **_: object) -> None:
         exchange.outer_sessions.add(registry())
     if flask.request.method in SAFE_METHODS:
         return
+    flask.after_this_request(exchange.restore_skip)
     view, name = app.view_functions.get(flask.request.endpoint), flask.request.method.lower()
     view_class = getattr(view, "view_class", None)
     places = (view, getattr(view_class, "dispatch_request", None), getattr(view_class, name, None))
@@ -547,6 +579,15 @@ def _start_exchange(app: flask.Flask, **_: object) -> None:
     elif view_class is not None:
         views.check_callers(view_class, (), "dispatch_request")
         views.check_handlers(view_class, (name,))
+
+
+def _has_only_safe_methods() -> bool:
+    """Return whether the current view is a function that no request with a key can reach."""
+    app, endpoint = flask.current_app, flask.request.endpoint
+    if endpoint is None or hasattr(app.view_functions.get(endpoint), "view_class"):
+        return False  # its decorator may come from a base class
+    methods = [rule.methods for rule in app.url_map.iter_rules(endpoint)]
+    return all(each is not None and each.issubset(SAFE_METHODS) for each in methods)
 
 
 def _observe_forms(_app: flask.Flask, context: dict[str, Any], **_: object) -> None:
@@ -595,8 +636,9 @@ def _roll_back_unhandled(_app: flask.Flask, exception: Exception, **_: object) -
     This runs before Flask's 500 error handler, so the rollback happens even if that handler returns
     a success status.
     """
-    # Flask-RESTful also sends this signal for the HTTP errors that it handles.
-    is_handled = isinstance(exception, HTTPException) and (exception.code or 0) < 500
+    # Flask-RESTful also sends this signal for the errors that it handles.
+    is_client_error = isinstance(exception, HTTPException) and (exception.code or 0) < 500
+    is_handled = is_client_error or isinstance(exception, Rejected)
     if not is_handled and (exchange := getattr(flask.request, _EXCHANGE, None)) is not None:
         exchange.close()
 

@@ -164,7 +164,15 @@ class Application:
                     abort(403)
                 if self.shape.precondition == "decorator" and self._has_ordered():
                     abort(409)
-                returned = app.ensure_sync(view)(*args, **kwargs)
+                try:
+                    returned = app.ensure_sync(view)(*args, **kwargs)
+                except Exception as e:
+                    is_known = isinstance(e, SoldOutError | ZeroDivisionError) or getattr(
+                        e, "code", 0
+                    )
+                    if is_known or kind not in ("catching", "retrying"):
+                        raise
+                    returned = view(*args, **kwargs) if kind == "retrying" else ("unexpected", 400)
                 if self.shape.committer == "decorator":
                     db.session.commit()
                 if kind == "serialized" and isinstance(returned, dict):
@@ -207,6 +215,11 @@ class Application:
             app.register_blueprint(place)
 
     def _run(self, item):
+        if (
+            self.shape.view == "retrying"
+            and request.environ.setdefault("first", me := object()) is me
+        ):
+            raise TimeoutError
         body = {
             "json": lambda: request.json["text"],
             "upload": lambda: request.files["file"].read().decode(),
@@ -418,6 +431,12 @@ def run_check(request, tmp_path_factory):
 @pytest.mark.parametrize("shape", SAMPLE, ids="-".join)
 def test_the_decorator_does_not_change_behavior(run_check, shape):
     run_check(shape)
+
+
+@pytest.mark.parametrize("view", ["catching", "retrying"])
+@pytest.mark.parametrize("shape", [s for s in SAMPLE if s.database == "sqlite"][:6], ids="-".join)
+def test_a_decorator_may_catch_every_exception(run_check, shape, view):
+    run_check(shape._replace(view=view))
 
 
 def test_the_sample_covers_every_option_value():
