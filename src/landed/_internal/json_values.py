@@ -23,11 +23,13 @@ def accepts_field_names() -> bool:
 
 
 def to_plain(value: Any) -> Any:
-    """Convert a Pydantic model to JSON-compatible data. Used as msgspec's ``enc_hook``.
+    """Convert a Pydantic model or a subclass of ``str`` to JSON data. Used as msgspec's ``enc_hook``.
 
     Raises:
-        ConfigurationError: The value is not a Pydantic model.
+        ConfigurationError: The value is neither.
     """
+    if isinstance(value, str):
+        return str.__str__(value)  # str() returns Django's SafeString unchanged
     if is_model(value):
         return value.model_dump(mode="json", by_alias=not accepts_field_names())
     raise ConfigurationError(

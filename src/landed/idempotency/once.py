@@ -25,6 +25,7 @@ from landed._internal.annotations import signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected, is_final
 from landed._internal.fences import FenceText
 from landed._internal.fingerprint import digest_parts
+from landed._internal.json_values import to_plain
 from landed.idempotency.checks import check, dependency_of, hints_of, is_injected
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import KeyStore, is_anonymous, is_identifier
@@ -782,6 +783,8 @@ def _dump_argument(value: Any) -> Any:
 
 
 def _dump_model(value: Any) -> Any:
+    if isinstance(value, str):
+        return to_plain(value)
     if not hasattr(value, "model_dump"):
         raise ConfigurationError(
             f"{type(value).__name__} cannot be stored as JSON. Arguments and results must be strings, "

@@ -14,6 +14,7 @@ from django.core import checks
 from django.core.management import call_command
 from django.db import connections, transaction
 from django.test import TestCase
+from django.utils.safestring import mark_safe
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 from trials.effects import events, expire, landed, orders, refund
@@ -50,6 +51,19 @@ class HarnessInTestCase(TestCase):
         assert b"reason=sold+out" in self.harness.requests[0].content
 
     test_again_after_the_rollback = test_first
+
+
+def test_a_rendered_template_is_an_argument_and_a_result(db):
+    text = mark_safe("<b>pi_1</b>")
+    with harness_sync(landed) as h:
+        refund.later(Order.objects.create(pk=1).pk, payment=text)
+        h.settle()
+        assert h.sent(refund) == [{"order": 1, "payment": "<b>pi_1</b>"}]
+    assert landed.run_sync(echo, key="k", text=text) == "<b>pi_1</b>"
+
+
+def echo(text: str) -> str:
+    return text
 
 
 def test_the_harness_advances_time_for_jobs_and_schedules(db):
