@@ -603,9 +603,12 @@ def _observe_forms(_app: flask.Flask, context: dict[str, Any], **_: object) -> N
 def _refusing_writes(once: OnceFunction, session: Session) -> Iterator[None]:
     """Reject the block's writes through ``session``, in a request that is never stored."""
     watched: set[Connection] = set()
+    is_refused = False  # the view may catch the error
 
     def check(_conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
+        nonlocal is_refused
         if is_write(statement):
+            is_refused = True
             raise views.safe_write_error(once, flask.request.method)
 
     def watch(_session: Session, _transaction: object, conn: Connection) -> None:
@@ -619,7 +622,8 @@ def _refusing_writes(once: OnceFunction, session: Session) -> Iterator[None]:
     event.listen(session, "after_begin", watch)
     try:
         yield
-        if session.new or session.deleted or any(map(session.is_modified, session.dirty)):
+        is_changed = session.new or session.deleted or any(map(session.is_modified, session.dirty))
+        if is_refused or is_changed:
             raise views.safe_write_error(once, flask.request.method)
     except ConfigurationError:
         session.rollback()  # or a teardown function could commit the changes

@@ -605,12 +605,17 @@ def test_an_override_of_dispatch_request_is_rejected_before_it_writes(small_shop
     assert small_shop.rows() == []
 
 
-@pytest.mark.parametrize("how", ["add", "flush", "statement", "text", "bulk"])
+@pytest.mark.parametrize("how", ["add", "flush", "statement", "text", "bulk", "caught"])
 def test_a_write_in_a_get_request_needs_a_function_with_a_key(shop, how):
     once, session = shop.landed.once(key=lambda payment: payment), shop.db.session
 
+    def catching():
+        with suppress(ConfigurationError):
+            session.execute(shop.db.insert(shop.Row).values(what="credit"))
+
     def credit(payment):
         {
+            "caught": catching,
             "add": lambda: session.add(shop.Row(what="credit")),
             "flush": lambda: shop.add("credit"),
             "bulk": lambda: session.bulk_save_objects([shop.Row(what="credit")]),
