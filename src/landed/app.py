@@ -304,8 +304,10 @@ class Landed:
             options["aggregates"] = aggregates
             options["isolation"] = isolation
             if is_django_project():
+                from landed.django.boundary import observe_views
                 from landed.django.views import decorate_method
 
+                observe_views()  # a project that has only views need not install the app
                 bound = decorate_method(
                     found, self._declare, options, _checked_caller(who), self._methods
                 )

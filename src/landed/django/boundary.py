@@ -14,6 +14,7 @@ from django.core.handlers.base import BaseHandler
 
 from landed._internal.errors import ConfigurationError
 from landed.django.exchange import ROLLED_BACK
+from landed.django.responses import HANDLER, check_template_unchanged
 from landed.django.views import check_view_class
 
 
@@ -21,15 +22,19 @@ from landed.django.views import check_view_class
 def observe_views() -> None:
     """Check each view's class before it has written, and its response afterwards."""
     make_atomic = BaseHandler.make_view_atomic
-    BaseHandler.make_view_atomic = lambda handler, view: make_atomic(handler, _checked(view))
+    BaseHandler.make_view_atomic = lambda handler, view: make_atomic(
+        handler, _checked(handler, view)
+    )
 
 
-def _checked(view: Callable[..., Any]) -> Callable[..., Any]:
+def _checked(handler: Any, view: Callable[..., Any]) -> Callable[..., Any]:
     def call(request: Any, /, *args: Any, **given: Any) -> Any:
+        vars(request)[HANDLER] = handler
         check_view_class(view, request.method)
         return _check_response(request, view(request, *args, **given))
 
     async def call_async(request: Any, /, *args: Any, **given: Any) -> Any:
+        vars(request)[HANDLER] = handler
         check_view_class(view, request.method)
         return _check_response(request, await view(request, *args, **given))
 
@@ -38,6 +43,7 @@ def _checked(view: Callable[..., Any]) -> Callable[..., Any]:
 
 def _check_response(request: Any, response: Any) -> Any:
     """Return the response, unless it reports success for writes that an exception rolled back."""
+    check_template_unchanged(response)
     found = vars(request).pop(ROLLED_BACK, None)
     if found is None or getattr(response, "status_code", 500) >= 400:
         return response

@@ -16,8 +16,8 @@ from typing import Any, Final, NamedTuple
 
 from django.apps import apps
 from django.conf import settings
-from django.contrib.sessions.backends.base import UpdateError
-from django.core.exceptions import ObjectDoesNotExist
+from django.contrib.sessions.backends.base import SessionBase, UpdateError
+from django.core.exceptions import BadRequest, ObjectDoesNotExist
 from django.db import connections, router
 from django.db.models import Model
 from django.forms import BaseForm
@@ -26,9 +26,13 @@ from django.shortcuts import resolve_url
 from django.urls import NoReverseMatch
 
 from landed._internal.errors import ConfigurationError, Rejected
-from landed._internal.sql import is_write
-from landed.django.once import DjangoFunction, HeldAtomic, restart_block, unrecoverable
-from landed.django.rejections import rejection_response
+from landed.django.once import (
+    DjangoFunction,
+    HeldAtomic,
+    WriteRefusal,
+    restart_block,
+    unrecoverable,
+)
 from landed.django.requests import find_form, fingerprint_request, rewind_body, unwrap_request
 from landed.django.responses import (
     CHECKED,
@@ -56,6 +60,7 @@ ROLLED_BACK: Final = "_landed_rolled_back"
 """On a request: the name of a view whose writes were rolled back, and the exception that it raised."""
 _USED_KEY: Final = "_landed_used_key"
 """On a request: the scope and key under which a view has responded to it."""
+_DUPLICATE_CODES: Final = (RejectionReason.KEY_IN_USE, RejectionReason.KEY_REUSED)
 _GET_OBJECT: Final = "get_object"
 _CURRENT: Final[ContextVar[Exchange | None]] = ContextVar("landed_exchange", default=None)
 
@@ -129,6 +134,7 @@ class Exchange:
     def serve_without_orm(self) -> Any:
         """Run the view in its own kind of transaction, and return its new or stored response."""
         once, responder, responses = self.call.once, self._responder, []
+        session = _SessionState(self._raw, None)
 
         def record(response: Any) -> StoredResponse:
             responses.append(responder.render(response))
@@ -139,7 +145,7 @@ class Exchange:
                 return None
             if isinstance(error, Rejected):
                 self._roll_back_request()
-                return record(rejection_response(self._raw, error))
+                return record(responder.reject(error))
             response = responder.handle_in_view(error)
             if response is None and isinstance(error, CLIENT_ERRORS):
                 self._roll_back_request()
@@ -159,12 +165,13 @@ class Exchange:
             )
         except Rejected as rejection:
             self._roll_back_request()
-            return responder.send(rejection_response(self._raw, rejection))
+            return responder.send(responder.reject(rejection))
         finally:
             vars(self._raw).pop(ACTIVE, None)
         self._check_first_use(is_replayed=is_replayed)
         if is_replayed:
             self._repeat_object_checks(stored)
+            session.restore(is_duplicate=True)
             once.count_replay()
             return responder.send(responder.replay(stored))
         responses[-1]["Idempotent-Replayed"] = "false"
@@ -190,16 +197,16 @@ class Exchange:
             if not isinstance(e, Rejected) and self._is_in_atomic_request:
                 restart_block(self._held.db)
             self._roll_back_request()
-            self._session.restore()
+            self._session.restore(is_duplicate=getattr(e, "code", None) in _DUPLICATE_CODES)
             rejection = e if isinstance(e, Rejected) else database_busy()
-            return self._responder.send(rejection_response(self._raw, rejection))
+            return self._responder.send(self._responder.reject(rejection))
         finally:
             del vars(self._raw)[ACTIVE]
             _CURRENT.reset(token)
         self._check_first_use(is_replayed=response is None)
         if response is None:
             assert self._held.keyed.stored is not None
-            self._session.restore(is_replay=True)
+            self._session.restore(is_duplicate=True)
             self.call.once.count_replay()
             response = self._responder.replay(self._held.keyed.stored)
         elif isinstance(response, Exception):
@@ -284,7 +291,7 @@ class Exchange:
         if isinstance(error, Rejected):
             self._roll_back_request()
             self._session.restore()
-            return rejection_response(self._raw, error)
+            return responder.reject(error)
         # An error handler of the application's must not commit a shape that Landed has refused.
         is_refused = isinstance(error, ConfigurationError)
         response = None if is_refused else responder.handle_in_view(error)
@@ -348,7 +355,7 @@ class Exchange:
                         self.identity = identity
                         return True
                 # The caller may be unknown, if dispatch responded before it had authenticated.
-                except (Rejected, AttributeError) as e:
+                except (Rejected, AttributeError, KeyError) as e:
                     if is_work or getattr(e, "retryable", False):
                         raise
         held.commit()
@@ -435,7 +442,7 @@ class Exchange:
         if is_rest:  # the block opens at the handler, after authentication and throttling
             self._refuse_writes_before(view)
             return
-        with suppress(Rejected, AttributeError):  # a slow upload must not hold a transaction
+        with suppress(Rejected, AttributeError, KeyError):  # a slow upload must not hold the block
             self.call.find_caller()
             fingerprint_request(self._raw, self._raw)
         held.begin(may_read_first=True)
@@ -460,25 +467,29 @@ class Exchange:
         return response
 
     def _refuse_writes_before(self, view: Any) -> None:
-        """Reject the writes that a DRF view's ``dispatch`` makes before it has authenticated."""
-        initial, is_early = view.initial, True
-
-        def refuse(execute: Any, sql: Any, *rest: Any) -> Any:
-            if is_early and is_write(sql):
-                raise ConfigurationError(
-                    f"{type(view).__name__}.dispatch writes before DRF has authenticated, so a retry would "
-                    "repeat the write. Move the write into the handler, such as post(). If it should "
-                    "repeat, as a request log does, move @landed.once to the handler instead."
-                )
-            return execute(sql, *rest)
+        """Reject the writes of a DRF view's ``dispatch`` before its handler, except in DRF's own checks."""
+        initial, check_throttles = view.initial, view.check_throttles
+        refusal = WriteRefusal(
+            ConfigurationError(
+                f"{type(view).__name__} writes in dispatch() or initial() before its handler, so a retry "
+                "would repeat the write. Move the write into the handler, such as post(). If it should "
+                "repeat, as a request log does, move @landed.once to the handler instead."
+            )
+        )
 
         def authenticate(*args: Any, **given: Any) -> Any:
-            nonlocal is_early
-            is_early = False
-            return initial(*args, **given)
+            refusal.stop()
+            try:
+                return initial(*args, **given)
+            finally:
+                refusal.stop()
 
-        view.initial = authenticate
-        self._held.enter_context(self._held.db.execute_wrapper(refuse))
+        def throttle(request: Any) -> None:  # the last of DRF's checks
+            check_throttles(request)
+            refusal.is_active = True
+
+        view.initial, view.check_throttles = authenticate, throttle
+        self._held.enter_context(self._held.db.execute_wrapper(refusal))
 
     def _observe_object_checks(self) -> None:
         """Record the objects whose permissions a view checks, so that a retry repeats those checks."""
@@ -516,12 +527,18 @@ class Exchange:
                     found = apps.get_model(label)._base_manager.using(alias).get(pk=pk)
                     view.check_object_permissions(request, found)
             except Exception as e:
-                is_missing = isinstance(e, Http404 | ObjectDoesNotExist)
-                status = 404 if is_missing else getattr(e, "status_code", 500)
                 # Without callers, a 404 may be how the view hides the object from a stranger.
                 is_known = callable(caller) or request.method == "DELETE"
-                if not (is_known and once.replays_despite(status)):
+                if not (is_known and once.replays_despite(_status_of(e))):
                     raise
+
+
+def _status_of(error: Exception) -> int:
+    if isinstance(error, Http404 | ObjectDoesNotExist):
+        return 404
+    if isinstance(error, BadRequest):
+        return 400
+    return error.status if isinstance(error, Rejected) else getattr(error, "status_code", 500)
 
 
 class _Replay(Exception):  # noqa: N818  # never raised
@@ -531,7 +548,7 @@ class _Replay(Exception):  # noqa: N818  # never raised
 class _SessionState:
     """A request's session and messages, as they were before the view."""
 
-    def __init__(self, request: Any, alias: str) -> None:
+    def __init__(self, request: Any, alias: str | None) -> None:
         self._request, self._alias = request, alias
         session = self._session
         self._key = getattr(session, "session_key", None)
@@ -558,19 +575,24 @@ class _SessionState:
             with suppress(UpdateError):  # the session middleware reports it
                 self._session.save()
 
-    def restore(self, *, is_replay: bool = False) -> None:
-        """Discard the view's changes after a rollback."""
-        if is_replay:
+    def restore(self, *, is_duplicate: bool = False) -> None:
+        """Discard the view's changes after a rollback.
+
+        A duplicate read the session before the original request saved it. It must not save that old
+        copy, even if middleware changes it. The original has made the same changes.
+        """
+        if is_duplicate:
             del self._messages[self._count :]
         session = self._session
-        if not hasattr(session, "modified") or not (is_replay or self._is_in_block):
+        if not isinstance(session, SessionBase) or not (is_duplicate or self._is_in_block):
             return
-        # A duplicate read the session before it waited, and must not save that old copy.
-        if session.modified or settings.SESSION_SAVE_EVERY_REQUEST:
-            self._request.session = type(session)(self._key)
-            if self._data is not None:
-                self._request.session.clear()
-                self._request.session.update(self._data)
+        session._session_key, session.modified = self._key, False
+        vars(session).pop("_session_cache", None)
+        cookie = self._request.COOKIES.get(settings.SESSION_COOKIE_NAME)
+        is_shared = is_duplicate and cookie is not None and cookie == self._key
+        if self._data is not None and not is_shared:
+            session.clear()
+            session.update(self._data)
 
     def restore_if_replaced(self) -> None:
         """Return to the old session if a rollback removed the row that ``login()`` created."""

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, sync_to_async
 from django.conf import settings
@@ -139,7 +139,7 @@ class _OrmWatch(WriteWatch):
 
     def check(self, db: Wrapper, sql: Any) -> None:
         """Reject a write outside the block. Another function with a key protects its own."""
-        if not is_write(sql) or is_held(db) or _is_cache_or_session(db, str(sql)):
+        if not is_write(sql) or is_held(db) or is_cache_or_session(db, str(sql)):
             return
         may_repeat = (
             "If the write may repeat, as in an audit log, put it in `with landed.unprotected():`."
@@ -169,16 +169,25 @@ connection_created.connect(_watch_connection)
 watch_writes()
 
 
-class WriteRefusal(NamedTuple):
+@dataclass(eq=False)
+class WriteRefusal:
     """An execute wrapper that raises ``error`` for a write outside of an idempotent call."""
 
     error: ConfigurationError
+    is_active: bool = True
+    is_raised: bool = False
 
     def __call__(self, execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
         """Run one statement. Django calls this through ``execute_wrapper()``."""
-        if is_write(sql):
+        if is_write(sql) and not is_cache_or_session(context["connection"], str(sql)):
             check_may_write(context["connection"])
         return execute(sql, params, many, context)
+
+    def stop(self) -> None:
+        """Allow writes. If one was refused, raise ``error`` again, because the view may have caught it."""
+        self.is_active = False
+        if self.is_raised:
+            raise self.error
 
 
 class HeldAtomic(ExitStack):
@@ -388,11 +397,12 @@ def is_held(db: Wrapper) -> bool:
 def check_may_write(db: Wrapper) -> None:
     """Raise the error of a connection's ``WriteRefusal``, if one applies."""
     for each in db.execute_wrappers:
-        if isinstance(each, WriteRefusal) and not is_held(db):
+        if isinstance(each, WriteRefusal) and each.is_active and not is_held(db):
+            each.is_raised = True
             raise each.error
 
 
-def _is_cache_or_session(db: Wrapper, sql: str) -> bool:
+def is_cache_or_session(db: Wrapper, sql: str) -> bool:
     """Return whether a statement changes a table that Django itself keeps outside of a view's work."""
     caches = (
         each for each in settings.CACHES.values() if each["BACKEND"].endswith("DatabaseCache")

@@ -5,21 +5,20 @@ It is built with the framework's own code, but earlier than usual, because it mu
 
 from __future__ import annotations
 
-import functools
 import json
-from contextlib import suppress
+import sys
+from types import MethodType
 from typing import Any, Final
 
 from asgiref.sync import async_to_sync, iscoroutinefunction
-from django.conf import settings
 from django.core import exceptions
 from django.core.handlers.exception import response_for_exception
 from django.http import Http404, HttpResponse, HttpResponseBase, JsonResponse
 from django.http.multipartparser import MultiPartParserError
-from django.utils.module_loading import import_string
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, Rejected
 from landed.django.once import DjangoFunction
+from landed.django.rejections import rejection_response
 from landed.django.requests import unwrap_request
 from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
@@ -27,6 +26,12 @@ from landed.idempotency.once import OnceFunction
 
 OPERATION: Final = "_landed_operation"
 """On a request: the django-ninja operation that handles it."""
+HANDLER: Final = "_landed_handler"
+"""On a request: Django's handler, which has the middleware."""
+_RENDERED: Final = "_landed_rendered"
+"""On a response that middleware must not prepare for rendering again: its template's inputs."""
+_IS_REST: Final = "landed-rest-response"
+"""Stored with the response and never sent: it was DRF's ``Response``."""
 CHECKED: Final = "landed-checked-object"
 """Stored with the response and never sent: an object whose permissions the original request checked."""
 _NONCE: Final = "landed-csp-nonce"
@@ -67,6 +72,10 @@ class Responder:
             )
         return JsonResponse(returned, safe=False)
 
+    def reject(self, rejection: Rejected) -> Any:
+        """Return the response for a rejection."""
+        return rejection_response(self._raw, rejection)
+
     def handle_in_view(self, error: Exception) -> Any:  # noqa: ARG002
         """Return the response that DRF or django-ninja makes of an exception, or ``None``."""
         return None
@@ -74,7 +83,7 @@ class Responder:
     def handle_outside(self, error: Exception) -> Any:
         """Return the response that middleware or Django makes of an exception, or ``None`` for a crash."""
         is_client_error = isinstance(error, CLIENT_ERRORS)
-        for hook in self._middleware("process_exception"):
+        for hook in self._middleware("_exception_middleware"):
             if response := hook(self._raw, error):
                 return response if is_client_error or response.status_code < 500 else None
         return response_for_exception(self._raw, error) if is_client_error else None
@@ -85,15 +94,20 @@ class Responder:
             raise stream_error(self._once.function)
         if not callable(getattr(response, "render", None)):
             return response
-        for hook in self._middleware("process_template_response"):
-            response = hook(self._raw, response)
-        return response.render()
+        if _RENDERED not in vars(response):
+            for hook in self._middleware("_template_response_middleware"):
+                response = hook(self._raw, response)
+        return self._mark_rendered(response.render())
 
     def to_stored(self, response: Any, checked: list[str]) -> StoredResponse:
         """Convert a rendered response for storage, with the objects whose permissions were checked."""
         headers = [*response.items(), *((CHECKED, each) for each in dict.fromkeys(checked))]
         if nonce := getattr(self._raw, "_csp_nonce", None):
             headers.append((_NONCE, str(nonce)))
+        if isinstance(
+            response, getattr(sys.modules.get("rest_framework.response"), "Response", ())
+        ):
+            headers.append((_IS_REST, "true"))
         return StoredResponse.of_headers(response.status_code, response.content, headers)
 
     def replay(self, stored: StoredResponse) -> Any:
@@ -104,21 +118,48 @@ class Responder:
         for name, value in stored.headers:
             if name == _NONCE:
                 self._raw._csp_nonce = value
-            elif name != CHECKED:
+            elif name not in (CHECKED, _IS_REST):
                 response[name] = value
         response["Idempotent-Replayed"] = "true"
         if "Location" in response:
             response.url = response["Location"]  # as on a redirect, which tests read
-        return _with_data(response)
+        return self._to_rest(response) if _IS_REST in dict(stored.headers) else response
 
     def send(self, response: Any) -> Any:
         """Return a final response to the framework."""
         return response
 
     def _middleware(self, name: str) -> list[Any]:
-        if getattr(self._raw, "resolver_match", None) is None:  # a test called the view directly
-            return []
-        return _load_hooks(tuple(settings.MIDDLEWARE), name)
+        hooks = getattr(vars(self._raw).get(HANDLER), name, [])  # a test may call a view directly
+        return [async_to_sync(hook) if iscoroutinefunction(hook) else hook for hook in hooks]
+
+    def _mark_rendered(self, response: Any) -> Any:
+        """Keep Django from calling ``process_template_response`` with a response that is final."""
+        vars(response)[_RENDERED] = _template_inputs(response)
+        response.rendering_attrs = [
+            *getattr(response, "rendering_attrs", ()),
+            _RENDERED,
+        ]  # no pickling
+        handler = vars(self._raw).get(HANDLER)
+        hooks = getattr(handler, "_template_response_middleware", [])
+        if not all(hasattr(hook, _RENDERED) for hook in hooks):
+            handler._template_response_middleware = [*map(_unless_rendered, hooks)]
+        return response
+
+    def _to_rest(self, plain: Any) -> Any:
+        """Return JSON as DRF's ``Response``, whose ``data`` middleware may change and render again."""
+        from rest_framework.renderers import JSONRenderer  # noqa: PLC0415  # optional dependency
+        from rest_framework.response import Response  # noqa: PLC0415
+
+        try:
+            data = json.loads(plain.content or b"null")
+        except ValueError:
+            return plain
+        response = Response(data, plain.status_code, content_type=plain.get("Content-Type"))
+        response.headers, response.content = plain.headers, plain.content
+        response.accepted_renderer, response.renderer_context = JSONRenderer(), {}
+        response.accepted_media_type = JSONRenderer.media_type
+        return self._mark_rendered(response)
 
 
 class _RestResponder(Responder):
@@ -136,6 +177,9 @@ class _RestResponder(Responder):
         finally:
             view.headers = headers | view.headers  # it removes Vary, and may be called again
 
+    def reject(self, rejection: Rejected) -> Any:
+        return self._to_rest(super().reject(rejection))
+
     def handle_in_view(self, error: Exception) -> Any:
         handle = self._view.handle_exception
         try:
@@ -151,12 +195,12 @@ class _RestResponder(Responder):
     def send(self, response: Any) -> Any:
         """Return a response that DRF will send without finalizing it again."""
         view, finalize = self._view, self._view.finalize_response
-        data = repr(_with_data(response).data)
+        data = repr(getattr(response, "data", None))
 
         def finalize_others(request: Any, final: Any, *args: Any, **given: Any) -> Any:
             if final is not response:
                 return finalize(request, final, *args, **given)
-            if repr(response.data) != data:
+            if repr(getattr(response, "data", None)) != data:
                 raise ConfigurationError(
                     f"{type(view).__name__} changes response.data after {self._once.function.__name__} has "
                     "stored the response. Write @landed.once above the decorator that makes this change."
@@ -186,26 +230,36 @@ class _NinjaResponder(Responder):
             return None
 
 
-def _with_data(response: Any) -> Any:
-    """Give a response the attribute ``data`` of DRF's, which tests and decorators read."""
-    if not hasattr(response, "data"):
-        response.data = None
-        with suppress(ValueError):
-            response.data = json.loads(response.content)
-    return response
-
-
 def _reraise(error: Exception) -> None:
     raise error
 
 
-@functools.cache
-def _load_hooks(paths: tuple[str, ...], name: str) -> list[Any]:
-    """Return the method ``name``, such as ``process_exception``, of each middleware that has it."""
-    hooks = []
-    for factory in map(import_string, reversed(paths)):
-        if hasattr(factory, name):
-            with suppress(exceptions.MiddlewareNotUsed):
-                hook = getattr(factory(lambda _request: None), name)
-                hooks.append(async_to_sync(hook) if iscoroutinefunction(hook) else hook)
-    return hooks
+def check_template_unchanged(response: Any) -> None:
+    """Raise an error if code above a view has changed the template or context of its stored page."""
+    before = getattr(response, _RENDERED, None)
+    if isinstance(before, dict) and before.keys() != _template_inputs(response).keys():
+        raise ConfigurationError(
+            "Code around an idempotent view changes the template or context of a page that has been "
+            "rendered and stored. Move that decorator below @landed.once, or write "
+            '@method_decorator(landed.once, name="dispatch") on the class.'
+        )
+
+
+def _template_inputs(response: Any) -> dict[tuple[object, int], object]:
+    """Return a response's template and context by identity, because a comparison may run queries."""
+    context = getattr(response, "context_data", None)
+    inputs = [(None, getattr(response, "template_name", None))]
+    inputs += context.items() if isinstance(context, dict) else ()
+    return {(name, id(value)): value for name, value in inputs}
+
+
+def _unless_rendered(hook: Any) -> Any:
+    def call(_middleware: Any, request: Any, response: Any) -> Any:
+        return response if _RENDERED in vars(response) else hook(request, response)
+
+    async def call_async(_middleware: Any, request: Any, response: Any) -> Any:
+        return response if _RENDERED in vars(response) else await hook(request, response)
+
+    chosen = call_async if iscoroutinefunction(hook) else call
+    vars(chosen)[_RENDERED] = True
+    return MethodType(chosen, hook.__self__)  # Django names the middleware in its errors

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from asgiref.sync import SyncToAsync, sync_to_async
@@ -40,7 +40,8 @@ from landed.django.connection import (
     run_commit_hooks,
     wrapper_of,
 )
-from landed.django.once import check_may_write
+from landed.django.once import check_may_write, is_cache_or_session
+from landed.idempotency.writes import is_unprotected
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import activate_tenant, read_tenant
@@ -51,7 +52,8 @@ R = TypeVar("R")
 _APPLICATIONS: Final[WeakValueDictionary[int, Any]] = WeakValueDictionary()
 
 
-class _Running(NamedTuple):
+@dataclass(frozen=True)
+class _Running:
     """The name and transaction of the job or event handler that is currently running.
 
     ``tx`` and ``wrapper`` (Django's connection) are ``None`` if it uses a SQLAlchemy session.
@@ -60,6 +62,8 @@ class _Running(NamedTuple):
     name: str
     tx: Tx | None = None
     wrapper: Wrapper = None
+    refused: list[ConfigurationError] = field(default_factory=list)
+    """The errors for its writes outside the transaction, which it may have caught."""
 
 
 _RUNNING: Final[ContextVar[_Running | None]] = ContextVar("landed_django_handler", default=None)
@@ -420,6 +424,8 @@ def _running(running: _Running) -> Iterator[None]:
         yield
     finally:
         _RUNNING.reset(token)
+    if running.refused:
+        raise running.refused[0]
 
 
 def _watch(connection: Wrapper, **_: object) -> None:
@@ -436,7 +442,9 @@ def _check_statement(execute: Any, sql: Any, params: Any, many: bool, context: A
         for check in getattr(listeners, "local", listeners):
             check(conn, None, str(sql), params, None, many)
     elif running is not None and is_write(sql):
-        _check_connection(running, wrapper)
+        is_other = running.wrapper is None or wrapper.alias != running.wrapper.alias
+        if not (is_other and (is_unprotected() or is_cache_or_session(wrapper, str(sql)))):
+            _check_connection(running, wrapper)
     return execute(sql, params, many, context)
 
 
@@ -448,13 +456,18 @@ def _check_connection(running: _Running, wrapper: Wrapper) -> None:
         fix = "To use the ORM, create Landed without a sessionmaker."
     elif wrapper.alias != running.wrapper.alias:
         place = f"to the database {wrapper.alias!r}"
-        fix = f'Write Landed(…, using="{wrapper.alias}"), or move the write into an effect.'
+        fix = (
+            f'Write Landed(…, using="{wrapper.alias}"), or move the write into an effect. If it may '
+            "repeat, as in an audit log, put it in `with landed.unprotected():`."
+        )
     else:
         place, fix = "from another thread", "Write on the function's own thread."
-    raise ConfigurationError(
+    error = ConfigurationError(
         f"{running.name} writes {place}. That is outside Landed's transaction, so a retry would "
         f"repeat the write. {fix}"
     )
+    running.refused.append(error)
+    raise error
 
 
 def _has_transaction(wrapper: Wrapper) -> bool:

@@ -399,7 +399,10 @@ def _pass_through(
         return bound()
 
     def run() -> Any:
-        with connections[once.alias].execute_wrapper(WriteRefusal(safe_write_error(once, method))):
-            return _to_blocking(bound)() if is_async else bound()
+        refusal = WriteRefusal(safe_write_error(once, method))
+        with connections[once.alias].execute_wrapper(refusal):
+            response = _to_blocking(bound)() if is_async else bound()
+        refusal.stop()
+        return response
 
     return sync_to_async(run)() if is_async else run()

@@ -167,7 +167,8 @@ def unprotected() -> Iterator[None]:
 
     These writes are not rolled back with the request, so a retry after an error repeats them. The block also
     covers the tasks that it starts. To allow all writes through another SQLAlchemy engine, create it with
-    ``execution_options={"landed_unprotected": True}``.
+    ``execution_options={"landed_unprotected": True}``. With Django, it also lets a handler or job write to
+    another database.
 
     Raises:
         ConfigurationError: A write waits for a lock for 5 seconds, as for a row that the request has
@@ -184,9 +185,14 @@ def unprotected() -> Iterator[None]:
         _UNPROTECTED.reset(before)
 
 
+def is_unprotected() -> bool:
+    """Return whether the caller is inside ``unprotected()``."""
+    return _UNPROTECTED.get() is not None
+
+
 def enforced_watch() -> WriteWatch | None:
     """Return the watch that applies to the caller's writes, if there is one."""
-    return _watch() if _UNPROTECTED.get() is None else None
+    return None if is_unprotected() else _watch()
 
 
 @contextmanager

@@ -251,7 +251,9 @@ def test_a_failed_statement_of_later_requires_a_rollback():
         assert transaction.get_rollback()
 
 
-@pytest.mark.parametrize("how", ["raises_once", "closes_once", "hook_raises", "hook_closes"])
+@pytest.mark.parametrize(
+    "how", ["raises_once", "closes_once", "hook_raises", "hook_closes", "unprotected"]
+)
 def test_a_handler_commits_once(how, refunds):
     order = new_order()
     deliver("trial", how=how, order=order)
@@ -278,6 +280,7 @@ def test_an_effect_from_on_commit_is_dated_by_its_event(refunds):
         ("swallows_an_error", "marked for rollback"),
         ("raw_commit", "commit"),
         ("other_database", "writes to the database 'other'"),
+        ("other_database_caught", "writes to the database 'other'"),
         ("other_thread", "writes from another thread"),
     ],
 )

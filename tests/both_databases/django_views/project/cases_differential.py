@@ -154,7 +154,7 @@ def check(shape):
         uuid4().hex,
     )
     denials = {}
-    middleware = [*settings.MIDDLEWARE]
+    middleware = ["store.access.envelope_middleware", *settings.MIDDLEWARE]
     if shape.mode == "atomic_middleware":
         middleware.append("store.access.atomic_middleware")
     with override_settings(ROOT_URLCONF=plain, MIDDLEWARE=middleware):

@@ -14,6 +14,7 @@ from django.core import checks
 from django.db import IntegrityError, connection, connections, transaction
 from django.http import HttpResponse
 from django.shortcuts import redirect
+from django.template.response import TemplateResponse
 from django.utils.decorators import method_decorator
 from django.views import View
 from rest_framework import generics
@@ -194,11 +195,51 @@ def test_a_dispatch_that_serves_unauthenticated_users(follow):
     follow(wrong, "Move that work into the handler", fixed)
 
 
-def test_a_dispatch_that_writes_before_drf_authenticates(follow):
+def swallow(write):
+    with suppress(ConfigurationError):
+        write()
+
+
+WRITES = {
+    "row": lambda: add(None),
+    "job": lambda: restock.later("tea"),
+    "caught": lambda: swallow(lambda: add(None)),
+}
+
+
+@pytest.mark.parametrize("write", WRITES)
+def test_a_refused_write_fails_a_get_request(route, write):
+    view = landed.once(key=lambda: "k", name=uuid4().hex)(lambda request: WRITES[write]())
+    with pytest.raises(ConfigurationError, match="writes during a GET"):
+        route(view)(method="get")
+
+
+def test_a_context_that_changes_after_the_page_was_stored(follow):
+    class Page(View):
+        def dispatch(self, request):
+            response = super().dispatch(request)
+            response.context_data["form"] = "Thank you"
+            return response
+
+        def post(self, request):
+            return TemplateResponse(request, "form.html", {}, status=201)
+
+    wrong = method_decorator(landed.once, name="post")(type("Wrong", (Page,), {}))
+    follow(wrong.as_view(), 'name="dispatch"', on_dispatch(Page).as_view(), rows=0)
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("place", ["dispatch", "initial"])
+def test_a_drf_view_that_writes_before_its_handler(follow, place, write):
     class Wrong(APIView, Add):
         def dispatch(self, request):
-            add(request)
+            if place == "dispatch":
+                WRITES[write]()
             return super().dispatch(request)
+
+        def initial(self, request):
+            super().initial(request)
+            WRITES[write]()
 
     class Fixed(APIView):
         def post(self, request):

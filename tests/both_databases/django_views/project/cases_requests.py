@@ -14,10 +14,11 @@ from cases_views import ANN, RowForm, add, names, route, summary  # noqa: F401
 from django.contrib import messages
 from django.contrib.auth.decorators import user_passes_test
 from django.contrib.auth.mixins import UserPassesTestMixin
-from django.core.exceptions import PermissionDenied
+from django.core.exceptions import BadRequest, PermissionDenied
 from django.db import IntegrityError, connection, connections, transaction
 from django.http import Http404, HttpResponse
 from django.shortcuts import redirect
+from django.template.response import TemplateResponse
 from django.test import AsyncClient, Client
 from django.utils.decorators import method_decorator
 from django.views import View
@@ -153,10 +154,10 @@ def test_a_permission_of_drf_can_hide_the_stored_response(route):
     assert summary(send()) == [(404, None)]
 
 
-def test_a_rejection_from_get_object_hides_the_stored_response(route):
+def test_a_denial_from_get_object_hides_the_stored_response(route):
     class Guarded(View):
         def get_object(self):
-            return fail(Rejected("suspended")) if access.denied else True
+            return fail(Rejected("suspended", status=403)) if access.denied else True
 
         @landed.once
         def post(self, request):
@@ -165,7 +166,7 @@ def test_a_rejection_from_get_object_hides_the_stored_response(route):
     send = route(Guarded.as_view())
     assert summary(send(), send()) == [FIRST, REPLAYED]
     access.denied.add("permission")
-    assert summary(send()) == [(409, None)]
+    assert summary(send()) == [(403, None)]
 
 
 # --- Code around the handler ----------------------------------------------------------------------
@@ -339,7 +340,12 @@ def test_the_session_commits_with_the_response(route, browser):
     assert dict(browser.session) == {"order": "tea"}
 
 
-def test_a_duplicate_does_not_save_its_old_copy_of_the_session(route, browser, settings):
+@pytest.mark.parametrize("engine", ["db", "cached_db"])
+@pytest.mark.parametrize("saves", ["always", "before", "after"])
+@pytest.mark.parametrize("is_changed", [False, True])
+def test_a_duplicate_does_not_save_its_old_copy_of_the_session(
+    route, browser, settings, engine, saves, is_changed
+):
     @landed.once
     def checkout(request):
         request.session["order"] = request.session.pop("basket")
@@ -348,18 +354,68 @@ def test_a_duplicate_does_not_save_its_old_copy_of_the_session(route, browser, s
     def overtaken(request):
         if request.session.get("basket") and not is_overtaking:
             is_overtaking.append(True)
-            browser.post("/rows")
-        return checkout(request)
+            browser.post("/rows", {"note": "other"} if is_changed else {})
+        request.session.modified |= saves == "before"
+        response = checkout(request)
+        request.session.modified |= saves == "after"
+        return response
 
-    settings.SESSION_SAVE_EVERY_REQUEST, is_overtaking = True, []
+    settings.SESSION_ENGINE = f"django.contrib.sessions.backends.{engine}"
+    settings.SESSION_SAVE_EVERY_REQUEST, is_overtaking = saves == "always", []
     route(overtaken)
-    assert summary(browser.post("/rows")) == [(302, "true")]
+    assert summary(browser.post("/rows")) == [(422, None) if is_changed else (302, "true")]
     assert dict(browser.session) == {"order": "tea"}
 
 
 def test_a_rejection_after_a_login_keeps_the_old_session(route, browser):
     route(landed.once(lambda request: request.session.cycle_key() or fail(Rejected("sold_out"))))
     assert (browser.post("/rows").status_code, dict(browser.session)) == (409, {"basket": "tea"})
+
+
+def test_a_retry_keeps_a_session_that_it_began(route, browser):
+    view = landed.once(add)
+
+    def with_login(request):
+        request.session.cycle_key()
+        request.session["logins"] = request.session.get("logins", 0) + 1
+        return view(request)
+
+    route(with_login)
+    assert summary(browser.post("/rows"), browser.post("/rows")) == [FIRST, REPLAYED]
+    assert dict(browser.session) == {"basket": "tea", "logins": 2}
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_middleware_prepares_each_page_once(route, is_async):
+    view = landed.once(lambda request: TemplateResponse(request, "form.html", {}))
+    route(lambda request: view(request) if request.method == "POST" else view.__wrapped__(request))
+    client, headers = (
+        AsyncClient() if is_async else Client(),
+        {**ANN, "Idempotency-Key": uuid4().hex},
+    )
+    for method in (client.post, client.post, client.get):
+        page = (async_to_sync(method) if is_async else method)("/rows", headers=headers)
+        assert (page["X-Prepared"], "Sale today" in page.text) == ("x", True)
+
+
+@pytest.mark.parametrize("error", [Http404(), BadRequest(), Rejected("not_payable", status=409)])
+def test_a_retry_survives_an_object_that_its_original_closed(route, error):
+    class Pay(View):
+        def get_object(self):
+            return fail(error) if names() else None
+
+        @landed.once
+        def post(self, request):
+            return self.get_object() or add(request)
+
+    send = route(Pay.as_view())
+    assert summary(send(), send()) == [FIRST, REPLAYED]
+
+
+def test_a_dispatch_denies_access_although_the_caller_is_missing(route):
+    page = on_dispatch(checking(lambda _: redirect("/join")), caller=lambda r: r.GET["account"])
+    Row.objects.create(name="tea")
+    assert summary(route(page.as_view())()) == [(302, None)]
 
 
 def test_a_replayed_page_keeps_its_nonce(route):
@@ -453,7 +509,7 @@ def test_a_double_click_on_a_rejected_form_has_one_outcome(route, monkeypatch):
     errors, form, sent = [Rejected("declined", status=402)], {"idempotency_key": uuid4().hex}, []
     send = route(landed.once(lambda request: fail(errors.pop()) if errors else add(request)))
     monkeypatch.setattr(landed._key_store.queue, "lock", lambda *_, **__: nullcontext())
-    monkeypatch.setattr("landed.django.exchange.rejection_response", overtake)
+    monkeypatch.setattr("landed.django.responses.rejection_response", overtake)
     sent += [send(form, key=None), send(form, key=None)]
     assert summary(*sent) == [FIRST, REPLAYED, REPLAYED]
 

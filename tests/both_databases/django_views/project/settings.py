@@ -33,7 +33,7 @@ ALLOWED_HOSTS = ["*"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes", "landed.django", "store"]
 INSTALLED_APPS += ["django.contrib.sessions"]
-MIDDLEWARE = ["django.middleware.csrf.CsrfViewMiddleware", "store.access.Middleware"]
+MIDDLEWARE = ["django.middleware.csrf.CsrfViewMiddleware", "store.access.create_middleware"]
 REST_FRAMEWORK = {
     "DEFAULT_AUTHENTICATION_CLASSES": ["store.access.Token"],
     "DEFAULT_PERMISSION_CLASSES": ["store.access.Permission"],

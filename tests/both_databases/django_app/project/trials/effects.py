@@ -141,6 +141,12 @@ def trial(event):
         case "other_database":
             Order.objects.using("other").count()  # reading is harmless
             Order.objects.using("other").create()
+        case "other_database_caught":
+            with suppress(Exception):
+                Order.objects.using("other").create()
+        case "unprotected":
+            with landed.unprotected():
+                Order.objects.using("other").filter(pk=0).update(state="audited")
         case "other_thread":
             with ThreadPoolExecutor() as threads:
                 threads.submit(contextvars.copy_context().run, write_on_a_thread, order).result()

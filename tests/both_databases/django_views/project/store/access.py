@@ -46,7 +46,31 @@ class Middleware(MiddlewareMixin):
     def process_template_response(self, request, response):
         if response.context_data is not None:
             response.context_data["banner"] = "Sale today"
+        response.add_post_render_callback(_count_rendering)
         return response
+
+
+def _count_rendering(response):
+    response["X-Prepared"] = response.get("X-Prepared", "") + "x"
+
+
+def envelope_middleware(get_response):
+    """Change DRF's responses and render them again."""
+
+    def wrap(request):
+        response = get_response(request)
+        if hasattr(response, "data"):
+            response.data, response._is_rendered = {"body": response.data}, False
+            response._post_render_callbacks.clear()
+            response.render()
+        return response
+
+    return wrap
+
+
+def create_middleware(get_response):
+    """A factory, whose hooks are known only once it has been called."""
+    return Middleware(get_response)
 
 
 def atomic_middleware(get_response):
