@@ -6,6 +6,7 @@ import os
 import random
 import sqlite3
 import sys
+import threading
 from dataclasses import dataclass, field
 from functools import lru_cache, reduce
 from typing import Any, Final
@@ -365,6 +366,7 @@ def require_durable_commit(conn: Connection) -> None:
 
 _ROW_COUNTS: Final = "landed_row_counts"
 """The execution option that marks a script. Its value is a list that receives the row count."""
+_LISTENING: Final = threading.Lock()
 
 
 def run_script(conn: Connection, *statements: str) -> int:
@@ -375,8 +377,9 @@ def run_script(conn: Connection, *statements: str) -> int:
     """
     if conn.dialect.driver not in ("asyncpg", "psycopg", "psycopg2"):
         return [conn.exec_driver_sql(one).rowcount for one in statements][-1]
-    if not event.contains(conn.dialect, "do_execute_no_params", _send_script):
-        event.listen(conn.dialect, "do_execute_no_params", _send_script)
+    with _LISTENING:
+        if not event.contains(conn.dialect, "do_execute_no_params", _send_script):
+            event.listen(conn.dialect, "do_execute_no_params", _send_script)
     counts: list[int] = []
     options = {"no_parameters": True, _ROW_COUNTS: counts}
     conn.exec_driver_sql("; ".join(statements), execution_options=options).close()
