@@ -70,10 +70,10 @@ def mollie(event: dict[str, Any], secret: str = SECRET) -> Delivery:
     return Delivery({"X-Mollie-Signature": f"sha256={signature}"}, body)
 
 
-def braintree(xml: str, secret: str = SECRET) -> Delivery:
+def braintree(xml: str, secret: str = SECRET, other_keys: int = 1) -> Delivery:
     payload = base64.encodebytes(xml.encode())
     signature = hmac.digest(hashlib.sha1(secret.encode()).digest(), payload, "sha1").hex()
-    pairs = f"another_key|{'0' * 40}&public_key|{signature}"
+    pairs = f"{'k' * 16}|{'0' * 40}&" * other_keys + f"public_key|{signature}"
     return Delivery({}, urlencode({"bt_signature": pairs, "bt_payload": payload}).encode())
 
 

@@ -34,6 +34,7 @@ from landed.worker.runtime import Runtime, Secrets
 FAILED: Final = "catch_up_failed"
 SETTLE_S: Final = 300
 """A schedule leaves newer events to their webhooks. This also covers a clock's or the list's lag."""
+_WEBHOOKS_CHECKED: Final = 20
 _RETRY_S: Final = 300
 _INCIDENT_AFTER_S: Final = 3600
 _LOG: Final = logging.getLogger("landed")
@@ -45,12 +46,17 @@ def read_pages(
     """Yield the listed events that have a handler, oldest first and ready to be stored.
 
     ``interval`` is in seconds since 1970. Each step blocks for at most one request.
+
+    Raises:
+        ConfigurationError: The source receives events that the list does not have.
     """
     config = sources_of(registry)[source]
     assert config.parse is not None, "every source with a provider has one"
     # An endpoint subscribes to some types, and the list has all of them.
     if not config.types or not interval:
         return
+    for body in database.read_sync(lambda db: _read_webhooks(db.conn, source)):
+        events.check_covers(body)
     verifier = DeliveryVerifier(registry=registry, now_us=database.context.wall_us)
     verified = Verified(source=source, key_id="", method=LISTED)
     delivery = Delivery(headers={}, body=b"", transport="catch-up")
@@ -65,6 +71,13 @@ def read_pages(
         yield [
             _hold_if_other(one, usual(), registry) for one in arrivals if type(one) is NewReceipt
         ]
+
+
+def _read_webhooks(conn: Connection, source: str) -> list[bytes]:
+    """Return the readable bodies of the source's latest webhooks."""
+    is_webhook = receipts.c.source == source, receipts.c.auth_method != LISTED
+    found = select(receipts.c.body).where(*is_webhook).order_by(receipts.c.receipt_id.desc())
+    return [one for one in conn.scalars(found.limit(_WEBHOOKS_CHECKED)) if isinstance(one, bytes)]
 
 
 def _read_webhook_version(conn: Connection, source: str) -> str | None:

@@ -22,7 +22,7 @@ from landed._internal.keys import SigningKey, check_secret
 from landed.db.types import is_storable
 from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths
-from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
+from landed.inbox.events import QUERY, RejectedDelivery, Verified, timestamp_us
 from landed.inbox.signatures import Authentication
 
 Headers = Mapping[str, Sequence[str]]
@@ -58,6 +58,9 @@ class EventList(Protocol):
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Read the credentials, or raise ``ConfigurationError``."""
+
+    def check_covers(self, webhook: bytes) -> None:
+        """Raise ``ConfigurationError`` if the list lacks events like the one with this body."""
 
     def read(self, since_s: int, until_s: int, types: Sequence[str]) -> Iterator[Sequence[bytes]]:
         """Yield the bodies of the events from ``since_s`` to before ``until_s``, oldest first.
@@ -536,6 +539,11 @@ def digest(signed: bytes) -> str:
     Events with the same signed bytes therefore count as duplicates.
     """
     return hashlib.sha256(signed).hexdigest()
+
+
+def parameter(headers: Headers, name: str) -> str:
+    """Return the first value of a parameter in the request's query string, undecoded, or ``""``."""
+    return f"&{_first(headers, QUERY)}".partition(f"&{name}=")[2].partition("&")[0]
 
 
 def line(headers: Headers, name: str) -> str:

@@ -91,6 +91,8 @@ class HmacScheme:
     """The separator between the timestamp and the body in the signed bytes."""
     algorithm: str = "sha256"
     """The HMAC's hash algorithm, as ``hashlib`` names it."""
+    tokens_max: int = TOKENS_MAX
+    """How many values are checked. Each costs only a comparison, unless there is a ``public_key``."""
     public_key: PublicKey | None = None
     """An asymmetric algorithm to use instead of HMAC.
 
@@ -256,9 +258,9 @@ def _provider_hmac(
         return unauthenticated()
     tokens = [
         token.strip()
-        for line in lines[:TOKENS_MAX]
+        for line in lines[: scheme.tokens_max]
         for token in line.split(scheme.separator, TOKENS_MAX)
-    ][: TOKENS_MAX + 1]
+    ][: scheme.tokens_max + 1]
     signed_us: int | None = None
     signed = scheme.intro + body
     times = _times(scheme, headers, tokens)

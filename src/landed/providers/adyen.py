@@ -23,7 +23,6 @@ from landed.providers.apis import ProviderApi
 _HEADER: Final = "hmacsignature"
 _ITEMS: Final = "notificationItems"
 _ITEM: Final = "NotificationRequestItem"
-_UNSIGNED: Final = ("additionalData", "eventDate", "operations", "paymentMethod", "reason")
 
 
 class _Amount(msgspec.Struct):
@@ -89,8 +88,12 @@ class Adyen(Provider):
     object_path = ("data",)
     retry_s = 30 * 86_400.0  # webhooks/troubleshoot
     subjects = ("{merchantReference}", "{reference}")
-    # webhooks/handle-webhook-events: "the eventDate and other fields can be different".
-    volatile_paths = tuple((_ITEMS, _ITEM, field) for field in _UNSIGNED)
+    # webhooks/handle-webhook-events: "the eventDate and other fields can be different". Adyen advises
+    # using the latest details, so a repeat with other ones is stored and reported.
+    volatile_paths = (
+        (_ITEMS, _ITEM, "eventDate"),
+        (_ITEMS, _ITEM, "additionalData", "hmacSignature"),
+    )
     reply = ("text/plain", b"[accepted]")
 
     @staticmethod

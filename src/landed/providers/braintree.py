@@ -14,17 +14,14 @@ from xml.etree import ElementTree as ET
 from landed._internal.keys import SigningKey
 from landed.inbox.events import RejectedDelivery, Verified
 from landed.inbox.provider import Headers, Provider
-from landed.inbox.signatures import (
-    TOKENS_MAX,
-    Authentication,
-    HmacScheme,
-    check_hmac_secret,
-)
+from landed.inbox.signatures import Authentication, HmacScheme, check_hmac_secret
 
 _SIGNATURE: Final = "bt_signature"
 _PAYLOAD: Final = "bt_payload"
 _FIELDS_MAX: Final = 8
-_SIGNATURE_BYTES_MAX: Final = 4096
+_PAIRS_MAX: Final = 500
+_SIGNATURE_BYTES_MAX: Final = 64 * _PAIRS_MAX
+"""An encoded pair has 62 bytes."""
 
 
 class Braintree(Provider):
@@ -50,7 +47,7 @@ class Braintree(Provider):
     ) -> Verified | RejectedDelivery:
         """Verify the signature in the form, as Braintree's SDK does. The XML is not parsed yet."""
         signatures, payload = _parse_form(body)
-        pairs = signatures.split("&", TOKENS_MAX)
+        pairs = signatures.split("&", _PAIRS_MAX)
         # There is one `public key|signature` for each of the user's API keys.
         headers = {_SIGNATURE: [pair.partition("|")[2] for pair in pairs]}
         found = super().verify(headers, payload, now_us, is_stale_approved=is_stale_approved)
@@ -85,6 +82,7 @@ class Braintree(Provider):
             prefixes=("",),
             timestamp_prefix=None,
             algorithm="sha1",
+            tokens_max=_PAIRS_MAX,
         )
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:

@@ -10,8 +10,8 @@ from urllib.parse import urlencode
 from landed._internal.keys import SigningKey
 from landed.effects.api import Api
 from landed.effects.contracts import Contract, Key, PayloadEquality, SameKey, StatusMap
-from landed.inbox.events import QUERY, RejectedDelivery, Verified
-from landed.inbox.provider import Headers, Provider, ProviderEvent, notice
+from landed.inbox.events import RejectedDelivery, Verified
+from landed.inbox.provider import Headers, Provider, ProviderEvent, notice, parameter
 from landed.inbox.signatures import Authentication, HmacScheme, unauthenticated
 from landed.providers.apis import ProviderApi
 
@@ -72,9 +72,7 @@ class Mollie(Provider):
     ) -> Verified | RejectedDelivery:
         """Verify the signature, or the URL's token if the body is only an object's id."""
         if _HEADER not in headers and _NOTICE.fullmatch(body):
-            query = next(iter(headers.get(QUERY, ())), "")
-            token = f"&{query}".partition(f"&{_TOKEN}=")[2].partition("&")[0]
-            headers, body = {_HEADER: [token]}, _TOKEN_MESSAGE
+            headers, body = {_HEADER: [parameter(headers, _TOKEN)]}, _TOKEN_MESSAGE
         elif body == _TOKEN_MESSAGE:  # the token is this body's signature
             return unauthenticated()
         return super().verify(headers, body, now_us, is_stale_approved=is_stale_approved)

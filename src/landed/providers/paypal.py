@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import base64
 import functools
+import hmac
 import logging
 import re
 import threading
 import zlib
 from collections.abc import Callable, Generator, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 
@@ -25,7 +26,7 @@ from landed.effects.api import Api
 from landed.effects.contracts import Contract, Key, SameKey, StatusMap
 from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
-from landed.inbox.provider import Headers, Provider, line
+from landed.inbox.provider import Headers, Provider, line, parameter
 from landed.inbox.signatures import Authentication, HmacScheme, conclude, unauthenticated
 from landed.providers.apis import ProviderApi
 
@@ -37,6 +38,7 @@ _CERTIFICATE_URL: Final = re.compile(
     r"https://api(-m)?(\.sandbox)?\.paypal\.com/v1/notifications/certs/CERT-[A-Za-z0-9-]{1,80}"
 )
 _TEST_URL: Final = "test:"
+_TOKEN: Final = "landed_token"  # noqa: S105  # a parameter's name
 _DOWNLOAD_S: Final = 2.0
 _PAUSE_MS: Final = 1000
 _CACHED_MAX: Final = 16
@@ -51,11 +53,20 @@ class _Certificate(NamedTuple):
     until_s: float = float("inf")
 
 
+@dataclass(slots=True)
+class _Slot:
+    """The right to download."""
+
+    lock: threading.Lock = field(default_factory=threading.Lock)
+    paused_until_ms: float = 0.0
+
+
 class Certificates:
     """A cache of PayPal's signing certificates, which a stranger's request can ask to download.
 
     One download runs at a time, and no request waits for another's. A certificate is kept only if it
-    verified a delivery. Any other download is followed by a pause.
+    verified a delivery. Any other download is followed by a pause. Nothing but the certificate tells
+    PayPal from a stranger, unless the webhook's URL has a token. Those requests have a slot of their own.
     """
 
     def __init__(self) -> None:
@@ -64,19 +75,28 @@ class Certificates:
         )
         self.clock = SystemClock()
         self._cached: dict[str, _Certificate] = {}
-        self._lock = threading.Lock()
-        self._paused_until_ms = 0.0
+        self._slots = {True: _Slot(), False: _Slot()}
+        """By whether the request has the token."""
+        self._has_warned = False
         self._is_failing = False
 
-    def apply(self, url: str, check: Callable[[_Certificate], _Result]) -> _Result:
+    def apply(
+        self, url: str, check: Callable[[_Certificate], _Result], *, has_token: bool
+    ) -> _Result:
         """Return the result of ``check`` for the certificate at ``url``, or else a 401 or a 503."""
         if (known := self._cached.get(url)) is not None:
             return check(known)
         if not _CERTIFICATE_URL.fullmatch(url):
             return unauthenticated()
-        if self.clock.monotonic_ms() < self._paused_until_ms or not self._lock.acquire(
-            blocking=False
-        ):
+        slot = self._slots[has_token]
+        is_paused = self.clock.monotonic_ms() < slot.paused_until_ms
+        if is_paused and not (has_token or self._is_failing or self._has_warned):
+            self._has_warned = True
+            _LOG.warning(
+                "Rejected deliveries delay the download of PayPal's certificate. To prevent that, set the "
+                "webhook's URL to the result of PayPal().webhook_url(url)."
+            )
+        if is_paused or not slot.lock.acquire(blocking=False):
             return _unavailable()
         try:
             found = call_blocking(functools.partial(self._download, url))
@@ -85,10 +105,10 @@ class Certificates:
             elif isinstance(result := check(found), Verified):
                 self._cached = dict([*self._cached.items(), (url, found)][-_CACHED_MAX:])
                 return result
-            self._paused_until_ms = self.clock.monotonic_ms() + _PAUSE_MS
+            slot.paused_until_ms = self.clock.monotonic_ms() + _PAUSE_MS
             return result
         finally:
-            self._lock.release()
+            slot.lock.release()
 
     def _download(self, url: str) -> _Certificate | RejectedDelivery:
         """Download a certificate. It is trusted because it comes from PayPal's host over TLS."""
@@ -134,6 +154,10 @@ def _algorithm() -> tuple[Any, Any]:
     return padding.PKCS1v15(), hashes.SHA256()
 
 
+def _token_of(webhook: SigningKey) -> str:
+    return hmac.digest(webhook.secret, b"the token of a webhook URL", "sha256").hex()[:32]
+
+
 def _message(id: str, time: str, webhook: SigningKey, checksum: int) -> bytes:
     """Return the bytes that PayPal signs (webhooks/rest)."""
     return f"{id}|{time}|{webhook.secret.decode()}|{checksum}".encode(errors="replace")
@@ -155,6 +179,7 @@ class PayPal(Provider):
     retry_s = 3 * 86_400.0  # webhooks/rest
     subjects = ("{invoice_id}", "{custom_id}")
     volatile_paths = (("links",),)
+    secret_parameter = _TOKEN
 
     @staticmethod
     def api(
@@ -186,6 +211,14 @@ class PayPal(Provider):
             api.contract = replace(api.contract, key=None, ambiguity_reason=reason)
         return api
 
+    def webhook_url(self, url: str) -> str:
+        """Return the URL to register with PayPal: the endpoint's public ``url``, with a token.
+
+        Strangers cannot delay the certificate's download for a delivery with the token. It is derived
+        from the webhook's id, does not reveal it, and does not replace the signature.
+        """
+        return f"{url}{'&' if '?' in url else '?'}{_TOKEN}={_token_of(self.authentication.keys[0])}"
+
     def verify(
         self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
@@ -216,7 +249,9 @@ class PayPal(Provider):
 
         if url == _TEST_URL and _test_key.cache_info().currsize:
             return check(_Certificate(_test_key().public_key()))
-        return CERTIFICATES.apply(url, check)
+        token = parameter(headers, _TOKEN).encode(errors="replace")
+        has_token = any(hmac.compare_digest(token, _token_of(key).encode()) for key in scheme.keys)
+        return CERTIFICATES.apply(url, check, has_token=has_token)
 
     def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
         """Sign a webhook body for a test, with a key that only this process accepts."""

@@ -7,7 +7,7 @@ import functools
 import inspect
 import json
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib.util import find_spec
 from typing import Any, Final
 
@@ -104,6 +104,18 @@ class StripeEvents:
                 "or pass Stripe(api_key=…)."
             )
         self._url = environ.get("STRIPE_API_URL") or self._url
+
+    def check_covers(self, webhook: bytes) -> None:
+        """Raise ``ConfigurationError`` for an event of a connected account (docs.stripe.com/connect/webhooks)."""
+        account = None
+        with suppress(ValueError, AttributeError, RecursionError):
+            account = json.loads(webhook).get("account")
+        if account:
+            raise ConfigurationError(
+                f"{self._name} receives events of connected accounts, which Stripe's event list does not "
+                "have. Remove catch_up=, and have Stripe resend missed events. To catch up on your own "
+                "account's events, give their endpoint a source of its own."
+            )
 
     def read(self, since_s: int, until_s: int, types: Sequence[str]) -> Iterator[Sequence[bytes]]:
         """Yield the events of an interval, oldest first, with one request for each step."""

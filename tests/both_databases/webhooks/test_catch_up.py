@@ -163,6 +163,20 @@ async def test_only_a_long_failure_is_an_incident_and_nothing_is_skipped(app_db,
         assert (shop.ids(), await shop.incidents()) == ([event["id"]], [])
 
 
+async def test_a_connect_endpoint_does_not_get_the_events_of_the_platform(app_db, stripe):
+    async with Shop(app_db) as shop:
+        await shop.read_list(after_s=0)
+        await shop.send(stripe.create(shop.clock.now_s()), id="connected", account="acct_1")
+        await shop.read_list()
+        await shop.read_list(after_s=3600)
+        await shop.handle()
+        (incident,) = await shop.incidents()
+        assert (shop.ids(), "connected accounts" in incident["description"]) == (
+            ["connected"],
+            True,
+        )
+
+
 @on_sqlite
 async def test_a_schedule_that_cannot_work_is_rejected(app_db, monkeypatch):
     shop = Shop(app_db)

@@ -39,7 +39,9 @@ SAMPLES = {
     # The provider, its signer, an event and its repeat, the type, and a part of event.object.
     "adyen": (
         *(Adyen, payments.adyen, adyen_item()),
-        adyen_item(eventDate="2026-05-07T00:00:00Z", reason="x", additionalData={"a": "b"}),
+        adyen_item(
+            eventDate="2026-05-07T00:00:00Z",
+        ),
         *("AUTHORISATION", {"merchantReference": "order:77/ü"}),
     ),
     "adyen platform": (
@@ -147,6 +149,24 @@ async def test_adyen_reports_another_result_and_nothing_unsigned_is_an_event(app
 
 
 @on_sqlite
+async def test_adyen_repeats_with_other_details_share_an_incident(app_db):
+    firsts = [adyen_item(pspReference=id) for id in "AB"]
+    async with Shop(app_db, Adyen([SECRET, OTHER_SECRET]), "AUTHORISATION") as shop:
+        await shop.post(*map(payments.adyen, firsts), payments.adyen(firsts[0], OTHER_SECRET))
+        assert await shop.incidents() == []
+        await shop.post(*(payments.adyen(one | {"reason": "changed"}) for one in firsts))
+        (incident,) = await shop.incidents()
+        assert (len(shop.notes()), incident["count"]) == (2, 2)
+        assert "NotificationRequestItem.reason" in incident["description"]
+
+
+@on_sqlite
+async def test_braintree_finds_its_signature_among_those_of_many_keys(app_db):
+    async with Shop(app_db, Braintree(SECRET), "subscription_went_past_due") as shop:
+        assert await shop.post(payments.braintree(XML, other_keys=499)) == [200]
+
+
+@on_sqlite
 async def test_braintree_xml_with_entities_is_quarantined(app_db):
     bomb = '<!DOCTYPE n [<!ENTITY a "paid">]><notification><kind>&a;</kind></notification>'
     async with Shop(app_db, Braintree(SECRET), "paid") as shop:
@@ -230,6 +250,22 @@ def test_no_request_waits_for_the_download_of_another(downloads):
         statuses = [verify(genuine), verify(genuine, CERTIFICATE_URL + "1")]
         release.set()
     assert [*statuses, stranger.result()] == [200, 503, 401]
+
+
+@on_sqlite
+async def test_a_stranger_cannot_delay_a_delivery_that_has_the_token(app_db, caplog):
+    def to(secret: str) -> str:
+        return urlsplit(PayPal(secret).webhook_url("https://shop.example/paypal?shop=7")).query
+
+    genuine = payments.paypal(CAPTURE)._replace(query=to(SECRET))
+    forged = payments.paypal(CAPTURE, OTHER_SECRET)
+    unknown = forged.headers | {"paypal-cert-url": CERTIFICATE_URL + "0"}
+    stranger = Delivery(unknown, forged.body, to(OTHER_SECRET))
+    async with Shop(app_db, PayPal(SECRET), CAPTURE["event_type"]) as shop:
+        assert await shop.post(stranger, stranger, genuine) == [401, 503, 200]
+        assert await shop.post(forged._replace(query=genuine.query)) == [401]
+    assert [event.query for event in shop.seen] == [{"shop": "7"}]
+    assert "webhook_url" in caplog.text
 
 
 @on_sqlite
