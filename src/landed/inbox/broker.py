@@ -29,7 +29,14 @@ from landed._internal.fingerprint import digest_parts
 from landed.db.types import is_storable, storable
 from landed.effects.exceptions import iter_causes, status_of_error
 from landed.inbox import events as cloudevents
-from landed.inbox.classification import IgnoredEvent, Invalid, SchemaCheck, SourceConfig, is_ignored
+from landed.inbox.classification import (
+    DecodeOutageError,
+    IgnoredEvent,
+    Invalid,
+    SchemaCheck,
+    SourceConfig,
+    is_ignored,
+)
 from landed.inbox.events import DeliveredEvent, IdentityRule, RejectedDelivery, Verified
 from landed.inbox.provider import Headers, Provider
 from landed.inbox.reader import TOMBSTONE, Message, Reader, ReaderLoop
@@ -319,10 +326,11 @@ class Inbox(Source):
         try:
             return self._decoder(message)
         except Exception as e:  # noqa: BLE001  # the application's function
-            error = Invalid(f"decode= failed: {type(e).__name__}: {e}")
-            if any(map(_is_outage, iter_causes(e))):
-                _DECODE_OUTAGES.get([]).append(error)
-            raise error from None
+            error = f"decode= failed: {type(e).__name__}: {e}"
+            if not any(map(_is_outage, iter_causes(e))):
+                raise Invalid(error) from None
+            _DECODE_OUTAGES.get([]).append(outage := DecodeOutageError(error))
+            raise outage from None
 
     def _document(self, event: ReceivedEvent[Any]) -> Any:
         if self._decoder is not None:

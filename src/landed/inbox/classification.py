@@ -38,6 +38,10 @@ class Invalid(Exception):  # noqa: N818
     """
 
 
+class DecodeOutageError(Invalid):
+    """An inbox's ``decode=`` could not reach a service that it needs, so the payload may be valid."""
+
+
 class UnsupportedVersionError(Exception):
     """No handler accepts the event's schema version."""
 

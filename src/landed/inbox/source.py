@@ -38,6 +38,7 @@ from landed.inbox.asgi import (
 )
 from landed.inbox.catch_up import Schedule
 from landed.inbox.classification import (
+    DecodeOutageError,
     Invalid,
     SchemaCheck,
     SourceConfig,
@@ -160,6 +161,8 @@ class _Handler:
         return f"{source}.{function}/{self.type}{suffix}"
 
     def call(self, session: object, event: ReceivedEvent[Any]) -> Any:
+        if type(event.data) is DecodeOutageError:
+            raise event.data
         if event.data is not _UNWANTED and (self.when is None or self.when(event)):
             return self.function.call(session, event)
         return _skip() if self.function.is_async else None
@@ -420,7 +423,7 @@ class Source:
                     source=self.name,
                     event_type=handler.type,
                     schema_version=handler.version,
-                    decode=partial(self._decode_for, handler),
+                    decode=partial(self._decode_stored, handler),
                     aliases=tuple(handler.name_as(self.name, alias) for alias in handler.aliases),
                     module=handler.function.module,
                 )
@@ -443,6 +446,12 @@ class Source:
         for handler in handlers:
             if handler.check is not None:
                 self._decode_for(handler, self._unstored(event))
+
+    def _decode_stored(self, handler: _Handler, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+        try:
+            return self._decode_for(handler, event)
+        except DecodeOutageError as e:  # the handler's call raises it, and is retried as usual
+            return replace(event, data=e)
 
     def _decode_for(self, handler: _Handler, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         """Convert an event to a handler's model. It need not fit if the handler's ``when`` rejects it."""

@@ -13,14 +13,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from prometheus_client import CollectorRegistry
-from sqlalchemy import create_engine, select, text
+from sqlalchemy import create_engine, select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed._internal.errors import StorageError
 from landed.cli.app import run
-from landed.db.tables import quarantine, queues, receipts
+from landed.db.tables import quarantine, queues, receipts, tasks
 from landed.inbox import Batch, Message
 from landed.inbox import reader as reader_module
 from landed.outbox import Delivered, Unavailable
@@ -636,6 +636,30 @@ async def test_an_outage_in_any_call_of_decode_quarantines_nothing(app_db, messa
             await shop.work()
         await shop.work()
         assert (shop.notes(), await shop.incidents(), errors) == (["1"], [], [])
+
+
+@on_sqlite
+@pytest.mark.parametrize("driver", [None, "sqlite+aiosqlite"])
+async def test_an_outage_of_decode_is_an_ordinary_failure_of_the_handler(app_db, driver):
+    outages = [ConnectionRefusedError("the registry is down")]
+
+    def decode(message):
+        if outages and broker.acknowledged:
+            raise outages[0]
+        return unpack(message)
+
+    broker = Memory(packed(1))
+    async with Warehouse(app_db, broker, driver, id="{id}", type="placed", decode=decode) as shop:
+        await shop.landed.worker(queues=["inbox"]).run_until_idle()
+        (runner,) = shop.landed.worker(queues=["handle"]).loops
+        for _ in range(3):
+            assert (shop.notes(), await shop.incidents()) == ([], [])
+            assert await runner.run_once() == 1
+            due = update(tasks).values(ready_at=tasks.c.created_at)
+            app_db.transact(lambda conn, due=due: conn.execute(due))
+        outages.clear()
+        await shop.work()
+        assert shop.notes() == ["1"]
 
 
 @on_sqlite
