@@ -21,7 +21,7 @@ from landed import Api, ApiClient, Landed, ReceivedEvent
 from landed._internal.task_errors import ApprovalMissingError
 from landed.db.database import Database
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import quarantine, receipts
+from landed.db.tables import quarantine, receipts, replays
 from landed.db.tables import tasks as task_rows
 from landed.inbox.source import Source
 from landed.ops.replays import plans
@@ -337,6 +337,18 @@ def test_replay_yields_to_waiting_live_events(shop: Shop):
     assert step(replay_context, housekeeper, replay_id, source)[2:] == ("running", "live traffic")
     shop.handle()
     assert step(replay_context, housekeeper, replay_id, source).done == 1
+
+
+def test_replay_continues_slowly_while_live_events_stay_late(shop: Shop):
+    assert shop.deliver(shop.line("live")) == "accepted"
+    replay_id, source = shop.approved(), shop.source(shop.line("old"), shop.line("older"))
+    replay_context = replace(shop.replay_context(), batch=1)
+    shop.db.transact(lambda conn: plans.start(shop.landed.runtime.app_context.on(conn), replay_id))
+    for time in (task_rows.c.ready_at, replays.c.changed_at):
+        earlier = update(time.table).values({time: time - 120_000_000})
+        shop.db.transact(lambda conn, earlier=earlier: conn.execute(earlier))
+    steps = [step(replay_context, replay_context.verifier(), replay_id, source) for _ in range(2)]
+    assert [(one.done, one.why) for one in steps] == [(1, None), (1, "live traffic")]
 
 
 def test_replay_does_not_yield_to_a_paused_handler(shop: Shop):

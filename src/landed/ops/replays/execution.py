@@ -315,6 +315,8 @@ REST_S: Final = 0.2
 """The pause in seconds while a replay is throttled."""
 LIVE_LAG_MAX_US: Final = 60_000_000
 """Replays yield when a live event has waited this long for its handlers."""
+YIELD_MAX_US: Final = 60_000_000
+"""A replay that yields still processes a batch this often, so that it ends although workers stay behind."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -410,7 +412,7 @@ def step(
     if left <= 0:
         replay_context.database.transact_sync(lambda db: plans.complete(db, replay_id))
         return ReplayProgress(items.total, items.total, "completed")
-    if replay_context.database.read_sync(lambda db: _is_live_late(db, replay_context.registry)):
+    if replay_context.database.read_sync(lambda db: _must_yield(db, replay_context, replay)):
         return ReplayProgress(cursor, items.total, "running", "live traffic")
     wanted = min(replay_context.batch, left)
     given = replay_context.database.transact_sync(
@@ -543,6 +545,11 @@ def _take(
         )
 
     replay_context.database.transact_sync(_work)
+
+
+def _must_yield(db: AppConnection, replay_context: ReplayContext, replay: RowMapping) -> bool:
+    is_recent: bool = db.now_us() - replay["changed_at"] < YIELD_MAX_US
+    return is_recent and _is_live_late(db, replay_context.registry)
 
 
 def _is_live_late(db: AppConnection, registry: Registry) -> bool:
