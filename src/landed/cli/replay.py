@@ -297,10 +297,11 @@ def approve(
     Example: landed replay approve 0198… --plan 3f2a… --database sqlite:///app.db --actor ann
     """
     from landed._internal.errors import ConfigurationError
-    from landed.ops.approvals import NEEDS_DASHBOARD
+    from landed.ops.approvals import NEEDS_DASHBOARD, are_required
     from landed.ops.replays import plans
 
-    if db.app is not None and db.registry.needs_second_operator:
+    registry = None if db.app is None else db.registry
+    if db.read_sync(lambda tx: are_required(tx.conn, registry)):
         raise ConfigurationError(NEEDS_DASHBOARD)
     db.act(plans.approve, id, by=actor_of(by), plan_digest=digest_in(plan, "--plan"))
     is_file = db.read_sync(lambda tx: plans.load(tx.conn, id))["kind"] == ReplayKind.BACKFILL.value

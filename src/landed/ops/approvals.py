@@ -11,18 +11,37 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 from uuid import uuid5
 
-from sqlalchemy import select
+from sqlalchemy import Connection, select
 
+from landed.db import migrations
 from landed.db.connection import AppConnection
 from landed.db.tables import audit_log, incidents
 from landed.ops.audit import Action, details_of, perform
 from landed.worker.incidents import IS_OPEN
+from landed.worker.registry import Registry
 
 NEEDS_DASHBOARD: Final = (
     "This action can repeat a payment, and the application sets second_operator=True. Two operators "
     "must choose it in the dashboard, because a command cannot authenticate them."
 )
 _VALID_US: Final = 86_400_000_000
+_OPTION: Final = "second_operator"
+"""The entry of ``meta`` with the option of the release that started last."""
+
+
+def store_option(conn: Connection, registry: Registry) -> None:
+    """Store the application's ``second_operator``, for commands that have only the database."""
+    if _is_stored(conn) != registry.needs_second_operator:
+        migrations.write(conn, _OPTION, "on" if registry.needs_second_operator else "off")
+
+
+def are_required(conn: Connection, registry: Registry | None) -> bool:
+    """Return whether the given application, or the release that started last, requires two operators."""
+    return (registry is not None and registry.needs_second_operator) or _is_stored(conn)
+
+
+def _is_stored(conn: Connection) -> bool:
+    return migrations.read(conn, _OPTION) == "on"
 
 
 class Request(NamedTuple):

@@ -144,7 +144,7 @@ def decide(
     option = next(option for option in entry["actions"] if option["action"] == request.action)
     if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
         raise ReasonMissingError(REASON_MISSING)
-    needs_two = bool(option.get("can_repeat") and registry and registry.needs_second_operator)
+    needs_two = bool(option.get("can_repeat")) and approvals.are_required(db.conn, registry)
     if not needs_two:
         _check_approval(request, is_needed=bool(option.get("needs_approver")))
     elif not request.is_authenticated:

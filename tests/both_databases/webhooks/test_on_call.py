@@ -235,10 +235,14 @@ async def test_a_replay_needs_two_operators_and_a_command_is_not_one(
         other = Shop(app_db.url, second_operator=True)
         monkeypatch.setitem(globals(), "application", other.landed)
         words = ["incidents", "resolve", draft["id"], "approve", "--actor", "bob"]
-        with pytest.raises(SystemExit):
-            cli.main([*words, "--app", f"{__name__}:application"])
+        replay = ["replay", "approve", draft["id"].removeprefix("replay."), "--plan", "0" * 64]
+        url = str(app_db.url)
+        for command in (words, replay):
+            for target in (["--app", f"{__name__}:application"], ["--database", url]):
+                with pytest.raises(SystemExit):
+                    cli.main([*command, *target])
+                assert "second_operator=True" in capsys.readouterr().err
         other.engine.dispose()
-        assert "second_operator=True" in capsys.readouterr().err
 
         await shop.resolve(draft, "approve", "bob")
         await settle(shop.landed)
