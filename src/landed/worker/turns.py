@@ -2,7 +2,10 @@
 
 A claim takes a function's oldest tasks. If it leaves some behind, the next claim divides its share among the
 tenants that have due tasks. They take turns in the order of their names, so a claim's cost is bounded
-however many there are. An application without tenants, or without a backlog, runs no query here.
+however many there are. Tasks from before the application had tenants have no turn. While one of them is the
+oldest, every second claim takes the oldest tasks.
+
+An application without tenants, or without a backlog, runs no query here.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from landed.db.connection import AppConnection
 from landed.db.database import Database
 from landed.db.statements import NUMBER, TEXT, Prepared, StatementParts
 from landed.db.tables import tasks
-from landed.worker.queue import Claim, ClaimRequest, select_due
+from landed.worker.queue import Claim, ClaimRequest, is_due, select_due
 
 _PROBES: Final = 64
 """The most tenants that are checked for one function before a claim."""
@@ -32,6 +35,8 @@ class Turns:
         self._queue = queue
         self._last: dict[str, str] = {}
         """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
+        self._oldest_first: set[str] = set()
+        """The functions whose last claim was for tasks without a tenant."""
 
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
         """Return the request with the tenants whose turn it is."""
@@ -39,7 +44,11 @@ class Turns:
         for function, last in self._last.items():
             if limit := request.limit_of(function):
                 probed = await database.read(partial(self._probe, function, last))
-                due = [tenant for tenant, is_due in probed if is_due]
+                if probed and probed[0].is_oldest_unowned and function not in self._oldest_first:
+                    self._oldest_first.add(function)
+                    continue
+                self._oldest_first.discard(function)
+                due = [tenant for tenant, has_due, _ in probed if has_due]
                 tenants[function] = due[:limit]
                 self._last[function] = probed[-1][0] if len(probed) == _PROBES else ""
                 if len(due) > limit:
@@ -79,7 +88,10 @@ class Turns:
 
 
 def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
-    """Select the tenants after ``last`` that have tasks, and whether one is due. Each takes two index probes."""
+    """Select the tenants after ``last`` that have tasks, and whether one is due. Each takes two index probes.
+
+    Each row also says whether the oldest due task has no tenant.
+    """
     one, row = literal_column("1", NUMBER), tasks.alias("next")
 
     def after(tenant: Any) -> Any:
@@ -101,8 +113,15 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
         )
     )
     due = select_due(parts, found.c.tenant).with_only_columns(tasks.c.task_id).limit(one)
-    is_due = due.correlate(found).scalar_subquery().is_not(None)
-    return select(found.c.tenant, is_due).where(found.c.tenant.is_not(None)).order_by(found.c.place)
+    has_due = due.correlate(found).scalar_subquery().is_not(None)
+    oldest = select(tasks.c.tenant.is_(None)).where(
+        tasks.c.queue == parts["queue"],
+        tasks.c.function == parts["function"],
+        is_due(select(parts.at).scalar_subquery()),
+    )
+    is_unowned = oldest.order_by(tasks.c.ready_at).limit(one).scalar_subquery()
+    tenants = select(found.c.tenant, has_due, is_unowned.label("is_oldest_unowned"))
+    return tenants.where(found.c.tenant.is_not(None)).order_by(found.c.place)
 
 
 _TENANTS: Final = Prepared(_build_tenants, queue=TEXT, function=TEXT, last=TEXT)

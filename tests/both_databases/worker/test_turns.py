@@ -9,10 +9,11 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Tenants
+from landed.db.tables import tasks
 from landed.worker import turns
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.worker.test_dispatcher import _ROWS_READ, on_postgres, scalar, until
@@ -34,11 +35,11 @@ class Shop:
         self.sessions = sessionmaker(self.engine)
         tenants = Tenants(current=tenant.get, activate=activate)
         self.landed = Landed("tests", self.sessions, tenants=tenants)
-        self.ran: list[str] = []
+        self.ran: list[str | None] = []
 
         @self.landed.job
         def job(db: Session, n: int) -> None:
-            self.ran.append(tenant.get())
+            self.ran.append(tenant.get(None))
 
         @self.landed.effect(Api("mail", concurrency=1), on_unknown="retry")
         async def effect(api: Any, n: int) -> None:
@@ -75,6 +76,17 @@ async def test_tenants_are_scheduled_round_robin(app_db: AppDb, kind: str):
     counts = Counter(shop.ran[:24])
     assert (counts["a"], counts["z"]) == (1, 1)
     assert min(counts["big"], counts["large"]) >= 7, shop.ran
+
+
+async def test_tasks_without_a_tenant_share_a_function_with_a_backlog(app_db: AppDb):
+    shop = Shop(app_db.url)
+    await shop.landed.start()
+    shop.enqueue("job", {"first": 3, "none": 12, "big": 24})
+    forget = update(tasks).where(tasks.c.tenant == "none").values(tenant=None)
+    app_db.transact(lambda conn: conn.execute(forget))
+    await shop.work_until(24)
+    counts = Counter(shop.ran[:24])
+    assert min(counts[None], counts["big"]) >= 6, shop.ran
 
 
 @on_postgres
