@@ -133,6 +133,8 @@ class ApiLoop(QueueRunner[W]):
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
         self._attempts.set_stopping(is_stopping=is_stopping)
+        if self._rate is not None:
+            self._rate.is_stopping = is_stopping
 
     def _awaits_restore(self) -> bool:
         """Return whether a detected restore waits for an operator."""

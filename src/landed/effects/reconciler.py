@@ -45,6 +45,7 @@ from landed.effects.transitions import certainty_of, final_absence
 from landed.worker import queue
 from landed.worker.context import WorkerContext
 from landed.worker.dispatcher import ConditionalLoop
+from landed.worker.limits import WorkerStoppingError
 from landed.worker.loops import shielded
 
 if TYPE_CHECKING:
@@ -108,6 +109,12 @@ class Reconciler(ApiLoop[queue.Claim]):
 
     async def work(self, claim: queue.Claim) -> None:
         """Try once to determine the outcome of one unresolved effect."""
+        try:
+            await self._check(claim)
+        except WorkerStoppingError:
+            await self.release([claim])
+
+    async def _check(self, claim: queue.Claim) -> None:
         unresolved = await self._worker_context.database.transact(
             lambda db: self._load_unresolved(db, claim)
         )

@@ -9,6 +9,7 @@ therefore ends by itself. Work without a limit never reaches this module.
 from __future__ import annotations
 
 import asyncio
+import math
 import zlib
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -271,6 +272,10 @@ class Permit:
     """If positive, it is only a place in the line, and must be requested again after this time."""
 
 
+class WorkerStoppingError(Exception):
+    """The worker began to shut down while a call waited for its permit."""
+
+
 class RateLimit:
     """A sliding window of the calls that all workers make to one API.
 
@@ -290,6 +295,7 @@ class RateLimit:
         self._late: list[tuple[UUID, float]] = []
         """The grant and the monotonic time of each late call that still counts from its permit."""
         self._extending = asyncio.Lock()
+        self.is_stopping = False
 
     def room(self) -> int:
         """Return how many calls could be permitted now, unless another worker was faster."""
@@ -306,13 +312,24 @@ class RateLimit:
         return await self._request(self._database.context.new_id(), wanted, is_queuing=False)
 
     async def wait_for_call(self) -> Permit:
-        """Return a permit for one call as soon as the limit allows it, ahead of ``take``."""
+        """Return a permit for one call as soon as the limit allows it, ahead of ``take``.
+
+        Only the calls that were in line before it come first, so the wait is finite. After a deadline the call
+        would lose its place, and with a low limit it would never be made.
+
+        Raises:
+            WorkerStoppingError: ``is_stopping`` was set. The place in the line is given up.
+        """
         id = self._database.context.new_id()
         while True:
             permit = await self._request(id, 1, is_queuing=True)
             if not permit.wait_s:
                 return permit
-            await asyncio.sleep(permit.wait_s)
+            for waited_s in range(math.ceil(permit.wait_s)):
+                await asyncio.sleep(min(1, permit.wait_s - waited_s))
+                if self.is_stopping:
+                    await self._request(id, 0, is_queuing=False)
+                    raise WorkerStoppingError
 
     async def confirm(self, permit: Permit, calls: int) -> int:
         """Return how many of ``calls`` may be made now, and give the rest of the permit back."""

@@ -89,6 +89,24 @@ def test_a_resend_goes_ahead_of_a_backlog():
     assert most_within([fact.at_s for fact in sent], 1) == 2
 
 
+def test_a_resend_that_waits_for_the_rate_limit_is_handed_over_at_shutdown():
+    async def steps(deployment: Deployment) -> None:
+        deployment.world.faults["bank"].append("drop")
+        await deployment.flow(5)
+        app = deployment.app
+        for process in list(deployment.live):
+            process.worker._worker_run.grace_s = 20
+            started_s = deployment.machine.now_s()
+            await deployment.stop(process)
+            assert deployment.machine.now_s() - started_s < 2
+        await deployment.start(app)
+        await deployment.flow(60)
+
+    api = {"rate_limit": 1 / 50, "idempotency_ttl": 3600}
+    first, second = simulate(api, steps, items=1).find("sent")
+    assert 50 < second.at_s - first.at_s < 52
+
+
 def test_the_slot_of_a_killed_worker_is_free_after_its_lease():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("crash")
