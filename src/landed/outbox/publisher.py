@@ -136,8 +136,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
         return wait_s if wait_s > 0 else None
 
     async def load(self, claims: Sequence[task_queue.Claim]) -> Sequence[task_queue.Claim]:
-        """Return those of the claimed messages that can be sent, and postpone or park the others."""
-        if any(one.expired_leases or isinstance(one.row.body, UnreadablePayload) for one in claims):
+        """Return those of the claimed messages that can be sent, and postpone the others."""
+        if any(isinstance(one.row.body, UnreadablePayload) for one in claims):
             return await self.database.transact(lambda db: self._sort_out(db, claims))
         return claims
 
@@ -148,10 +148,15 @@ class Publisher(QueueRunner[task_queue.Claim]):
     async def work(self, item: task_queue.Claim) -> None:
         """Send one message, and store whether it was delivered."""
         async with self._slots:
-            sent = None if self.is_paused(item.function) else await self._send(item, item.row)
-        if sent is None:
-            await self.release([item])
-            return
+            if self.is_paused(item.function):
+                await self.release([item])
+                return
+            claim: task_queue.Claim | None = item
+            if item.expired_leases:
+                claim = await self.database.transact(lambda db: self._count_crash(db, item))
+            if claim is None:
+                return
+            sent = await self._send(claim, claim.row)
         self._unrecorded.append(sent)
         # Results that arrive during one transaction are stored together by the next.
         async with self._recording:
@@ -167,14 +172,20 @@ class Publisher(QueueRunner[task_queue.Claim]):
         self, db: AppConnection, claims: Sequence[task_queue.Claim]
     ) -> list[task_queue.Claim]:
         sendable = []
-        for claim in task_queue.count_expired_leases(db, claims):
-            if claim.expired_leases and claim.row.attempts >= self._crashes_max:
-                self._park(db, claim.row, task_queue.WORKER_DIED)
-            elif isinstance(claim.row.body, UnreadablePayload):
+        for claim in claims:
+            if isinstance(claim.row.body, UnreadablePayload):
                 wait_for_key(db, claim, claim.row.body.why)
             else:
                 sendable.append(claim)
         return sendable
+
+    def _count_crash(self, db: AppConnection, claim: task_queue.Claim) -> task_queue.Claim | None:
+        """Count the attempt of a worker that died. Return ``None`` if that has parked the message."""
+        (claim,) = task_queue.count_expired_leases(db, [claim])
+        if claim.row.attempts < self._crashes_max:
+            return claim
+        self._park(db, claim.row, task_queue.WORKER_DIED)
+        return None
 
     async def _send(self, claim: task_queue.Claim, row: tasks.TaskRow) -> _Sent:
         if self._outage is not None and self.database.monotonic_ms() < self._paused_until_ms:

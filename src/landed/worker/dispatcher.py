@@ -89,6 +89,8 @@ class QueueRunner(ABC, Generic[T]):
         self.owner = owner
         self.on_capacity: Notify = silent
         """Call this when capacity has become free although no task has finished."""
+        self.takeover_wait_s = 0.0
+        """How long a running worker leaves a task whose lease has expired to its previous worker."""
         self.held: Counter[str] = Counter()
         """The tasks that are loaded and not finished, by ``function``."""
         self._scopes = scopes or {}
@@ -292,17 +294,19 @@ class QueueRunner(ABC, Generic[T]):
             self.held.update(claim.function for claim in self.claims_of(item))
         return items
 
-    async def _run_all(self, items: Sequence[T], on_finished: Notify) -> None:
-        tasks = [asyncio.ensure_future(self._run(item, on_finished)) for item in items]
+    async def _run_all(self, items: Sequence[T], on_finished: Notify, wait_s: float = 0) -> None:
+        tasks = [asyncio.ensure_future(self._run(item, on_finished, wait_s)) for item in items]
         try:
             await asyncio.gather(*tasks)
         except asyncio.CancelledError:
             await asyncio.wait(tasks)  # an effect still stores a response that it has received
             raise
 
-    async def _run(self, item: T, on_finished: Notify) -> None:
+    async def _run(self, item: T, on_finished: Notify, wait_s: float) -> None:
         claims = self.claims_of(item)
         try:
+            if wait_s and claims[0].expired_leases:
+                await asyncio.sleep(wait_s)
             await self.work(item)
         except Exception as e:  # noqa: BLE001  # one task's failure must not stop the others
             report_failure(self._on_event, self.name, e)
@@ -536,7 +540,7 @@ class Dispatcher:
             self._run.dispatcher.wake_later()
         if claims or runner._has_missed_claim:
             self._refill(runner)
-        await runner._run_all(items, partial(self._on_finished, runner))
+        await runner._run_all(items, partial(self._on_finished, runner), runner.takeover_wait_s)
 
     def _refill(self, runner: QueueRunner[Any]) -> None:
         if runner._can_refill():

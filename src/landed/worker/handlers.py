@@ -19,6 +19,7 @@ from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
+from msgspec.structs import replace
 from sqlalchemy import (
     Connection,
     delete,
@@ -572,6 +573,8 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             scopes={name: handler.scopes for name, handler in self._handlers.items()},
         )
         is_serial = not database.is_postgres
+        # Above READ COMMITTED, a long task's lease ends with its rollback, just before its failure is stored.
+        self.takeover_wait_s = 0.0 if is_serial else settings.takeover_s / 20
         self._slots = Slots(handlers, settings.concurrency, is_serial=is_serial)
         self.limits = self.create_limits(
             {one.scopes[0]: one.limits.concurrency for one in handlers}
@@ -631,8 +634,6 @@ class HandlerRunner(QueueRunner[LoadedTask]):
 
         The others are requeued for later.
         """
-        if any(claim.expired_leases for claim in claims):
-            claims = await self.database.transact(lambda db: queue.count_expired_leases(db, claims))
         if all(map(self._is_self_contained, claims)):
             loaded, writes = self._read(claims, None)
         else:
@@ -688,6 +689,9 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             if not has_slot or self.is_paused(item.claim.function):
                 await self.release([item.claim])
                 return
+            if item.claim.expired_leases:
+                count = partial(queue.count_expired_leases, claims=[item.claim])
+                item = replace(item, claim=(await self.database.transact(count))[0])
             started_ms = self.database.monotonic_ms()
             if (started_ms - item.claimed_ms) / 1000 > self._settings.limit_s:
                 await self._failures.requeue(item)

@@ -80,7 +80,7 @@ class QueueEntry(Struct, frozen=True, gc=False):
     tenant: str | None = None
 
 
-class Claim(Struct, frozen=True, gc=False):
+class Claim(Struct, frozen=True, gc=False, eq=False):
     """A task or effect that a worker has leased, so that no other worker runs it."""
 
     task_id: UUID
@@ -96,6 +96,10 @@ class Claim(Struct, frozen=True, gc=False):
 
     They may be outdated, so a write must still check the state.
     """
+
+    def __eq__(self, other: object) -> bool:
+        """Compare the leases, so that a claim with a newer row still holds its slot."""
+        return type(other) is Claim and self.task_id == other.task_id and self.token == other.token
 
     def __hash__(self) -> int:
         return hash(self.task_id)
@@ -396,7 +400,8 @@ def lock_held(conn: Connection, claims: Sequence[Claim]) -> list[UUID]:
 def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
     """Count a failed attempt for each task whose previous worker died or stalled while running it.
 
-    Return the claims with their current rows.
+    Return the claims with their current rows. Call this just before a task runs, because the next claim
+    of a released task would count it again.
     """
     expired = lock_held(db.conn, [claim for claim in claims if claim.expired_leases])
     counted = {id for id in expired if record_failure(db.conn, id, WORKER_DIED)}
@@ -415,7 +420,8 @@ def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Cla
 def release(conn: Connection, claims: Sequence[Claim], *, may_have_run: bool = False) -> None:
     """Release this worker's leases on tasks, so any worker can take them.
 
-    The tasks keep their place in the queue. Unless they may have run, the claim is not counted.
+    The tasks keep their place in the queue. Unless they may have run, the claim is not counted. If they
+    may have, they did not kill this worker, so their expired leases are forgotten.
     """
     if claims:
         _RELEASE.execute(conn, uncounted=int(not may_have_run), **_held(claims))
@@ -516,7 +522,11 @@ _RELEASE: Final = Prepared(
     lambda parts: (
         update(tasks)
         .where(_is_held(parts))
-        .values(claims=tasks.c.claims - parts["uncounted"], **NO_LEASE)
+        .values(
+            claims=tasks.c.claims - parts["uncounted"],
+            expired_leases=tasks.c.expired_leases * parts["uncounted"],
+            **NO_LEASE,
+        )
     ),
     uncounted=NUMBER,
 )

@@ -55,7 +55,7 @@ async def shop_with_job(db: AppDb, isolation: str, **options: Any) -> AsyncItera
             return getattr(ship, method)(session, *args, **kwargs)
 
     await landed.start()
-    shop.ship, shop.call = ship, call
+    shop.landed, shop.ship, shop.call = landed, ship, call
     (shop.runner,) = [loop for loop in landed.worker().loops if loop.name == "handle"]
     try:
         yield shop
@@ -176,6 +176,47 @@ async def test_a_failure_is_delayed_although_another_worker_claimed_the_job_mean
         await shop.runner.work(*await shop.runner.load(taken))
         assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
         assert scalar(app_db, "SELECT ready_at > created_at FROM landed.landed_tasks")
+
+
+async def test_a_running_worker_leaves_time_to_store_a_failure_before_it_takes_over(app_db: AppDb):
+    async with shop_with_job(app_db, "REPEATABLE READ") as shop:
+        shop.may_end.set()
+        shop.call("later", 7, fails=True)
+        other, running = shop.landed.worker(queues=["handle"], grace_s=0), []
+        (runner,) = other.loops
+        runner.takeover_wait_s *= 10_000
+        store = shop.runner._failures._store
+
+        async def store_after_a_takeover(*args: Any) -> None:
+            expire = "UPDATE landed.landed_tasks SET lease_until = 0"
+            app_db.transact(lambda conn: conn.exec_driver_sql(expire))
+            running.append(asyncio.create_task(other.run()))
+            await until(lambda: runner.held or len(shop.runs) > 1)
+            await asyncio.sleep(0.1)  # the duration of a slow commit
+            await store(*args)
+
+        shop.runner._failures._store = store_after_a_takeover
+        await shop.runner.run_once()
+        other.stop()
+        await running[0]
+        assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
+
+
+async def test_an_expired_lease_is_counted_once_and_its_job_keeps_a_slot(app_db: AppDb):
+    async with shop_with_job(app_db, "READ COMMITTED", key="{order}", concurrency=1) as shop:
+        shop.may_end.set()
+        shop.call("later", 7)
+        take_over(app_db)
+        expire = "UPDATE landed.landed_tasks SET lease_until = 0"
+        app_db.transact(lambda conn: conn.exec_driver_sql(expire))
+        (limit,) = shop.runner.limits.by_scope.values()
+        for is_stopping in (True, True, False):  # like a pause, a shutdown releases a loaded task
+            items = await shop.runner.take()
+            assert (len(items), limit.room()) == (1, 0)
+            shop.runner.set_stopping(is_stopping=is_stopping)
+            await shop.runner._run_all(items, lambda: None)
+            shop.runner.set_stopping(is_stopping=False)
+        assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
 
 
 async def test_a_worker_that_lost_its_lease_merges_no_debounced_job(app_db: AppDb):
