@@ -154,7 +154,8 @@ def select_loops(loops: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
 def _serves(loop: Loop, queue: str) -> bool:
     kind = loop.name.partition(":")[0]
     # A worker that runs jobs and handlers also schedules them.
-    return queue in (loop.name, kind) or (queue == "handle" and kind in ("cron", "catch-up"))
+    schedulers = ("cron", "catch-up", "debounce")
+    return queue in (loop.name, kind) or (queue == "handle" and kind in schedulers)
 
 
 class Worker:

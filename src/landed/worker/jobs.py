@@ -32,6 +32,7 @@ from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
 from landed.db.lineage import read_restores
 from landed.worker import incidents, tasks
+from landed.worker.debounce import DebounceLoop
 from landed.worker.functions import (
     Arguments,
     FunctionSpec,
@@ -394,6 +395,8 @@ class Job(Task[JobStatus], Generic[P]):
         registry.arguments[self.name] = self._arguments
         if self.schedule is not None:
             registry.schedules[self.name] = self.schedule
+        if self._is_debounced:
+            registry.loop_factories.append(partial(DebounceLoop, self.name))
 
     def run(self, session: Any, arguments: bytes) -> Any:
         """Run the job's function in ``session``, with arguments decoded from their stored JSON.
@@ -529,7 +532,7 @@ class _NewJob:
                 tasks.reschedule(db, self.name, stored, after_us=self.after_us)
             return Enqueued(key=unscoped(stored), created=False, state="pending")
         key = _ID_PREFIX + db.new_id().hex
-        seq = None if is_numbered_later else tasks.next_seq(db, domain=domain, key=order_key)
+        seq = None if is_numbered_later else tasks.seq_after_last(db, domain, order_key)
         task = replace(
             self.build(key, None), order_domain=domain, order_key=order_key, order_seq=seq
         )

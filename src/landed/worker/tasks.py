@@ -326,6 +326,16 @@ def _build_reserve(each: StatementParts) -> Any:
 _RESERVE: Final = Each(_build_reserve, order_domain=TEXT, order_key=TEXT, last_seq=NUMBER)
 
 
+def seq_after_last(db: AppConnection, domain: str, key: str) -> int:
+    """Return a number above those of a key's unfinished jobs. Unlike ``next_seq``, it stores and locks nothing."""
+    is_same = (
+        tasks.c.order_key == key,
+        tasks.c.order_domain == domain,
+        tasks.c.queue == HANDLE_QUEUE,
+    )
+    return (db.conn.scalar(select(func.max(tasks.c.order_seq)).where(*is_same)) or 0) + 1
+
+
 def lock_last_idle(
     db: AppConnection, domain: str, key: str, *, after_us: int
 ) -> tuple[str, bool] | None:

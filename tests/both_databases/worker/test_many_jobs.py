@@ -10,12 +10,13 @@ from inspect import isawaitable
 from typing import Any
 
 import pytest
-from sqlalchemy import text
+from sqlalchemy import select, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
 from landed._internal.task_errors import PayloadMismatchError
+from landed.db.tables import order_heads
 from landed.worker import jobs
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
@@ -115,6 +116,38 @@ async def test_debounced_calls_neither_wait_nor_run_twice(app_db: AppDb):
         await one.commit()
         await work()
         assert app.recorded == [1, 1], "it runs at the earliest requested time"
+
+
+@on_postgres
+@pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ"])
+async def test_a_debounced_call_is_not_delayed_by_a_concurrent_one(app_db: AppDb, isolation: str):
+    app = App(app_db.url, isolation_level=isolation)
+
+    @app.landed.job(debounce=True)
+    async def reindex(db: AsyncSession, n: int) -> None:
+        app.recorded.append(n)
+
+    async with app.started(), app.sessions() as one, app.sessions() as other:
+        await reindex.later(one, 1, after=HOUR)
+        unrelated = await reindex.later(one, 2, after=HOUR)
+        prompt = await reindex.later(other, 1)
+        await one.commit()
+        await other.commit()
+        async with app.working(poll_s=0.02, queues=["handle"]):
+            await until(lambda: app.recorded)
+        states = [(await reindex.get(job)).state for job in (prompt, unrelated)]
+        assert (app.recorded, states) == ([1], ["cancelled", "pending"])
+
+
+async def test_debounced_jobs_leave_no_permanent_rows(app_db: AppDb):
+    app = App(app_db.url)
+
+    @app.landed.job(debounce=True)
+    async def reindex(db: AsyncSession, n: int) -> None: ...
+
+    async with app.started():
+        await app.enqueue(reindex, 1, 2)
+    assert app_db.transact(lambda conn: conn.execute(select(order_heads)).all()) == []
 
 
 @on_postgres

@@ -887,10 +887,17 @@ BEGIN
     PERFORM set_config('landed.order_buckets', '0', true);
   END IF;
   IF TG_TABLE_NAME = 'landed_tasks' THEN
-    INSERT INTO landed.landed_order_heads AS head (order_domain, order_key, last_seq)
-    VALUES (NEW.order_domain, left(encode(sha256(convert_to(NEW.order_key, 'UTF8')), 'hex'), 32), 1)
-    ON CONFLICT (order_domain, order_key) DO UPDATE SET last_seq = head.last_seq + 1
-    RETURNING last_seq INTO place;
+    IF NEW.kind = 'job' THEN
+      -- A debounced job leaves no permanent row. The clock covers jobs that an older snapshot cannot see.
+      SELECT greatest(max(t.order_seq) + 1, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)
+      INTO place FROM landed.landed_tasks t
+      WHERE t.order_key = NEW.order_key AND t.order_domain = NEW.order_domain AND t.queue = NEW.queue;
+    ELSE
+      INSERT INTO landed.landed_order_heads AS head (order_domain, order_key, last_seq)
+      VALUES (NEW.order_domain, left(encode(sha256(convert_to(NEW.order_key, 'UTF8')), 'hex'), 32), 1)
+      ON CONFLICT (order_domain, order_key) DO UPDATE SET last_seq = head.last_seq + 1
+      RETURNING last_seq INTO place;
+    END IF;
     UPDATE landed.landed_tasks SET order_seq = place WHERE task_id = NEW.task_id;
     RETURN NULL;
   END IF;
