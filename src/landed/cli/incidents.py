@@ -351,8 +351,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
         if contract is None:
             raise ActionRejectedError(
                 f"Cannot look up {subject}, because this version of Landed cannot read the "
-                "effect's contract. Use the version that "
-                "enqueued the effect."
+                "effect's contract. Use the version that enqueued the effect."
             )
         result = effect_actions.reconcile(
             tx,

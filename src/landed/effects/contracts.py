@@ -460,8 +460,8 @@ def _faults(contract: Contract) -> list[str]:
     states_ambiguity = contract.ambiguity is not Ambiguity.MANUAL or contract.ambiguity_reason
     if not contract.is_same_key_safe and not can_resolve and not states_ambiguity:
         faults.append(
-            "the API does not deduplicate, and no lookup or tombstone "
-            "can resolve an unknown outcome. Set ambiguity and ambiguity_reason"
+            "the API does not deduplicate, and no lookup or tombstone can resolve an unknown "
+            "outcome. Set ambiguity and ambiguity_reason"
         )
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED and not contract.ambiguity_reason:
         faults.append("duplicates are tolerated without a reason. Set ambiguity_reason")
@@ -483,10 +483,9 @@ def _faults(contract: Contract) -> list[str]:
         and not contract.tombstone
     ):
         faults.append(
-            f"retries may continue for {contract.retry_window_s:g} s, but the idempotency "
-            f"key expires after {retention:g} s (less a margin of "
-            f"{resend_margin_s(contract):g} s), and there is no lookup or tombstone. Shorten "
-            "retry_window_s"
+            f"retries may continue for {contract.retry_window_s:g} s, but the idempotency key "
+            f"expires after {retention:g} s (less a margin of {resend_margin_s(contract):g} s), "
+            "and there is no lookup or tombstone. Shorten retry_window_s"
         )
     if (
         contract.lookup is not None

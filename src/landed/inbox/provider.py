@@ -146,8 +146,8 @@ class Provider:
         ) or self.subjects
         if plain := [text for text in self._subjects if not _PLACE.search(text)]:
             raise ConfigurationError(
-                f"{self.name}: subject={plain[0]!r} names no field of the event. Put the "
-                "field in braces, as in "
+                f"{self.name}: subject={plain[0]!r} names no field of the event. Put the field in "
+                "braces, as in "
                 '"order/{metadata.order_id}".'
             )
         self._authentication: Authentication | None = None

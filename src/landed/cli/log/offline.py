@@ -80,8 +80,8 @@ def sync(
     lines = [f"{synced.landed} landed, {synced.left} left", *map(_blocked_line, synced.blocked)]
     if any(synced.recovered):
         lines.append(
-            "this queue had been restored or copied: "
-            f"{len(synced.recovered.synced)} events were found in the log"
+            f"this queue had been restored or copied: {len(synced.recovered.synced)} events were "
+            "found in the log"
         )
         lines += [f"number {old} is {new} now" for old, new in synced.recovered.renumbered]
     if not synced.is_in_time:

@@ -285,9 +285,8 @@ class Aggregate:
                 if known.__name__ != method.function.__name__:
                     raise ConfigurationError(
                         f"{cls.__name__}: the methods {known.__name__} and "
-                        f"{method.function.__name__} have the same event name "
-                        f"{method.name!r}. Give one of them another name with "
-                        "@event(name=...)."
+                        f"{method.function.__name__} have the same event name {method.name!r}. "
+                        "Give one of them another name with @event(name=...)."
                     )
                 cls._methods[method.name] = method
 

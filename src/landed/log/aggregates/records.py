@@ -220,8 +220,8 @@ class KnownKinds:
             )
         if gone := sorted(names - {one._name for one in _all_of(Aggregate)}):
             raise ConfigurationError(
-                f"The log has no {kind._name} aggregates, but it has {gone[0]} aggregates, "
-                "and no class has that name. If the class was renamed, "
+                f"The log has no {kind._name} aggregates, but it has {gone[0]} aggregates, and no "
+                "class has that name. If the class was renamed, "
                 f'write `class {kind.__name__}(Aggregate, name="{gone[0]}")`. '
                 f"Otherwise keep an empty `class {gone[0]}(Aggregate)`."
             )

@@ -419,8 +419,7 @@ async def _first(
 def _from(read: Read, version: int) -> Read:
     if version <= read.filters.from_version:
         raise ReadFailedError(
-            f"Cannot finish reading aggregate {read.key}: the log returned {version} as the "
-            "next version, which is not after the requested version "
-            f"{read.filters.from_version}."
+            f"Cannot finish reading aggregate {read.key}: the log returned {version} as the next "
+            f"version, which is not after the requested version {read.filters.from_version}."
         )
     return Read(read.key, read.filters._replace(from_version=version))

@@ -326,11 +326,9 @@ class SendingPolicy:
     def __post_init__(self) -> None:
         if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
             raise ConfigurationError(
-                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s "
-                "must be at least backoff_first_s. Got "
-                f"attempt_timeout_s={self.attempt_timeout_s}, "
-                f"backoff_first_s={self.backoff_first_s} and "
-                f"backoff_max_s={self.backoff_max_s}."
+                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s must "
+                f"be at least backoff_first_s. Got attempt_timeout_s={self.attempt_timeout_s}, "
+                f"backoff_first_s={self.backoff_first_s} and backoff_max_s={self.backoff_max_s}."
             )
 
     def pause_s(self, failures: int, rng: Random) -> float:
