@@ -1,10 +1,10 @@
-"""The three first programs beside the same written with other tools, each killed between its steps.
+"""Three example applications and their equivalents in other tools, each killed between its steps.
 
     python -m benchmarks.compare                     prints the table of docs/concepts/compared.md; about 15 minutes
     python -m benchmarks.compare order card/dbos     some of it
 
 Every application runs on PostgreSQL behind a proxy that sees when one of its writes is committed, and kills it
-(SIGKILL) before it can know. It is started again, and asked again as a client or a vendor would. The last
+(SIGKILL) before it can know. It is started again, and the request is retried as a client or a provider would. The last
 application is also killed when the bank has captured, and when the mail server has taken the mail.
 """
 
@@ -39,7 +39,7 @@ PATIENCE_S: Final = 120
 
 
 class Application(NamedTuple):
-    """One application: where it lies, and what of its tool a reader has to learn."""
+    """An application's file, and the concepts of its tool that a reader has to learn."""
 
     file: str
     words: str
@@ -95,7 +95,7 @@ class Fate:
         self.commits = 0
 
     def reached(self, point: str) -> bool:
-        """Say whether the application was killed here."""
+        """Return whether the application was killed here."""
         if point != self.at or self.process is None:
             return False
         self.at = ""
@@ -105,7 +105,7 @@ class Fate:
 
 
 class Proxy:
-    """Stands between a application and PostgreSQL, and sees when a write is committed."""
+    """A proxy between an application and PostgreSQL that sees when a write is committed."""
 
     def __init__(self, cluster: postgres.Cluster, folder: Path, fate: Fate) -> None:
         self.folder, self._real, self._fate = folder, cluster.sockets / ".s.PGSQL.5432", fate
@@ -238,7 +238,7 @@ class Bench:
 
     @contextmanager
     def running(self, application: Application, database: str) -> Iterator[httpx.Client]:
-        """A application as a process, for as long as the block; gives a client of it."""
+        """Run an application as a process during the block, and yield a client for it."""
         where = f"/{database}?host={self.proxy.folder}"
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
@@ -290,7 +290,7 @@ def _is_up(http: httpx.Client) -> bool:
         return False
 
 
-# --- What is asked of each --------------------------------------------------------------------------
+# --- Scenarios --------------------------------------------------------------------------------------
 
 
 class Order:
@@ -373,7 +373,7 @@ def _key(name: str) -> dict[str, str]:
 
 
 def outcomes(bench: Bench, name: str) -> list[tuple[str, str]]:
-    """Kill a application at one point after the other, and say what came of each."""
+    """Kill an application at each point in turn, and return the outcomes."""
     application, task = APPLICATIONS[name], TASKS[name.partition("/")[0]]
     database, point, number = bench.cluster.create(), "", 0
     found: list[tuple[str, str]] = []

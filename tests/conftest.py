@@ -78,7 +78,7 @@ def _patience_s(config: pytest.Config) -> float:
 
 
 async def _bounded(test: Coroutine[Any, Any, None], within_s: float) -> None:
-    """A test that waits for ever fails where it waits, and what it started is ended as it would be."""
+    """A test that hangs fails where it waits, and its fixtures are torn down as usual."""
     async with asyncio.timeout(within_s):
         await test
 
@@ -150,7 +150,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.fixture(scope="session")
 def postgres_cluster() -> Iterator[postgres.Cluster]:
-    """A real PostgreSQL, started when the first test of a worker asks for it."""
+    """A real PostgreSQL server, started when the first test of a worker needs it."""
     chosen = postgres.configured_binaries()
     if chosen is not None and not (chosen / "initdb").exists():
         pytest.skip(f"no PostgreSQL in {chosen}: apt-get install postgresql")
@@ -180,13 +180,13 @@ def postgres_place(postgres_places: LogDatabase) -> Iterator[LogDatabase]:
 
 @pytest.fixture(scope="session")
 def nats_cluster() -> Iterator[jetstream.NatsServers]:
-    """Three real NATS servers, started when the first test of a worker asks for them."""
+    """Three real NATS servers, started when the first test of a worker needs them."""
     with jetstream.nats_servers() as running:
         yield running
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print the counts that tests tell of themselves: ``request.node.user_properties``, "told"."""
+    """Print the counts that tests report in ``request.node.user_properties`` as "summary"."""
     reported = [
         (report.nodeid, text)
         for reports in terminalreporter.stats.values()

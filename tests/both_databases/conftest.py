@@ -1,6 +1,6 @@
-"""Databases for the tests of the effects half: every test runs on SQLite and on PostgreSQL.
+"""Databases for the tests of webhooks, jobs and effects: every test runs on SQLite and on PostgreSQL.
 
-``app_db`` is a fresh, migrated database. A test of one database only says so:
+``app_db`` is a fresh, migrated database. To test only one database, use:
 ``@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)``.
 """
 

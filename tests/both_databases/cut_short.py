@@ -1,4 +1,4 @@
-"""Acts in a process of their own, killed within their transaction or right after its commit."""
+"""Operator actions in a separate process, killed inside their transaction or right after its commit."""
 
 from __future__ import annotations
 
@@ -38,10 +38,10 @@ AFTER = "after the commit"
 
 
 def cut_short(operation: LogChange, url: str, *arguments: object, at: int | str) -> bool:
-    """Run ``act(engine, app_context, *arguments)`` in a new process; says whether it was killed.
+    """Run ``act(engine, app_context, *arguments)`` in a new process; return whether it was killed.
 
     ``at``: the number of the statement before which SIGKILL comes, or ``AFTER`` the commit, before
-    anybody is told of it. An act with fewer statements comes to its end.
+    it is reported. An action with fewer statements completes.
     """
     process = _processes.Process(target=_main, args=(operation, url, arguments, at))
     with _import_path():
@@ -77,7 +77,7 @@ def _main(operation: LogChange, url: str, arguments: tuple[object, ...], at: int
     engine.dispose()
 
 
-# --- Acts ----------------------------------------------------------------------------------------
+# --- Actions -------------------------------------------------------------------------------------
 
 _PROVIDER = StandardWebhooks(f"whsec_{base64.b64encode(SECRET).decode()}")
 _PROVIDER.load({})
@@ -96,7 +96,7 @@ def route(_event: object) -> tuple[str, ...]:
 def release(
     engine: Engine, app_context: AppContext, receipt_id: Any, action_id: Any
 ) -> actions.ActionResult:
-    """An operator releases an event that was set aside."""
+    """An operator releases a quarantined event."""
     action = actions.Action(action_id=action_id, actor="ann", reason="it is declared now")
     return transact(
         engine,

@@ -1,7 +1,7 @@
-"""An API on a real port that counts what it did, and misbehaves exactly as told.
+"""An API on a real port that counts what it did, and injects the configured faults.
 
-``POST /effects`` acts; ``GET /effects/KEY`` looks up; ``POST /seals/KEY`` seals. Faults are taken
-from a queue, one a request that acts, before or after it acted.
+``POST /effects`` executes a write; ``GET /effects/KEY`` looks up; ``POST /seals/KEY`` writes a
+tombstone. Faults are taken from a queue, one for each write, before or after it is executed.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class FakeApis:
     """What the API did, as it records it. ``faults`` hold a word each: see ``_Handler``."""
 
     has_keys: bool = True
-    """It knows keys: a repeat gets the first answer and does nothing."""
+    """It deduplicates: a repeat gets the first response and executes nothing."""
     has_fence: bool = False
     now_us: Callable[[], int] | None = None
     """With a clock it enforces the deadline that travels with a request."""
@@ -38,10 +38,10 @@ class FakeApis:
     fences: dict[tuple[str, str], tuple[int, str]] = field(default_factory=dict)
     tombstoned: set[str] = field(default_factory=set)
     requests: list[tuple[str, str, bytes]] = field(default_factory=list)
-    """(key, fence, body) of each request to act, in order of arrival."""
+    """(key, fence, body) of each write request, in order of arrival."""
     lookups: list[str] = field(default_factory=list)
     values: dict[str, Any] = field(default_factory=dict)
-    """What the newest accepted body said, by its ``id``."""
+    """The newest accepted body for each ``id``."""
     gate: threading.Event = field(default_factory=threading.Event)
     """Requests with the fault ``wait`` hang until it is set."""
     hides: bool = False
@@ -55,7 +55,7 @@ class FakeApis:
 
     @property
     def effects(self) -> int:
-        """How many effects there were, all told."""
+        """The total number of executed effects."""
         return sum(self.executions.values())
 
     def take_fault(self) -> str:
@@ -100,7 +100,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._write_tombstone(self.path.removeprefix("/seals/"))
             return
         far = self.far
-        # Without a key of ours it still keeps our reference, and can be asked by it.
+        # Without Landed's key it still stores our reference, and supports a lookup by it.
         header = (
             None if self.path.endswith("?by=reference") else self.headers.get("idempotency-key")
         )
@@ -109,7 +109,7 @@ class _Handler(BaseHTTPRequestHandler):
         with far.lock:
             far.requests.append((key, fence, body))
         fault, _, argument = far.take_fault().partition(":")
-        if fault == "drop":  # read, and reset before it acted
+        if fault == "drop":  # read, and reset before it is executed
             self._reset()
             return
         if fault == "status":
@@ -119,7 +119,7 @@ class _Handler(BaseHTTPRequestHandler):
         if fault == "wait":
             far.gate.wait(30)
         status, response = far.act(key, fence, self.headers.get("landed-expires", ""), body)
-        if fault == "lose":  # it acted, and the answer is lost
+        if fault == "lose":  # executed, and the response is lost
             self._reset()
         elif fault == "half":  # half a status line
             self.wfile.write(b"HTTP/1.1 2")

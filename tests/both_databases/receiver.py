@@ -1,7 +1,7 @@
-"""Processes that receive and are killed: a server that forks one for every life it is asked for.
+"""Processes that receive and are killed: a server that forks a new one for every request.
 
-One request a line on standard input, one answer a line on standard output. Forking from a process
-that only imported keeps a life at a few milliseconds; SIGKILL keeps it real.
+One request a line on standard input, one response a line on standard output. Forking from a process
+that only imported limits each start to a few milliseconds; SIGKILL keeps it real.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def receivers() -> Iterator[Receivers]:
 
 
 class Receivers:
-    """Asks for lives."""
+    """A client that requests new processes."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
@@ -64,7 +64,7 @@ class Receivers:
         at_once: bool = False,
         **kill: Any,
     ) -> list[dict[str, Any]]:
-        """Deliver events in new processes; by process its answers, and the signal it died of.
+        """Deliver events in new processes. Return each one's responses and the signal that killed it.
 
         ``kill`` is ``point="crash-1"``, ``statement=3`` or ``commit="before"`` (or ``"after"``).
         """

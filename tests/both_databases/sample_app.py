@@ -1,4 +1,4 @@
-"""Programs as a user writes them with ``Landed``, on a database of a test, and their worker by hand."""
+"""A sample application that uses ``Landed`` on a test's database, with a manually driven worker."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from tests.support.async_drivers import async_url
 
 SECRET = "whsec_of_the_tests_0123456789"
 notes = Table("notes", MetaData(), Column("id", Integer, primary_key=True), Column("text", Text))
-"""The program's own rows."""
+"""The application's own rows."""
 
 
 class SampleApp:
-    """A program named ``tests``, with Stripe's webhooks and an API that answers as a test says."""
+    """An application named ``tests``, with Stripe's webhooks and an API whose responses a test sets."""
 
     def __init__(self, db: AppDb, driver: str | None = None, *, is_pooled: bool = False) -> None:
         """With async sessions on a driver, or with plain ones."""
@@ -61,7 +61,7 @@ class SampleApp:
             await disposed
 
     async def deliver(self, type: str, data: Any, id: str = "evt_1") -> int:
-        """One delivery, as Stripe makes it; returns the status it is answered with."""
+        """Deliver one event as Stripe does, and return the response's status."""
         headers, body = self.stripe.provider.sign(type, data, id)
         transport = httpx.ASGITransport(self.landed.asgi())  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
@@ -72,11 +72,11 @@ class SampleApp:
         await self.landed.worker().run_until_idle()
 
     def notes(self) -> list[str]:
-        """The program's own rows, oldest first."""
+        """The application's own rows, oldest first."""
         with self.db.engine.connect() as conn:
             return list(conn.execute(select(notes.c.text).order_by(notes.c.id)).scalars())
 
 
 def note(text: str) -> Any:
-    """A row of the program's own, to be written."""
+    """Return a statement that inserts one of the application's own rows."""
     return insert(notes).values(text=text)

@@ -69,7 +69,7 @@ LOOKUP_ONLY = Contract(
 )
 NOTHING = Contract(
     statuses=StatusMap(success=("200",), is_success_durable=True),
-    ambiguity_reason="a person looks at the bank statement",
+    ambiguity_reason="an operator checks the bank statement",
 )
 """No key, no look-up: the worst there is."""
 
@@ -121,7 +121,7 @@ def attempted(
     contract: Contract = REPLAYS,
     delays: settle.Delays = DELAYS,
 ) -> effect_view.EffectView:
-    """One whole attempt that ends with this answer."""
+    """Run one whole attempt that ends with this outcome."""
     start = begun(db, effect_id, contract)
     end_attempt(db, start.effect, contract, result, delays=delays)
     return seen(db.conn, effect_id)
@@ -177,7 +177,7 @@ def together(*works: Callable[[], T]) -> list[T | Exception]:
         barrier.wait(60)
         try:
             return work()
-        except Exception as e:  # noqa: BLE001  # the test looks at it
+        except Exception as e:  # noqa: BLE001  # the test inspects it
             return e
 
     with ThreadPoolExecutor(len(works)) as pool:
@@ -211,7 +211,7 @@ def statements(engine):
 
 
 def open_reviews(conn: Connection) -> list[RowMapping]:
-    """What people are asked about."""
+    """The open incidents."""
     return list(conn.execute(select(tables.incidents).where(IS_OPEN)).mappings())
 
 

@@ -42,7 +42,7 @@ from tests.both_databases.fake_api import FakeApis
 QUICK = WorkerSettings(
     retry_us=0, retry_max_us=0, lookup_us=0, lookup_max_us=0, breaker_after=1_000_000
 )
-"""Comes again at once and pauses for nobody, so that no test waits."""
+"""Retries immediately and never pauses, so that no test waits."""
 
 
 class Turned:

@@ -1,4 +1,4 @@
-"""One browser for all tests, and pages that complain of what no page of ours may do."""
+"""One browser for all tests, and pages that report anything that Landed's pages must not do."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def browser(started: Any, playwright: Playwright) -> Iterator[Browser]:
 
 @pytest.fixture
 def visit(browser: Browser) -> Iterator[Visit]:
-    """Every page is checked: no error, nothing that its policy refuses, nothing from elsewhere."""
+    """Every page is checked for errors, policy violations and requests to other origins."""
     wrong: list[str] = []
     contexts = []
 
@@ -98,7 +98,7 @@ def visit(browser: Browser) -> Iterator[Visit]:
 
 
 def check_open_to_all(page: Page) -> None:
-    """Nobody is shut out: by light or dark, by a phone, by a screen reader, by keyboard."""
+    """The page is accessible in light and dark mode, on a phone, by screen reader and by keyboard."""
     # Once a page, and only violations come back: the rest takes longer to hand over than to find.
     if page.evaluate("typeof axe") == "undefined":
         page.evaluate(Axe().axe_script + "\n;null")

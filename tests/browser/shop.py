@@ -1,4 +1,4 @@
-"""A shop's program with everything that can need a person, served to a browser."""
+"""A shop application with every kind of incident, served to a browser."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ SECRET = "whsec_of_the_tests_0123456789"
 
 
 class Shop:
-    """One release of the program.
+    """One release of the application.
 
     Args:
         folder: of its database, which outlives the release.
@@ -50,7 +50,7 @@ class Shop:
         self.charged: list[str] = []
         """What reached the bank."""
         self.is_responding = False
-        """The bank answers; before that every answer gets lost."""
+        """The bank responds. Until then, every response is lost."""
         acme = Api("Acme Bank", "https://acme.example")
         acme.transport = httpx.MockTransport(self._bank)
 
@@ -94,7 +94,7 @@ class Shop:
         return self.client.post(f"{self.url}stripe", content=body, headers=headers).status_code
 
     def fail(self, count: int) -> None:
-        """So many events that the program cannot handle; it has tried each often enough."""
+        """Deliver events that the application cannot handle, and exhaust their retries."""
         for number in range(count):
             assert self.deliver(f"evt_{number:04}", {"id": f"cs_{number}"}) == 200
         self.hurry()
@@ -111,7 +111,7 @@ class Shop:
 
 
 class Till:
-    """A device on the shop's machine, that sells without a network; its log may refuse a sale."""
+    """A device on the shop's machine that sells offline. Its log may reject a sale."""
 
     def __init__(self, folder: Path) -> None:
         self.path = folder / "till-4.queue"

@@ -98,7 +98,7 @@ def test_everything_can_be_done_by_keyboard(shop: Shop, visit: Visit) -> None:
 
 
 def test_a_blocked_device_event_is_listed_and_resumed(shop: Shop, visit: Visit) -> None:
-    """Guards against a device that stands still while nobody knows of it."""
+    """Guards against a blocked device that goes unnoticed."""
     shop.till.sell(5521, 5522, 5523)
     page = visit(shop.url)
     incident = card(page, "till-4/1 cannot be sent")
@@ -106,7 +106,7 @@ def test_a_blocked_device_event_is_listed_and_resumed(shop: Shop, visit: Visit) 
     expect(incident).to_contain_text("the shift of this sale is closed")
     press(incident, "Retry")
     expect(incident).to_contain_text("ann resumed it")
-    shop.till.sell()  # it syncs, and the log still refuses
+    shop.till.sell()  # it syncs, and the log still rejects the sale
     expect(incident).to_contain_text("It failed again.")
     expect(card(visit(f"{shop.url}?find=5521"), "till-4/1")).to_be_visible()
     shop.till.is_refused = False

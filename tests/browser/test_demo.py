@@ -37,7 +37,7 @@ def press(page: Page, name: str) -> None:
 def test_the_demo_shows_a_duplicate_transfer_without_landed_and_one_with_it(
     demo: str, visit: Visit
 ) -> None:
-    """Guards against a first page that tells a story instead of showing it: both services are real."""
+    """Guards against a first page that only describes the behavior: both services are real."""
     page = visit(demo)  # the service still starts: the press waits for it
     plain = page.get_by_role("region", name="Without Landed")
     landed = page.get_by_role("region", name="The same service with Landed")

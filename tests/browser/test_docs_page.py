@@ -24,7 +24,7 @@ def from_package(route: Route) -> None:
 def test_try_it_out_places_an_order_and_its_repeat_is_a_replay(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a key that the documentation does not ask for, so that everything tried there is refused."""
+    """Guards against API docs that omit the key, so that every request from them is rejected."""
     monkeypatch.chdir(tmp_path)
     app = importlib.import_module("route_once").app
     with served(app) as url, browser.new_page() as page:

@@ -97,7 +97,7 @@ def _log_on(database: str) -> MakeLog:
     from landed.log.postgres.dsn import parse_dsn
 
     dsn = parse_dsn(database, own=("accept_data_loss", "prepare"))
-    # Only now: without the driver this cannot be imported, and parsing has just told so.
+    # Imported only now: it needs the driver, and parsing has just checked for that.
     from tests.conformance.suite.running import on_postgres
 
     return on_postgres(dsn)

@@ -97,15 +97,15 @@ VARIANTS: dict[str, dict[str, int]] = {
     "-one-by-one": {"group_writes_max": 1},
     "-threads": {},
 }
-"""Settings that must change no answer: nothing cached, a flush for every write, real threads."""
+"""Settings that must not change any response: no cache, a flush for every write, real threads."""
 
 LEFT_OUT = {("postgres", variant) for variant in ("-cold", "-threads", "-one-by-one")} | {
     (engine, variant)
     for engine in ("jetstream", "jetstream-without-its-file")
     for variant in ("-cold", "-threads", "-one-by-one")
 }
-"""PostgreSQL caches nothing and has real threads anyway. And it judges a group when the one before has
-settled, so with a flush for every write nothing is in flight that another write is judged on. JetStream has
+"""PostgreSQL caches nothing and has real threads anyway. It validates a group after the previous one has
+completed, so with a flush for every write nothing is in flight that another write depends on. JetStream has
 the same writer as SQLite, and the same file."""
 
 
@@ -123,7 +123,7 @@ def marks(engine: str, variant: str, requirement: Requirement) -> list[pytest.Ma
     if variant == "-one-by-one" and engine != "memory":
         marks.append(pytest.mark.long)
     if engine == "jetstream" and not requirement.controls:
-        # Nothing is held, fails or is opened again: what answers is the writer and the file of SQLite.
+        # Nothing is held, fails or is reopened: the writer and the SQLite file produce the responses.
         marks.append(pytest.mark.long)
     return marks
 

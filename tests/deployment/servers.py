@@ -76,7 +76,7 @@ class Machine:
 
 
 class Process:
-    """A running program whose output goes to a file."""
+    """A running process whose output goes to a file."""
 
     def __init__(self, log: Path, command: tuple[object, ...], options: dict[str, Any]) -> None:
         self.log = log

@@ -19,7 +19,7 @@ CLIENT_ID = "0d9e9cd1-0000-4000-8000-000000000001"
 
 
 class Process:
-    """A ``landed`` command that says where it listens, and is gone when the block ends."""
+    """A ``landed`` command that prints where it listens, and ends with the block."""
 
     def __init__(
         self,
@@ -29,7 +29,7 @@ class Process:
         module: str = "landed",
         **environment: str,
     ):
-        # To a file: a pipe that nobody reads would hold up a process that has much to complain about.
+        # To a file: an unread pipe would block a process that logs many errors.
         self._errors = tempfile.TemporaryFile("a+")  # noqa: SIM115  # closed at the end of the block
         if arguments[:1] == ("accounts",):
             module = "demo"

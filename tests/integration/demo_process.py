@@ -16,11 +16,11 @@ HTTP = httpx.Client(verify=False, timeout=20, limits=httpx.Limits(max_keepalive_
 
 
 def until(condition: Callable[[], T], *, seconds: float = 120.0) -> T:
-    """Ask again and again until there is an answer."""
+    """Poll until there is a response."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         with contextlib.suppress(httpx.HTTPError):
             if found := condition():
                 return found
-        time.sleep(0.02)  # the processes that are asked have the same processors
+        time.sleep(0.02)  # the polled processes use the same processors
     raise AssertionError(f"it did not come true in {seconds:.0f} s")

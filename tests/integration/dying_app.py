@@ -61,13 +61,13 @@ def dying(app: str, kills: int, environ: Mapping[str, str]) -> Iterator[str]:
 
 @contextmanager
 def outside(response: Any) -> Iterator[str]:
-    """Another system: ``answer(path, headers, body)`` gives its JSON, or None where the answer is lost."""
+    """A fake provider: ``response(path, headers, body)`` returns its JSON, or None to lose the response."""
 
     class Outside(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             length = int(self.headers.get("content-length", 0))
             body = self.rfile.read(length)
-            if len(body) < length:  # killed while it asked: half a request is none
+            if len(body) < length:  # killed while it was sending: half a request does not count
                 return
             found = response(self.path, self.headers, body.decode())
             if found is None:
@@ -95,7 +95,7 @@ def client(address: str) -> httpx.AsyncClient:
 
 
 class Mortal:
-    """An application that is killed soon after it has answered some requests, however slow the machine is."""
+    """An application that is killed soon after it has served some requests, however slow the machine is."""
 
     def __init__(self, app: Any, life: int) -> None:
         self._app, self._dice = app, random.Random(life)
@@ -109,7 +109,7 @@ class Mortal:
 
 
 def _end_with_the_test() -> None:
-    os.read(sys.stdin.fileno(), 1)  # which says something only when the test is gone
+    os.read(sys.stdin.fileno(), 1)  # which returns only when the test has ended
     os.killpg(0, signal.SIGKILL)
 
 

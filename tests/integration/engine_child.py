@@ -1,7 +1,8 @@
-"""A process that loads an engine until it is killed, and tells on standard output what it knows.
+"""A process that loads an engine until it is killed, and reports its progress on standard output.
 
-Run as ``python -m tests.integration.engine_child PATH SEED`` (or the URL of a log on PostgreSQL) with the state of its writers, JSON, on
-standard input. Each line it prints is a fact: what is about to be tried, what was acknowledged.
+Run as ``python -m tests.integration.engine_child PATH SEED`` (or the URL of a log on PostgreSQL)
+with the state of its writers, JSON, on standard input. Each line it prints names a write that is
+about to be tried, or one that was acknowledged.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ def client(writer: int) -> ClientId:
 
 
 def value(writer: int, seq: int) -> bytes:
-    """The same whenever it is asked for, and now and then larger than a page."""
+    """A deterministic payload, sometimes larger than a page."""
     return random.Random(f"{writer}/{seq}").randbytes(20 + seq * 37 % 6_000)
 
 
@@ -69,7 +70,7 @@ def write(writer: int, seq: int) -> Write:
 
 
 def tell(*words: object) -> None:
-    """One fact, in the pipe before anything else happens."""
+    """Print one line, and flush it before anything else happens."""
     os.write(1, (" ".join(str(word) for word in words) + "\n").encode())
 
 
@@ -107,7 +108,7 @@ async def run_writer(
 
 
 async def run_life(engine: ControlledEngine, number: int, seed: int) -> None:
-    """Write, trim, delete with continuation, recreate, for ever; tell each version acknowledged."""
+    """Write, trim, delete with continuation and recreate in a loop. Print each acknowledged version."""
     generator = random.Random(f"{seed}/{number}")
     one, mine = key(3, number), ClientId(UUID(int=7))
 

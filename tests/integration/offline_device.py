@@ -1,4 +1,4 @@
-"""A device that saves and syncs until it is killed, and tells on standard output what it saved.
+"""A device that saves and syncs until it is killed, and prints what it saved.
 
 Run as ``python -m tests.integration.offline_device STORE URL SEED``. A line is printed only after
 the save returned: what it names is promised.

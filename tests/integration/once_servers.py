@@ -1,4 +1,4 @@
-"""Servers of one shop whose functions fail and die where a request tells them to. argv: database URL, sockets.
+"""Servers of one shop whose functions fail and die where a request specifies. argv: database URL, sockets.
 
 Each is forked anew when it has died, and goes on with the socket of the one before.
 """

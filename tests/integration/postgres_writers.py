@@ -1,8 +1,9 @@
 """A process that writes a log on PostgreSQL beside others.
 
-Run as ``python -m tests.integration.postgres_writers URL``. Each line on standard input is a list of
-writes, to be submitted together: ``{"parts": [[aggregate, seq, expected version or null]…], "client": n}``.
-For each line it prints the answers, in order: the name of each with the versions it holds.
+Run as ``python -m tests.integration.postgres_writers URL``. Each line on standard input is a list
+of writes, to be submitted together: ``{"parts": [[aggregate, seq, expected version or null]…],
+"client": n}``. For each line it prints the responses, in order: the name of each with the versions
+it holds.
 """
 
 from __future__ import annotations

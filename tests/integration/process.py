@@ -31,7 +31,7 @@ class Serving:
         environment: Mapping[str, str] | None = None,
         listen: str = "127.0.0.1:0",
     ):
-        # To a file: a pipe that nobody reads would hold up a process that has much to complain about.
+        # To a file: an unread pipe would block a process that logs many errors.
         self._errors = tempfile.TemporaryFile("a+")  # noqa: SIM115  # closed at the end of the block
         self.process = forked.Popen(
             [
@@ -66,7 +66,7 @@ class Serving:
             return error.code, error.read().decode()
 
     def kill(self) -> None:
-        """As the power would: SIGKILL, nothing is said goodbye to."""
+        """Send SIGKILL, so that there is no clean shutdown."""
         self.process.kill()
         self.process.communicate(timeout=READY_S)
         self._errors.close()

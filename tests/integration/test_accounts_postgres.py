@@ -98,7 +98,7 @@ async def test_sessions_killed_under_load_neither_lose_nor_duplicate_writes(
     rounds = 0
 
     async def kill() -> None:
-        """After an answer, while others are under way: however slow the machine is, some get through."""
+        """After a response, while other requests are in progress, so that some succeed on any machine."""
         nonlocal rounds
         while await has_response.wait():
             has_response.clear()
@@ -128,7 +128,7 @@ async def test_sessions_killed_under_load_neither_lose_nor_duplicate_writes(
         await asyncio.wait([killing])
         assert rounds > 20
         for key in wanted:
-            assert len(responses[key]) == 1, "every retry got the first answer"
+            assert len(responses[key]) == 1, "every retry got the first response"
         for account in accounts:
             for on in fleet.replicas:
                 seen = (await http.get(f"{on.url}/api/accounts/{account}/history")).json()

@@ -1,5 +1,5 @@
 """What strangers and broken clients send to a log server that other machines reach: each attack ends in bounded
-time, everybody else is served meanwhile, and the log tells of it without growing."""
+time, everybody else is served meanwhile, and the log reports it without growing."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
 
 
 async def ends(peer: Peer) -> bytes:
-    """Wait until the server closes. Returns what it said before."""
+    """Wait until the server closes, and return what it sent before."""
     try:
         return await peer.rest()
     except (ConnectionError, ssl.SSLError):
@@ -166,8 +166,7 @@ def peak_kib(pid: int) -> int:
 
 @pytest.mark.long
 async def test_memory_stays_below_256_mb_whatever_clients_send(tmp_path: Path) -> None:
-    """Guards against clients who fill the memory with requests that they never finish, or answers that they
-    never take."""
+    """Guards against clients that fill the memory with unfinished requests or unread responses."""
     large = write(1, value=bytes(15 * MIB))
     with Serving(f"sqlite:///{tmp_path}/log.db") as serving:
         peers = []

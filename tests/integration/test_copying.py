@@ -108,7 +108,7 @@ async def reported(trial: EngineUnderTest) -> dict[str, Any]:
 async def decode_sequence(
     trial: EngineUnderTest, each: AggregateKey, client: ClientId
 ) -> int | None:
-    """What a write that repeats the first sequence is told; changes nothing."""
+    """Return the response to a write that repeats the first sequence. It changes nothing."""
     impossible = part(key(999), 1, at=2**40)
     response = await trial.ask(Write(client, (part(each, 1), impossible)))
     return response.highest_seq if isinstance(response, SequenceTaken) else 0
@@ -154,7 +154,7 @@ def test_a_copied_log_matches_its_source_and_accepts_new_writes(kinds, new_log, 
             with raw(path_of(target)) as file:
                 until = int(read_meta(file, path_of(target))[HEADS_UNTIL])
                 anchors = file.execute("SELECT version FROM anchors ORDER BY version").fetchall()
-            assert until == found["position"], "nothing is told anew when it is opened"
+            assert until == found["position"], "nothing is reported again when it is opened"
             assert anchors == [(64,), (128,)], "no walk to a version is long"
     assert asyncio.run(look(urls[-1])) == original
 
@@ -376,7 +376,7 @@ def test_a_request_repeated_after_the_move_gets_its_original_response(
 
 
 def deposit(service: str, key: str) -> int:
-    """Deposit 5 cents; the balance that is told."""
+    """Deposit 5 cents, and return the reported balance."""
     response = httpx.post(
         f"{service}/api/accounts/{UUID(int=1)}/deposit",
         json={"amountCents": 5},

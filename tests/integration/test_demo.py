@@ -41,7 +41,7 @@ def send(process: Process, path: str, body: object = None, **headers: str) -> ht
 
 
 def responded(process: Process, path: str, body: object, key: str) -> httpx.Response | None:
-    """The answer to a change, if it was answered for good."""
+    """Return the response to a change, if it is final."""
     response = send(process, path, body, **{"Idempotency-Key": key})
     return response if response.status_code < 500 else None
 
@@ -76,7 +76,7 @@ def test_the_demo_survives_lost_responses_and_kills_and_cleans_up(
     ada = f"/api/accounts/{ADA}/deposit"
     with demo(tmp_path) as running:
         assert running.line == f"{READY}{running.port}"
-        # The pages answer before anything else runs, and what they ask for waits for its process.
+        # The pages respond before anything else runs, and their requests wait for their process.
         assert "Did the money move?" in send(running, "/").text
         assert send(running, "/balances").json() == {"plain": 10_000, "landed": 10_000}
         until(lambda: whole(running))

@@ -28,7 +28,7 @@ ROOT = Path(__file__).parents[2]
 
 
 class Knowledge:
-    """What the world outside was told before the kill."""
+    """What was acknowledged before the kill."""
 
     def __init__(self) -> None:
         self.attempted: dict[int, int] = defaultdict(int)
@@ -37,7 +37,7 @@ class Knowledge:
         self.floors: dict[int, int] = defaultdict(int)
 
     def hear(self, line: str) -> bool:
-        """Take one fact in. True: it was an acknowledgement."""
+        """Process one line. Return whether it was an acknowledgement."""
         word, who, number = line.split()
         facts = {
             "try": self.attempted,
@@ -58,7 +58,7 @@ def load_and_kill(
     path: Path, known: Knowledge, *, acks: int, seed: int, url: str | None = None
 ) -> None:
     """Run the child until so many writes were acknowledged, and a moment longer; then kill it."""
-    # To a file: a pipe that nobody reads would hold up a child that has much to complain about.
+    # To a file: an unread pipe would block a child that logs many errors.
     errors = path.with_name("errors.txt")
     with (
         errors.open("w") as to_file,
@@ -81,7 +81,7 @@ def load_and_kill(
             if heard >= acks:
                 break
         process.kill()
-        # What was in the pipe was said before the kill.
+        # What is in the pipe was printed before the kill.
         for line in process.stdout.read().splitlines(keepends=True):
             if line.endswith("\n"):
                 known.hear(line)

@@ -1,8 +1,8 @@
 """A whole fleet of processes under everything at once, and the audit of its file.
 
-A log server, two replicas and a proxy between them that loses requests and answers. Meanwhile
+A log server, two replicas and a proxy between them that loses requests and responses. Meanwhile
 processes are killed (SIGKILL) and stopped (SIGSTOP), and the server's disk is full for a while
-(RLIMIT_FSIZE). Callers ask until they are answered; then the file is read by itself.
+(RLIMIT_FSIZE). Callers retry until they get a response; then the file is read by itself.
 """
 
 from __future__ import annotations
@@ -152,7 +152,9 @@ class Fleet:
         wal = self.path.with_name(self.path.name + "-wal")
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (wal.stat().st_size, resource.RLIM_INFINITY))
         ended = asyncio.to_thread(self.server.process.wait, RESPONSE_WITHIN_S)
-        assert await ended == 1, "a server whose commit is in doubt says so and ends"
+        assert await ended == 1, (
+            "a server whose commit has an unknown outcome reports that and exits"
+        )
         self.server.__exit__()
         await self._serve()
 
@@ -160,7 +162,7 @@ class Fleet:
 async def retry_until_success(
     http: httpx.AsyncClient, fleet: Fleet, account: UUID, key: UUID, rng: random.Random
 ) -> dict[str, int]:
-    """Ask for one deposit under one key, of any replica, until it is answered with a success."""
+    """Send one deposit under one key to any replica, until it succeeds."""
     async with asyncio.timeout(RESPONSE_WITHIN_S):
         while True:
             with suppress(httpx.HTTPError):
@@ -212,7 +214,7 @@ async def live(folder: Path, blows: list[str], seed: int) -> None:
 
 
 def check(path: Path, responses: dict[UUID, tuple[UUID, dict[str, int]]]) -> None:
-    """Every answered deposit is in the file once, where the answer says, and nothing else is."""
+    """Every acknowledged deposit is in the file once, at the reported version, and nothing else is."""
     found = audit(path)
     counts = Counter(event.event_id for event in found)
     assert counts == {key.bytes: 1 for key in responses}

@@ -1,4 +1,4 @@
-"""Programs that the tests fork see what they would see if Python had started them."""
+"""Forked processes see what they would see if Python had started them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Garbage on every port that this package opens: whatever comes, the next honest request is answered."""
+"""Garbage on every port that this package opens: the next valid request always gets a response."""
 
 from __future__ import annotations
 
@@ -58,14 +58,14 @@ def paid(event: ReceivedEvent, db: Session): pass
 
 
 class Door(NamedTuple):
-    """A port, what is sent to it, and a request that must always be answered."""
+    """A port, what is sent to it, and a request that must always get a response."""
 
     name: str
     port: int
     requests: Sequence[bytes]
     honest: bytes
     answered: bytes
-    """How its answer begins."""
+    """The start of its response."""
     context: ssl.SSLContext | None = None
 
     def has_response(self) -> bool:
@@ -224,7 +224,7 @@ def send(port: int, data: bytes, *, is_patient: bool) -> None:
 def test_a_valid_request_succeeds_after_fuzzed_input(
     tmp_path: Path, request: pytest.FixtureRequest, seconds: int
 ) -> None:
-    """Guards against bytes that end a process, or after which it serves nobody."""
+    """Guards against bytes that end a process, or stop it from serving."""
     seed = random.randrange(2**32) if seconds > 2 else 1
     rng = random.Random(seed)
     sent = 0

@@ -36,7 +36,7 @@ class Card(Aggregate):
 def gift_cards(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> Iterator[ModuleType]:
-    """The program, on a log of its own."""
+    """The application, on its own log."""
     stack = ExitStack()
     match request.param:
         case "memory":
@@ -60,7 +60,7 @@ def gift_cards(
 def test_gift_cards_are_issued_redeemed_and_moved_once(
     gift_cards: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a log on which a key is answered otherwise than on the others."""
+    """Guards against a log on which a key gets another response than on the others."""
     test_examples.test_gift_cards(monkeypatch)
     seen = gift_cards.landed.aggregates.get_sync(gift_cards.Card, "b")
     assert (seen.status, seen.cents) == ("void", 0)
@@ -70,7 +70,7 @@ def test_gift_cards_are_issued_redeemed_and_moved_once(
 
 
 def test_rows_and_aggregates_share_one_database(postgres_place: LogDatabase) -> None:
-    """Guards against a program on PostgreSQL that has to name its database twice, or without a password."""
+    """Guards against an application on PostgreSQL that has to name its database twice, or without a password."""
     sockets = postgres_place.cluster.sockets
     url = f"postgresql+psycopg://postgres:s3cret@/{postgres_place.new_database()}?host={sockets}"
     engine = create_engine(url)
@@ -107,7 +107,7 @@ asyncio.run(main(*map(int, sys.argv[1:])))
 def test_two_processes_share_a_contended_gift_card(
     gift_cards: Any, count: int, tmp_path: Path
 ) -> None:
-    """Guards against programs that refuse each other's requests, or do twice what both were asked for."""
+    """Guards against processes that reject each other's requests, or both execute the same request."""
     gift_cards.landed.run_sync(gift_cards.issue, key="hot", card="hot", cents=1_000)
     environment = {**os.environ, "PYTHONPATH": str(Path(test_examples.__file__).parent)}
     a_third = count // 3
@@ -122,6 +122,6 @@ def test_two_processes_share_a_contended_gift_card(
 
 
 def test_concurrent_requests_for_one_gift_card_all_succeed(gift_cards: Any) -> None:
-    """Guards against a log whose ways make a busy aggregate refuse its callers."""
+    """Guards against a log on which a busy aggregate rejects its callers."""
     assert gift_cards
     test_examples.test_concurrent_requests_for_one_gift_card_all_succeed()

@@ -1,4 +1,4 @@
-"""``kill -9`` of a device that saves and syncs: what it said is saved lands once, in order.
+"""``kill -9`` of a device that saves and syncs: what it reported as saved is committed once, in order.
 
 The audit reads both files themselves: the queue's, before anything may repair it, and the log's.
 """
@@ -30,7 +30,7 @@ ROOT = Path(__file__).parents[2]
 def run_and_kill(
     store: Path, port: int, promised: dict[int, tuple[UUID, str]], *, saves: int, seed: int
 ) -> UUID:
-    """Run the device until it said so often that something is saved; kill it. Returns who it is."""
+    """Run the device until it has reported enough saves, and kill it. Return its identity."""
     errors = store.with_name("errors.txt")
     arguments = (str(store), str(port), str(seed))
     with (

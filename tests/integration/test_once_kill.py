@@ -22,7 +22,7 @@ from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 COPIES = 3
 ATTEMPTS_MAX = 100
 AT_ONCE = 8
-"""Keys under way at a time."""
+"""The number of keys in progress at once."""
 FATES = ["ok"] * 14 + ["raise"] * 4 + ["die", "die after the commit"]
 
 

@@ -1,4 +1,4 @@
-"""Webhooks and effects under kills of the whole program."""
+"""Webhooks and effects while the whole application is killed repeatedly."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.integration.dying_app import client, dying, outside
 SECRET = "whsec_of_a_shop_that_dies"
 PATIENCE_S = 200
 LIFE_S = 0.5
-"""Of the program, at least."""
+"""The minimum number of kills of the application."""
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ async def test_each_order_has_one_bank_key_and_at_most_one_email_despite_kills(
 
 
 async def unknown(http: httpx.AsyncClient) -> set[str]:
-    """The orders whose mail was under way at a kill: it is not sent again by itself, and the page has it."""
+    """The orders whose mail was being sent at a kill. It is not resent automatically, and has an incident."""
     try:
         todo = (await http.get("/landed/api/incidents")).json()
     except httpx.HTTPError:

@@ -1,4 +1,4 @@
-"""What can go wrong with PostgreSQL: each a clear answer of its class, and the log goes on."""
+"""PostgreSQL failures: each gets an error of the right class, and the log continues."""
 
 from __future__ import annotations
 
@@ -70,14 +70,14 @@ def query_server(url: str, statement: str) -> Any:
 
 
 async def waits(url: str, event: str) -> None:
-    """Wait until a backend of ours waits for something."""
+    """Wait until one of the log's backends is waiting."""
     counted = f"SELECT count(*) FROM pg_stat_activity WHERE wait_event = '{event}'"
     await until(lambda: asyncio.to_thread(lambda: query_server(url, counted) > 0))
 
 
 @contextmanager
 def role(place: LogDatabase, name: str, *also: str, log: str = "") -> Iterator[str]:
-    """A role that may do everything in a log of its own, until told otherwise; or only that in another."""
+    """A role with all privileges in its own log until they are revoked, or only these in another."""
     known = psycopg.conninfo.conninfo_to_dict(dsn(log).conninfo) if log else {}
     database = str(known.get("dbname") or place.new_database())
     with place.admin(database) as admin:
@@ -327,7 +327,7 @@ async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowle
                 assert await submit_request(engine, write(key(), 1)) == SequenceInFlight(
                     key(), 1, 1
                 )
-                assert await behind == Busy(), "nobody waits behind it without a bound"
+                assert await behind == Busy(), "nothing waits behind it without a timeout"
                 assert await submit_request(engine, write(key(3), 1)) == Busy()
                 assert await submit_request(other, write(key(), 1)) == Busy(), (
                     "it is locked, not in flight"
@@ -422,7 +422,7 @@ async def test_what_the_server_rejects_is_not_applied_and_the_next_write_commits
     postgres_place: LogDatabase, state: str, reported: str | None, at_commit: bool
 ) -> None:
     """Serialization failure, deadlock, statement timeout: busy. Full disk, a constraint of the user's own:
-    what never passes by itself is not called busy, since callers would wait for it for ever."""
+    a permanent failure is not reported as busy, since callers would wait indefinitely."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
@@ -577,7 +577,7 @@ async def test_a_session_frozen_before_a_commit_is_abandoned_and_replaced(
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
         try:
-            # Neither closed nor killed: only the bound of our own tells it from a slow one.
+            # Neither closed nor killed: only Landed's own deadline distinguishes it from a slow one.
             async with asyncio.timeout(60):
                 assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         finally:

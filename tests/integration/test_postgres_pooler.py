@@ -1,7 +1,7 @@
 """A pooler in transaction mode between the log and its server: pgbouncer.
 
-Without prepared statements, and with them although this one hands sessions on without keeping any (it
-would from version 1.21 on, if told to): the engine notices and does without.
+Without prepared statements, and with them although this one reassigns sessions without keeping any (it
+would from version 1.21 on, if configured to): the engine notices and does without.
 """
 
 from __future__ import annotations

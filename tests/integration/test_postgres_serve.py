@@ -42,7 +42,7 @@ async def test_two_servers_and_an_embedded_log_share_one_log(postgres_place: Log
         for server in servers:
             code, errors = server.stop()
             assert code == 0
-            assert "not a disk failure" in errors, "what an acknowledgement means is told"
+            assert "not a disk failure" in errors, "the meaning of an acknowledgement is printed"
 
 
 def test_a_server_that_cannot_start_prints_a_one_line_error(postgres_place: LogDatabase) -> None:

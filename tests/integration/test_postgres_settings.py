@@ -21,7 +21,7 @@ from tests.support.logs_on_postgres import LogDatabase, look_into
 from tests.unit.aggregates.projections.test_port import CLIENT, met, step
 
 COMPILED_FROM = 100_000
-"""``jit_above_cost``, as every server has it that nobody changed."""
+"""The default value of ``jit_above_cost``."""
 
 
 async def test_a_commit_never_triggers_jit_compilation(postgres_place: LogDatabase) -> None:
@@ -93,7 +93,7 @@ async def test_nothing_that_others_plant_in_the_search_path_is_run_as_the_servic
 async def test_a_missing_privilege_fails_at_startup_and_names_the_grant(
     postgres_place: LogDatabase,
 ) -> None:
-    """A refusal that lasts, told as one that passes: callers wait for it for ever."""
+    """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
@@ -116,7 +116,7 @@ async def test_a_missing_privilege_fails_at_startup_and_names_the_grant(
 async def test_a_missing_privilege_on_a_projection_is_named(
     postgres_place: LogDatabase,
 ) -> None:
-    """A refusal that lasts, told as one that passes: callers wait for it for ever."""
+    """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""
     url = postgres_place.new_log()
     options: dict[str, Any] = {"name": "p", "client_id": CLIENT, "state_type": int}
     async with PostgresProjection(url, **options).running():

@@ -1,4 +1,4 @@
-"""Many processes write one log on PostgreSQL: nobody's versions collide, and nobody waits in a circle."""
+"""Many processes write one log on PostgreSQL, without version collisions or deadlocks."""
 
 from __future__ import annotations
 

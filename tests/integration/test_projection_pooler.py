@@ -1,4 +1,4 @@
-"""A shared projection behind pgbouncer in transaction mode: sessions are handed on, nothing leaks."""
+"""A shared projection behind pgbouncer in transaction mode: sessions are reassigned, and nothing leaks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A log server that other machines may reach: what it asks for, and what changes while it runs."""
+"""A log server that other machines can reach: its requirements, and what changes while it runs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.unit.log.server.peer import write
 
 
 def new_key(path: Path, name: str) -> str:
-    """Run the command of the guide; returns what it says to the caller."""
+    """Run the guide's command, and return its output."""
     made = run_to_end("log", "keygen", name, "--client-id", "any")
     with path.open("a") as callers:
         callers.write(made.stdout)

@@ -24,12 +24,12 @@ ACCOUNT = UUID(int=3)
 
 
 def value(client: UUID, seq: int) -> bytes:
-    """What a client writes under a sequence: the same whenever it is asked for."""
+    """Return the deterministic write of a client under a sequence."""
     return random.Random(f"{client}/{seq}").randbytes(50 + seq * 37 % 2_000)
 
 
 class Writer:
-    """One client id that writes 1, 2, 3, ... and keeps account of what it was told."""
+    """One client id that writes 1, 2, 3, ... and records its responses."""
 
     def __init__(self, number: int, parts: int) -> None:
         self.client = UUID(int=1_000 + number)
@@ -69,7 +69,7 @@ class Writer:
         if self.acknowledged:
             assert isinstance(await peer.ask(self.write(self.acknowledged)), SequenceTaken)
         for seq in range(self.acknowledged + 1, self.attempted + 2):
-            self.attempted = max(self.attempted, seq)  # the kill may come before its answer
+            self.attempted = max(self.attempted, seq)  # the kill may come before its response
             response = await peer.ask(self.write(seq))
             assert not isinstance(response, SequenceInFlight)
             if isinstance(response, Appended):

@@ -39,7 +39,7 @@ SOMAXCONN = int(Path("/proc/sys/net/core/somaxconn").read_text())
 
 
 async def at_once(port, requests):
-    """Each request on a connection of its own, all sent before any answer is looked at."""
+    """Send each request on its own connection, all before any response is read."""
     barrier = asyncio.Barrier(len(requests))
 
     async def client(request):

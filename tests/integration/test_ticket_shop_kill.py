@@ -1,4 +1,4 @@
-"""The ticket shop under kills of the whole program: seats, tickets and money come out right."""
+"""The ticket shop while the whole application is killed repeatedly: seats, tickets and money stay correct."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.integration.dying_app import client, dying, outside
 
 SECRET = "whsec_of_a_shop_that_dies"
 LIFE_S = 0.5
-"""Of the program, at least."""
+"""The minimum number of kills of the application."""
 PATIENCE_S = 200
 HOLD_S = 3_600
 """Much longer than any run, see ``end_reservations``."""
@@ -32,11 +32,11 @@ OVER = {"expired", "cancelled", *SETTLED}
 
 
 class Outside:
-    """Stripe and the maker of tickets: each does what is asked for once for a key, and loses answers."""
+    """Stripe and the ticket service: each executes a request once per key, and loses responses."""
 
     def __init__(self) -> None:
         self.done: dict[str, dict[str, str]] = collections.defaultdict(dict)
-        """By path: what was asked for, by key."""
+        """The requests, by path and key."""
         self.requested = 0
         self._dice = random.Random(7)
 
@@ -59,7 +59,7 @@ class Outside:
 
 
 class Buyers:
-    """Buyers and staff, who send a request until they have its answer."""
+    """Buyers and staff, who retry a request until they have its response."""
 
     def __init__(self, http: httpx.AsyncClient) -> None:
         self.http = http
@@ -108,7 +108,7 @@ class Buyers:
             self.waiting += 1
             await self.is_late.wait()
         self.paid.add(order)
-        for event in range(2):  # Stripe may tell of one payment in two events
+        for event in range(2):  # Stripe may report one payment in two events
             await self.pay(order, f"evt_{order}_{event}")
 
     async def pay(self, order: int, event: str) -> None:
@@ -133,7 +133,7 @@ class Buyers:
         return found
 
     async def shown(self) -> str:
-        """What needs a person; what is tried again by itself has to come to its end."""
+        """The incidents that need an operator. Automatic retries must finish first."""
         page = await self.http.get("/landed/api/incidents", headers={"x-staff": "ann"})
         return json.dumps(page.json()["incidents"])
 

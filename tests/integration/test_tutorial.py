@@ -38,7 +38,7 @@ def shows(output: str, expected: list[str]) -> bool:
 
 
 def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
-    """Use only the page and the installation whose executables are in ``programs``."""
+    """Use only the page and the installation whose executables are in ``binaries``."""
     page = (ROOT / "docs/tutorial.md").read_text("utf-8")
     for name, code in re.findall(r"### (\w+\.py)\n\n```python\n(.*?)```", page, re.DOTALL):
         assert code == (ROOT / "examples/tutorial" / name).read_text("utf-8")

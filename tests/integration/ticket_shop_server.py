@@ -1,4 +1,4 @@
-"""The example's ticket shop, where nobody waits long: for a payment, or for a lost answer."""
+"""The example's ticket shop, with short waits for a payment or after a lost response."""
 
 import os
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Our own programs on a Celeriant server: a stand-in, and the binary that ``CELERIANT`` names."""
+"""Our example applications on a Celeriant server: a stand-in, and the binary that ``CELERIANT`` names."""
 
 from __future__ import annotations
 
@@ -158,7 +158,7 @@ async def test_a_pool_uses_a_celeriant_server_for_everything_but_the_feed(server
 
 @on_each
 async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> None:
-    """Guards against a program that needs more of a log than the protocol promises."""
+    """Guards against an application that needs more of a log than the protocol guarantees."""
     account, other = uuid4(), uuid4()
     identity = ServiceIdentity.from_config(UUID(int=99))
     async with serving(server) as url:

@@ -32,7 +32,7 @@ _ABOVE: Final = (
 
 
 def break_rules(*, save: Path | None, as_json: bool, jobs: int = 1) -> int:
-    """Break every rule, print how each was caught, and save the stories; the exit code."""
+    """Break every rule, print how each was caught, and save the timelines. Return the exit code."""
     from tests.mutations import table
     from tests.mutations.hunt import hunt_all
 
@@ -83,7 +83,7 @@ def _print(number: int, caught: Caught) -> None:
 
 
 def _save(folder: Path, caught: Sequence[Caught]) -> None:
-    """A page of stories for each half, in the order of the table."""
+    """Write a page of timelines for each half, in the order of the table."""
     pages: dict[str, list[str]] = {}
     for number, one in enumerate(caught, start=1):
         half = one.mutation.half.value

@@ -1,4 +1,4 @@
-"""Break a rule, simulate runs until one of them is wrong, and tell the smallest such run."""
+"""Break a rule, simulate runs until one violates an invariant, and report the smallest such run."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ class Caught(NamedTuple):
     runs: int
     """Runs made, that one included."""
     sentence: str
-    """What the checker said."""
+    """The checker's message."""
     took_s: float
     timeline: tuple[str, ...] = ()
-    """The smallest such run, if it was asked for."""
+    """The smallest such run, if it was requested."""
 
 
 def hunt_all(*, jobs: int, is_reported: bool) -> Iterator[Caught]:
     """Break every rule of the table, one after the other, on so many processes.
 
-    ``is_reported``: make the run of each small as well, and tell it.
+    ``is_reported``: also shrink each failing run, and format its timeline.
     """
     if jobs == 1:
         for mutation in table.MUTATIONS:

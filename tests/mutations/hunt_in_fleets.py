@@ -21,7 +21,7 @@ _SEEDS_TRIED: Final = 3
 _RUNS_MAX: Final = 150
 """Runs spent on making one smaller."""
 _LAST_PICK: Final = 20
-"""Seeds of the smallest run among which the shortest story is picked."""
+"""The seeds of the smallest run, among which the shortest timeline is picked."""
 _LINES_MAX: Final = 20
 _OPERATIONS_MAX: Final = 6
 
@@ -48,7 +48,7 @@ _REPORTED: Final = frozenset(
         "net.half_closed",
     }
 )
-"""What a short story is made of; disturbances as well."""
+"""The entries that a short timeline consists of, in addition to faults."""
 
 
 def _look(draw: Draw, seed: int) -> tuple[ReportLine, ...]:
@@ -57,7 +57,7 @@ def _look(draw: Draw, seed: int) -> tuple[ReportLine, ...]:
 
 
 def _shorten(draw: Draw, seed: int, invariant: str) -> list[str]:
-    """Make the run of a seed as small as it goes while the invariant stays broken, and tell it."""
+    """Shrink the run of a seed while the invariant stays broken, and format its timeline."""
     small = _shrink(
         draw(seed), lambda plan: _is_broken(simulate(plan, is_reported=False), invariant)
     )
@@ -83,7 +83,7 @@ def _on_a_file(seed: int) -> RunPlan:
 
 
 def _beside_a_foreign_writer(seed: int) -> RunPlan:
-    """Two callers with one request each on one account, lost answers, and a foreign writer.
+    """Two callers with one request each on one account, lost responses, and a foreign writer.
 
     Its sequence and event id seldom equal a contested one of the fleet's; with so few requests they do.
     """
@@ -213,7 +213,7 @@ def _timeline(finding: Finding, invariant: str) -> list[str]:
     history.entries = [
         entry
         for entry in history.entries
-        # What the run asks by itself at its end is not the story.
+        # The run's own final requests are not part of the timeline.
         if _is_reported(entry) and entry.fields.get("call") not in aside
     ]
     lines = tell(history)
@@ -236,7 +236,7 @@ def _timeline(finding: Finding, invariant: str) -> list[str]:
 
 
 def _log_of(finding: Finding) -> list[str]:
-    """What the log held of the requests that the story is about."""
+    """What the log held of the requests in the timeline."""
     requests = [request for callers in finding.plan.callers for request in callers]
     ids = {str(request.event_id)[:8] for request in requests}
     lines = [line for line in record_log(finding.history) if any(one in line for one in ids)]

@@ -67,7 +67,7 @@ class Ground(NamedTuple):
     look: Callable[[int], tuple[ReportLine, ...]]
     """Simulate the run of a seed; what was wrong in it."""
     shorten: Callable[[int, str], list[str]]
-    """Tell the smallest run in which an invariant is broken, begun from a seed."""
+    """Format the smallest run, starting from a seed, in which an invariant is broken."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -30,7 +30,7 @@ def test_every_file_that_a_page_names_exists(page: Path) -> None:
 
 
 def test_the_comparison_page_states_the_length_and_dependencies_of_its_examples() -> None:
-    """Guards against a table that flatters, because the programs went on without it."""
+    """Guards against a table that flatters Landed, because the applications changed without it."""
     table = (ROOT / "docs/concepts/compared.md").read_text()
     shown = re.findall(r"^\| (\w+/\w+) \| (\d+) \| (.+?) \|", table, re.MULTILINE)
     assert shown == [(name, str(lines_of(one)), one.words) for name, one in APPLICATIONS.items()]
@@ -39,7 +39,7 @@ def test_the_comparison_page_states_the_length_and_dependencies_of_its_examples(
         words = re.findall(r"`(\w+)`", application.words)
         assert [] == [word for word in words if word not in code]
         assert set(re.findall(r"(?<!from )\blanded\.(\w+)", code)) <= {*words}, (
-            "none of ours is left out"
+            "none of Landed's names is left out"
         )
 
 

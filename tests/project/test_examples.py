@@ -1,4 +1,4 @@
-"""Every example that ends by itself runs as its reader would run it, and says what it promises."""
+"""Every example that terminates runs as its reader would run it, and prints what it promises."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What users write down has a public name, and ``help()`` tells what it holds."""
+"""Every type that users write has a public name, and ``help()`` describes its contents."""
 
 from __future__ import annotations
 

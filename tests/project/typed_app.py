@@ -1,4 +1,4 @@
-"""What editors say of a program: mypy reads this file, and fails where an error that is marked here is none.
+"""Type checks of an application: mypy reads this file, and fails where an error that is marked here is none.
 
 Guards against ``later`` and ``now`` that take anything, and find out at a customer's request.
 """

@@ -37,7 +37,7 @@ HORIZON_S = 7_200.0
 
 @dataclass
 class Saying:
-    """What one device told its user was saved, by aggregate, in order."""
+    """What one device reported as saved, by aggregate, in order."""
 
     client_id: UUID
     saved: dict[AggregateKey, list[tuple[int, UUID, bytes]]] = field(default_factory=dict)
@@ -122,7 +122,7 @@ class Device:
             await self._kill(syncing)
 
     async def _save(self, keys: list[AggregateKey], number: int) -> None:
-        """One event or several in one transaction, and now and then one that is undone."""
+        """One event or several in one transaction, which is sometimes rolled back."""
         rng = self.rng
         wanted = [
             (rng.choice(keys), UUID(int=rng.getrandbits(127) | 1), f"{number}/{n}".encode())
@@ -173,7 +173,7 @@ class Device:
             self.outcome.marks["put back"] += 1
 
     async def _save_again(self, blocked: Blocked) -> None:
-        """What a user does with an event of which nobody can tell whether it landed."""
+        """What a user does with an event whose outcome is unknown."""
         self.outcome.marks["stuck"] += 1
         pending = {entry.client_seq: (key, entry) for key, entry in await self.queue.pending()}
         key, entry = pending[blocked.client_seq]
@@ -243,7 +243,7 @@ async def disturb(
                 host = rng.choice([SERVER, *(device.name for device in devices)])
                 sim_loop().network.reset_host(host)
             case "fail_flush":
-                engine.gate.fails_next = StorageError("the seed says so")
+                engine.gate.fails_next = StorageError("injected fault")
             case "slow_flush":
                 engine.gate.slow_s = rng.choice((0.0, 0.3, 3.0))
             case "wall_step":

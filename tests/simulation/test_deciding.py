@@ -1,4 +1,4 @@
-"""Functions that decide on typed aggregates, under every fault: once for a key, and one answer."""
+"""Functions on typed aggregates under every fault: one execution and one response per key."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def test_a_key_executes_once_and_has_one_response():
 
 
 def test_a_cached_state_equals_the_replayed_history(monkeypatch):
-    """Guards against a snapshot that is older, newer or other than it says, while everything fails."""
+    """Guards against a snapshot that does not match its version, under every fault."""
     monkeypatch.setattr(Snapshots, "every", 2)
     monkeypatch.setattr(Snapshots, "lookup_after", 1)
     explore(*FUNCTIONS, check=is_covered, draw=DRAW, runs=SEEDS // 2)

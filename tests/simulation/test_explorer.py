@@ -80,7 +80,7 @@ def test_the_timeline_is_determined_by_the_seed():
 
 
 def test_a_simulation_on_sqlite_is_deterministic():
-    # Ids that the file makes up for itself are not told.
+    # Ids that the file generates are not shown.
     assert timeline(3, "sqlite") == timeline(3, "sqlite")
 
 

@@ -1,4 +1,4 @@
-"""Faults that a run showed first, each told again as a story that a person can follow."""
+"""Bugs that a simulated run found first, each rewritten as a readable scenario."""
 
 import asyncio
 from random import Random
@@ -117,7 +117,7 @@ async def test_a_replica_that_only_ever_wrote_still_scans_for_a_request():
     engine = await opened()
     own = replica(EmbeddedLog(engine), SCANNING)
     assert isinstance(await own.execute(deposit(50, ID)), Done)
-    await asyncio.sleep(60)  # its answer has expired
+    await asyncio.sleep(60)  # its response has expired
     outcome = await own.execute(deposit(50, ID))
     assert isinstance(outcome, Done)
     assert outcome.source is ResponseSource.REBUILT
@@ -133,7 +133,7 @@ def test_a_late_lookup_does_not_revert_a_change():
         event = Event.new(1, b"", client_seq=1, event_id=ID)
         write = Write.to(KEY, [event], client_id=UUID(int=5), expected_version=0)
         landing = submit_request(writer, write)
-        await asyncio.sleep(0)  # its lookup is under way when a read comes
+        await asyncio.sleep(0)  # its lookup is in progress when a read arrives
         reading = submit_request(writer, Read(KEY))
         assert isinstance(await landing, Appended)
         await reading
@@ -148,7 +148,7 @@ def test_a_late_lookup_does_not_revert_a_change():
 
 
 async def retried_after_a_restart(step_ms):
-    """What a replica that folded afresh answers to a request of the server's life before."""
+    """Return a freshly folded replica's response to a request from before the server's restart."""
     clock = testing.HostClock(testing.sim_loop().time)
     store = MemoryStore(Limits(), log_id=UUID(int=1))
     first = GroupCommitWriter(store, limits=Limits(), clock=clock)

@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 
 class Move(NamedTuple):
-    """One thing that happens, told in a few words, and the world after it."""
+    """One step, with a short description, and the world after it."""
 
     reported: str
     world: World
@@ -36,7 +36,7 @@ class Move(NamedTuple):
     outcome: CommandOutcome[int, int] | None = None
     """How it ended."""
     is_denied: bool = False
-    """What its call said is not applied has become durable."""
+    """A write whose call reported "not applied" has become durable."""
 
 
 class _Uncommitted:
@@ -155,14 +155,14 @@ class Moves:
         return Move(reported, _sorted(world))
 
     def _responded(self, world: World, at: int, response: int, reported: str) -> Iterator[Move]:
-        """A call hears one answer; what else comes for that sending reaches nobody."""
+        """A call receives one response. Any other response to that send is dropped."""
         replies = tuple(reply for reply in world.replies if reply.call != at)
         yield from self._stepped(world._replace(replies=replies), at, response, reported)
 
     # --- what the log does
 
     def _arrived(self, world: World, writing: Writing) -> Move:
-        """The rules judge a write against the uncommitted state; an admitted one waits for its flush."""
+        """The rules validate a write against the uncommitted state. An admitted one waits for its flush."""
         rejection = self._rejection(writing.write, world.visible, world.ahead)
         reported = f"the log takes a write of request {writing.request}"
         if rejection is None:
@@ -174,7 +174,7 @@ class Moves:
     def _rejection(
         self, write: int, visible: tuple[Landing, ...], ahead: tuple[Writing, ...]
     ) -> int | None:
-        """What the judge says to a write; None if it is admitted."""
+        """Return the rejection of a write, or None if it is admitted."""
         requested = (write, visible, ahead)
         if requested not in self._validated:
             seqs = [landing.client_seq for landing in visible]
@@ -195,7 +195,7 @@ class Moves:
         return self._steps.writes[writing.write].parts[0].events[0].client_seq
 
     def _flushed(self, world: World) -> Move:
-        """Durable, therefore visible, therefore answered."""
+        """A write becomes durable, then visible, then acknowledged."""
         writing = world.ahead[0]
         landing = Landing(writing.request, self._seq(writing))
         calls = world.calls
@@ -207,7 +207,7 @@ class Moves:
         version = len(world.visible)
         reported = f"request {writing.request} is durable at version {version}"
         world = _replied(world, writing, self._steps.responses.number(Appended((version,))))
-        # A write that nobody waits for and that can never be admitted any more changes nothing.
+        # A write without a waiting caller that can never be admitted changes nothing.
         wire = tuple(
             left
             for left in world.wire
@@ -227,7 +227,7 @@ class Moves:
     def _faults(self, world: World) -> Iterator[Move]:
         for at, calling in enumerate(world.calls):
             if calling.at is Step.SEND:
-                # Its write is lost on the way, or late, or the answer is: it may still arrive, and
+                # Its write is lost on the way, or late, or the response is: it may still arrive, and
                 # a write that is lost is one that has not arrived yet.
                 reported = "gets no response in time: FAULT"
                 yield from self._responded(world, at, self._unknown, reported)
@@ -246,7 +246,7 @@ class Moves:
                 yield self._restarted(world, replica)
 
     def _flush_failed(self, world: World) -> Move:
-        """Nothing of it is in the log; who waits is told that nobody knows."""
+        """Nothing of it is in the log. A waiting caller gets an unknown outcome."""
         after = world._replace(ahead=())
         for writing in world.ahead:
             after = _replied(after, writing, self._unknown)
@@ -269,7 +269,7 @@ def _is_awaited(world: World, writing: Writing) -> bool:
 
 
 def _replied(world: World, writing: Writing, response: int) -> World:
-    """Send an answer back, if anybody still waits for one."""
+    """Send a response back, if a caller still waits for one."""
     has_response = any(reply.call == writing.call for reply in world.replies)
     if has_response or not _is_awaited(world, writing):
         return world
@@ -277,7 +277,7 @@ def _replied(world: World, writing: Writing, response: int) -> World:
 
 
 def _over(world: World, at: int, *, is_denied: bool) -> World:
-    """Take a call away that has ended. What it sent may still arrive, and nobody waits for it."""
+    """Remove a call that has ended. What it sent may still arrive, without a waiting caller."""
 
     def left(writings: tuple[Writing, ...]) -> tuple[Writing, ...]:
         return tuple(

@@ -30,7 +30,7 @@ def no_sequence_is_used_twice(move: Move) -> Iterator[str]:
 
 
 def a_success_matches_the_log(move: Move) -> Iterator[str]:
-    """Acknowledged is there, once; and every call of a request gets its one original answer."""
+    """An acknowledged write is in the log once, and every call of a request gets the original response."""
     if move.call is None or not isinstance(move.outcome, Done):
         return
     reported = move.outcome.versions[0], move.outcome.results[0]
@@ -48,7 +48,7 @@ def a_success_matches_the_log(move: Move) -> Iterator[str]:
 
 
 def a_request_reported_not_applied_never_commits(move: Move) -> Iterator[str]:
-    """A call that says "not applied" has nothing in the log, and nothing of it arrives later.
+    """A call that reports "not applied" has nothing in the log, and nothing of it arrives later.
 
     A conflict proves that only where a write arrives at most once, as the pool sends it. Where the
     network repeats it, the conflict of the second copy may be with the first, so what was repeated
@@ -56,7 +56,7 @@ def a_request_reported_not_applied_never_commits(move: Move) -> Iterator[str]:
     """
     outcome = move.outcome
     if move.is_denied:
-        yield "a write became durable whose call had said that it was not applied"
+        yield "a write became durable whose call had reported that it was not applied"
     if outcome is None or outcome.applied is not Applied.NOT_APPLIED:
         return
     if move.call is not None and move.call.has_landed:
@@ -64,7 +64,7 @@ def a_request_reported_not_applied_never_commits(move: Move) -> Iterator[str]:
 
 
 def no_request_needs_an_operator(move: Move) -> Iterator[str]:
-    """No fault, no foreign key, no contested sequence that nobody owns: none of that is here."""
+    """These worlds have no fault, no foreign key, and no contested sequence without an owner."""
     outcome = move.outcome
     if outcome is not None and not isinstance(
         outcome, Done | Conflicted | Unavailable | Unresolved

@@ -1,4 +1,4 @@
-"""Go through every state that a small world can be in, and judge each."""
+"""Visit every state of a small world, and check each."""
 
 from __future__ import annotations
 

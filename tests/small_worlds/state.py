@@ -32,11 +32,11 @@ class Writing(NamedTuple):
     call: int
     """Position of the call that sent it, or NOBODY, once that has ended."""
     number: int
-    """Which sending of that call; an answer is heard if it is the last one."""
+    """Which send of that call. A response is received only for the last one."""
     is_repeated: bool = False
     """The network delivers it once more than it was sent."""
     is_disowned: bool = False
-    """Its call has said "not applied"."""
+    """Its call has reported "not applied"."""
 
 
 NOBODY: Final = -1
@@ -54,12 +54,12 @@ class Known(NamedTuple):
 
 
 class Calling(NamedTuple):
-    """One call of one request on one replica, under way."""
+    """One call of one request on one replica, in progress."""
 
     request: int
     replica: int
     at: Step
-    """Where it is; SEND: its write, or the answer to it, is on its way."""
+    """Its step. SEND means that its write, or the response to it, is in transit."""
     memory: int
     """What the loop remembers of it: its number in the search's table of memories."""
     sent: int = 0
@@ -69,11 +69,11 @@ class Calling(NamedTuple):
 
 
 class Reply(NamedTuple):
-    """The answer to a write on its way back."""
+    """The response to a write, in transit."""
 
     call: int
     response: int
-    """Its number in the search's table of answers."""
+    """Its number in the search's table of responses."""
 
 
 class World(NamedTuple):
@@ -86,7 +86,7 @@ class World(NamedTuple):
     replicas: tuple[int, ...]
     """What each knows: numbers in the search's table of that."""
     calls: tuple[Calling, ...]
-    """Those under way."""
+    """The calls in progress."""
     wire: tuple[Writing, ...]
     """Sorted: the network has no order."""
     replies: tuple[Reply, ...]
@@ -103,7 +103,7 @@ class Size(NamedTuple):
     calls: int = 3
     """Of each request: the first and its retries, on any replica."""
     at_once: int = 1
-    """Calls of one request under way at the same time, at most."""
+    """The most calls of one request that are in progress at once."""
     sendings: int = 2
     """Of each call, at most."""
     replicas: int = 2

@@ -1,6 +1,6 @@
 """One step of the product's own write loop, as a function of values.
 
-The steps are coroutines that wait for the log alone. The log handed to them here answers at once,
+The steps are coroutines that wait for the log alone. The log handed to them here responds at once,
 so each runs to its end when it is started, and what the call remembers is frozen into a value.
 """
 
@@ -80,7 +80,7 @@ class _Sums:
 
 
 class _PresentLog:
-    """A log that answers at once with what is visible now. Implements what steps need of ``Log``."""
+    """A log that responds at once with what is visible now. Implements what steps need of ``Log``."""
 
     def __init__(self, batches: list[Batch], response: LogResponse | None) -> None:
         self._batches = batches
@@ -116,7 +116,7 @@ class _PresentLog:
 
 
 def command(request: int) -> Command[int, int]:
-    """Add 1, 2, 4 … to the sum: a sum tells which requests are in it, and how often."""
+    """Add 1, 2, 4 … to the sum, so that a sum shows which requests are in it, and how often."""
     value = bytes([1 << (3 * request)])
 
     def decide(_states: tuple[int, ...]) -> Accept:
@@ -195,13 +195,13 @@ class Steps:
         visible: tuple[Landing, ...],
         response: int | None,
     ) -> list[Went]:
-        """Go on as the product's table says, up to the next message: every way it may go.
+        """Follow the product's table, up to the next message: every way it may go.
 
         Args:
             calling: the call.
             known: what its replica knows.
             visible: what the log shows.
-            answer: of the log to its write, if it is at SEND.
+            response: of the log to its write, if it is at SEND.
         """
         requested = (
             calling.request,

@@ -17,7 +17,7 @@ from tests.simulation.fleet.bank.domain import BankOrder, Transfer, account_key,
 
 @dataclass(frozen=True)
 class CompletedCall:
-    """One finished call: what was asked under which key, and how it ended."""
+    """One finished call: its request, its key and its outcome."""
 
     order: BankOrder
     key: UUID
@@ -50,7 +50,7 @@ def check(
     expired: frozenset[UUID] = frozenset(),
     unreadable: frozenset[UUID] = frozenset(),
 ) -> None:
-    """Say whether the log and what callers were told fit together.
+    """Check that the log agrees with the callers' responses.
 
     ``expired`` names keys that may have run again after their window; ``unreadable`` accounts whose
     history was deleted or trimmed, so that absence proves nothing.

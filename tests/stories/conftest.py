@@ -1,10 +1,10 @@
-"""Every story is told on each pair of an engine below and a projection above.
+"""Every scenario runs on each pair of an engine below and a projection above.
 
 Engines: memory (the only one that only virtual time moves), SQLite in a file, PostgreSQL. Projections:
-replicas that fold for themselves, and replicas that share PostgreSQL. `make test` tells each story on
-three of the pairs, in which every engine and both projections are met; `make long` tells the others.
+replicas that fold for themselves, and replicas that share PostgreSQL. `make test` runs each scenario on
+three of the pairs, in which every engine and both projections are met; `make long` runs the others.
 
-A story of one projection or one engine only says so: ``@pytest.mark.parametrize("backend", ["memory"],
+To select one projection or engine, use: ``@pytest.mark.parametrize("backend", ["memory"],
 indirect=True)``, and ``"engine"`` likewise.
 """
 

@@ -1,4 +1,4 @@
-"""A log that does what a bad network and a bad moment do, at the request the story names."""
+"""A log that injects network and timing faults at the requests that a test selects."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from landed.log.model import (
 
 @dataclass(frozen=True)
 class LoseResponse:
-    """The write arrives and is judged; nobody hears how."""
+    """The write arrives and is validated, and the response is lost."""
 
 
 @dataclass(frozen=True)
@@ -40,21 +40,21 @@ class LoseRequest:
 
 @dataclass(frozen=True)
 class DelayApply:
-    """The answer is given up at once; the write arrives that much later."""
+    """The caller times out at once, and the write arrives this much later."""
 
     delay_s: float
 
 
 @dataclass(frozen=True)
 class Respond:
-    """The log answers with this error, and has done nothing."""
+    """The log responds with this error, and has done nothing."""
 
     error: LandedError
 
 
 @dataclass(frozen=True)
 class LandAt:
-    """The write lands, and the answer names this version."""
+    """The write is committed, and the response names this version."""
 
     version: int
 
@@ -68,7 +68,7 @@ Fault = LoseResponse | LoseRequest | DelayApply | Respond | LandAt | Pass
 
 
 class Pause:
-    """A place where one request stops until the story lets it go on."""
+    """A point where one request pauses until the test releases it."""
 
     def __init__(self) -> None:
         self.reached = asyncio.Event()
@@ -95,9 +95,9 @@ class FaultyLog:
         self.read_script: deque[Fault] = deque()
         self.details_script: deque[LandedError] = deque()
         self.is_down = False
-        """Nobody can be dialled."""
+        """No connection can be opened."""
         self.is_stuck = False
-        """Writes are neither delivered nor answered."""
+        """Writes are not delivered, and get no response."""
         self._pauses: dict[str, deque[Pause]] = {}
         self._late: list[asyncio.Task[None]] = []
 
@@ -221,5 +221,7 @@ class FaultyLog:
 
     async def _arrive_late(self, write: Write, delay_s: float) -> None:
         await asyncio.sleep(delay_s)
-        with suppress(LandedError):  # refused: a stale expected version makes late copies harmless
+        with suppress(
+            LandedError
+        ):  # rejected: a stale expected version makes late duplicates harmless
             await self._log.write(write)

@@ -1,4 +1,4 @@
-"""A fleet in one process: replicas that share nothing but the log, and a story to put them through.
+"""A fleet in one process: replicas that share nothing but the log, and a scenario to run on them.
 
 Every fleet ends with the audit.
 """
@@ -48,9 +48,9 @@ from tests.stories.faulty import FaultyLog, Pause
 
 SERVICE = "0d9e9cd1-0000-4000-8000-000000000001"
 REPLICAS_MAX = 5
-"""Every story ends on a fleet of so many."""
+"""Every scenario ends with this many replicas."""
 REPEATED_MAX = 12
-"""Of the answers that newcomers give again, the newest."""
+"""The number of recent responses that new replicas must replay."""
 FOREIGNER = ClientId(UUID("0d9e9cd1-0000-4000-8000-00000000000f"))
 """Another service that writes to the same accounts."""
 
@@ -157,7 +157,7 @@ class Replica:
         self.use(StoryProjection(self.make_projection()))
 
     def forget(self) -> None:
-        """Start over on a projection that nobody has folded into yet, shared or not."""
+        """Start again on an empty projection, shared or not."""
         self.shares = self.name
         self.restart()
 
@@ -191,7 +191,7 @@ class Replica:
         try:
             outcome = await self.loop.execute(command_of(order, EventId(key)))
         except asyncio.CancelledError:
-            # Nobody was told anything, so it may be in the log.
+            # No response was returned, so it may be in the log.
             unknown = Unresolved(Applied.UNKNOWN, "cancelled")
             self.fleet.calls.append(audit.CompletedCall(order, key, unknown, began_at))
             raise
@@ -265,7 +265,7 @@ class Fleet:
         self.replicas = [Replica(self, "ABCDE"[i], seed=i) for i in range(size)]
 
     async def retry_on_new_replicas(self) -> None:
-        """Replicas that join until there are five give every answer of this window once more."""
+        """Add replicas until there are five, and check that they replay every response of this window."""
         now = asyncio.get_running_loop().time()
         first_at = {call.key: call.began_at for call in reversed(self.calls)}
         responded = [
@@ -377,7 +377,7 @@ async def fleet(
     limits: Limits | None = None,
     aggregates_max: int = 1000,
 ) -> AsyncIterator[Fleet]:
-    """Run a story on a fleet; account X holds ``holding`` cents, None: it was never written."""
+    """Run a scenario on a fleet. Account X holds ``holding`` cents, or was never written if that is None."""
     clock = HostClock(sim_loop().time)
     queue = await Stage.open_queue(limits or Limits(), clock)
     it = Fleet(

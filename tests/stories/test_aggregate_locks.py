@@ -1,4 +1,4 @@
-"""Commands of one process take turns on an aggregate, instead of refusing each other."""
+"""Commands of one process are serialized on an aggregate, instead of rejecting each other."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ in_memory = pytest.mark.parametrize(("engine", "backend"), [("memory", "memory")
 
 @in_memory
 async def test_eight_hundred_concurrent_commands_on_one_aggregate_all_complete() -> None:
-    """Guards against a busy aggregate whose own process makes it refuse its callers."""
+    """Guards against a busy aggregate that rejects callers because of its own process."""
     async with fleet(1) as it:
         (a,) = it.replicas
         outcomes = await asyncio.gather(*[a.deposit(X, 1, key(f"K{n}")) for n in range(800)])
@@ -56,7 +56,7 @@ async def test_a_cancelled_command_releases_its_lock() -> None:
 
 @in_memory
 async def test_waiting_for_an_aggregate_lock_ends_at_the_deadline() -> None:
-    """Guards against callers that wait for ever behind a command that stands still."""
+    """Guards against callers that wait indefinitely behind a stalled command."""
     async with fleet(1, policy=HURRIED) as it:
         (a,) = it.replicas
         lock = await a.loop._locks.acquire([account_key(X)], timeout_s=1.0)

@@ -1,4 +1,4 @@
-"""A timeout on a write tells nothing. Ambiguous means: hold the sequence, refresh the version."""
+"""A timeout on a write proves nothing. The loop keeps the sequence and refreshes the version."""
 
 from __future__ import annotations
 

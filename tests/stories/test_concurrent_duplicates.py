@@ -1,4 +1,4 @@
-"""The same key at the same moment: resolved, not refused. Every caller gets the same answer."""
+"""Concurrent requests with the same key are resolved, not rejected. Every caller gets the same response."""
 
 from __future__ import annotations
 

@@ -169,7 +169,7 @@ async def test_an_aggregate_whose_version_decreased_fails_the_command() -> None:
 async def test_a_delete_reported_as_version_0_is_a_closed_account(
     is_visible: bool,
 ) -> None:
-    """An expected race must not be answered as a fault of the log: some servers say "version 0"."""
+    """An expected race must not be reported as a fault of the log. Some servers return "version 0"."""
     async with fleet(1) as it:
         (a,) = it.replicas
         done(await a.deposit(X, 50, key("K1")))
@@ -180,7 +180,7 @@ async def test_a_delete_reported_as_version_0_is_a_closed_account(
         if is_visible:
             await it.delete(X, allow_recreate=False)
         pause.go_on()
-        if not is_visible:  # accepted, and shown to nobody before the next look
+        if not is_visible:  # accepted, and invisible until the next poll
             await until(lambda: a.log.details_requested)
             await it.delete(X, allow_recreate=False)
         outcome = await request

@@ -1,4 +1,4 @@
-"""The plain case: a write lands once, and its retry gets the same answer on any replica."""
+"""The basic case: a write is committed once, and its retry gets the same response on any replica."""
 
 from __future__ import annotations
 

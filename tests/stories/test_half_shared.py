@@ -1,6 +1,6 @@
 """Share both or share neither: a shared cursor with an index of one's own writes twice.
 
-The broken shape cannot be configured; it exists only here, as a patch, to show that these stories
+The broken shape cannot be configured; it exists only here, as a patch, to show that these tests
 would see it.
 """
 
@@ -22,7 +22,7 @@ class _Cursors(dict[Any, Any]):
 
 
 class HalfShared(StoryProjection):
-    """Folds into shared cursors, and keeps its answers to itself."""
+    """Folds into shared cursors, and does not share its stored responses."""
 
     def __init__(self, shared: _Cursors, inner: MemoryProjection[Any]) -> None:
         super().__init__(inner)

@@ -1,4 +1,4 @@
-"""2013: some write of ours is accepted and not yet durable. Success now could be a false ack."""
+"""2013: one of the fleet's writes is accepted and not yet durable. Success now could be a false ack."""
 
 from __future__ import annotations
 

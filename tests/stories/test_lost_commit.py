@@ -1,7 +1,7 @@
-"""The connection to the disk breaks around COMMIT, and nobody can say what the file holds.
+"""The connection to the disk breaks around COMMIT, and the file's contents are unknown.
 
-The engine neither runs the change again by itself nor calls it a failure: it stops, the caller is
-told that nobody knows, and the same request sent again after a restart finds out.
+The engine neither runs the change again by itself nor calls it a failure: it stops, the caller
+gets an unknown outcome, and the same request sent again after a restart finds out.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ async def test_a_commit_whose_response_is_lost_is_resolved_by_a_retry(
         commits.append(len(group))
         if is_written:
             commit(store, group)
-        raise StorageError("the answer to COMMIT is lost", is_outcome_known=False)
+        raise StorageError("the response to COMMIT is lost", is_outcome_known=False)
 
     engine = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     assert isinstance(await deposit(engine, 100_000, OPENING), Done)

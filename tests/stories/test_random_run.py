@@ -28,7 +28,7 @@ POLICY = RetryPolicy(deadline_s=4.0, attempt_timeout_s=1.0, window_s=90.0)
 
 @dataclass
 class Play:
-    """One run: what was asked, and what is still under way."""
+    """One run: its requests, and those still in progress."""
 
     it: Fleet
     rng: Random
@@ -73,7 +73,7 @@ class Play:
         self.start(replica, order, key)
 
     def retry(self, replica: Replica) -> None:
-        """The same key within its window; what is older is not asked again here."""
+        """Retry a key within its window. Older keys are not retried here."""
         now = asyncio.get_running_loop().time()
         order, key, requested_at = self.rng.choice(self.requested[-12:])
         if now - requested_at < POLICY.window_s - 2 * POLICY.deadline_s:

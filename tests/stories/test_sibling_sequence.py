@@ -44,7 +44,7 @@ async def test_a_pending_sequence_that_another_replica_used_is_replaced() -> Non
         await b.deposit(X, 7, key("K2"))
         second.go_on()
         outcome = done(await request)
-        assert a.sent_seqs() == [2, 2, 3], "held after 2013, refused with 2002, then derived"
+        assert a.sent_seqs() == [2, 2, 3], "held after 2013, rejected with 2002, then derived"
         assert a.owner_queries() == ["held by another request"]
         assert outcome.result.balance_cents == 157
         assert await it.count(key("K1")) == 1

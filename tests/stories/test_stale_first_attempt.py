@@ -1,4 +1,4 @@
-"""A first attempt rests on what the replica has. Only its success is told to the caller."""
+"""A first attempt uses the replica's cached state. Only its success is returned to the caller."""
 
 from __future__ import annotations
 

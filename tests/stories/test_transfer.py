@@ -1,4 +1,4 @@
-"""Two aggregates, one request: all of it, or nothing of it, and one answer for both parts."""
+"""Two aggregates, one request: all or nothing, and one response for both parts."""
 
 from __future__ import annotations
 

@@ -168,7 +168,7 @@ async def test_a_write_that_commits_to_a_recreated_account_raises() -> None:
         assert (outcome.kind, outcome.applied) == (FaultKind.REGRESSED, Applied.APPLIED)
         (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
         assert view.version == 1, "the cursor did not move"
-        assert view.recorded is not None, "the answer is kept all the same"
+        assert view.recorded is not None, "the response is still stored"
 
 
 async def test_an_unknown_event_type_stops_the_fold() -> None:

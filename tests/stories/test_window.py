@@ -1,4 +1,4 @@
-"""The window: how long a retry gets its answer, measured by the server's time and nobody's clock."""
+"""The window: how long a retry gets its response, measured by the server's clock alone."""
 
 from __future__ import annotations
 

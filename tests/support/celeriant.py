@@ -58,7 +58,7 @@ class Celeriant:
         self.compressed = 0
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Answer one connection, one request after the other."""
+        """Serve one connection, one request after the other."""
         try:
             while (why := await self._handle_request(reader, writer)) is None:
                 await writer.drain()
@@ -120,7 +120,7 @@ class Celeriant:
             return
         writer.write(HEADER.pack(VERSION, type, len(body), len(body), 0) + body)
 
-    # --- what is asked ----------------------------------------------------------------------------
+    # --- requests ---------------------------------------------------------------------------------
 
     def _details(self, key: Key) -> list[Any]:
         found = self.aggregates.get(key)

@@ -1,7 +1,7 @@
 """One text for each statement of a process, whatever number of databases its tests open.
 
-An engine remembers how it writes a statement, and a program has one engine. Tests make thousands, and a
-third of their processor time went into the same texts again.
+An engine remembers how it writes a statement, and an application has one engine. Tests make
+thousands, and a third of their processor time went into the same texts again.
 """
 
 from __future__ import annotations

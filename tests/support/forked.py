@@ -1,10 +1,10 @@
-"""Programs in processes of their own that do not import their libraries anew.
+"""Subprocesses that do not import their libraries again.
 
-Imports are most of what a start costs, and the tests start hundreds of processes. ``Popen`` and ``run``
-stand for those of ``subprocess``: where the command is ``python`` with ``-m``, ``-c`` or a file, a process
-that has the libraries imported forks a child, which goes on as Python does with such a command line. The
-child belongs to the caller, and its session, files, signals, exit code and death are as ever.
-``make long`` starts every program from nothing.
+Imports are most of what a start costs, and the tests start hundreds of processes. ``Popen`` and
+``run`` stand for those of ``subprocess``: where the command is ``python`` with ``-m``, ``-c`` or a
+file, a process that has the libraries imported forks a child, which goes on as Python does with
+such a command line. The child belongs to the caller, and its session, files, signals, exit code and
+death are as ever. ``make long`` starts every process from scratch.
 """
 
 from __future__ import annotations
@@ -62,16 +62,16 @@ _ORDINARY: Final = {
     "umask": -1,
     "process_group": -1,
 }
-"""What a child is not asked to do: the rest is left to ``subprocess``."""
+"""The arguments that a forked child supports only at their defaults. Other calls use ``subprocess``."""
 _PR_SET_NAME: Final = 15
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _REQUEST_MAX: Final = 150_000
 _FILES_MAX: Final = 200
-"""No program is given a file of a higher number."""
+"""No child is given a file with a higher number."""
 
 
 FOR_OTHERS: Final = "LANDED_FORKS"
-"""The variable that has a program's own programs forked as well. For that it has one child more, of this name."""
+"""The variable that makes a child fork its own subprocesses too. It then has one more child, of this name."""
 
 
 class Start(NamedTuple):
@@ -120,7 +120,7 @@ class Popen(subprocess.Popen[Any]):
 
 
 def run(command: list[str], *, timeout: float, **options: Any) -> subprocess.CompletedProcess[Any]:
-    """``subprocess.run`` with what it says captured as text."""
+    """``subprocess.run`` with its output captured as text."""
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
     with Popen(command, **{**pipes, **options}) as process:
         try:
@@ -149,7 +149,7 @@ def _settings(environment: dict[str, str]) -> dict[str, str]:
 
 
 class _Libraries:
-    """A process that has them imported, by the socket on which it is asked for children."""
+    """A process that has the libraries imported, and the socket on which it receives fork requests."""
 
     def __init__(self, requests: socket.socket) -> None:
         self._requests = requests
@@ -157,16 +157,16 @@ class _Libraries:
         self._prctl = ctypes.CDLL(None).prctl
 
     def fork(self, start: Start, files: list[int]) -> int:
-        """Start a program as a child of this process; returns its number."""
+        """Start a command as a child of this process, and return its pid."""
         with self._one_at_a_time:
-            # It is forked by a process that ends at once. Such orphans are ours for that moment.
+            # It is forked by a process that ends at once. This process adopts such orphans meanwhile.
             self._prctl(_PR_SET_CHILD_SUBREAPER, 1)
             try:
                 socket.send_fds(self._requests, [pickle.dumps(tuple(start))], files)
                 response = self._requests.recv(100)
             finally:
                 self._prctl(_PR_SET_CHILD_SUBREAPER, 0)
-        assert response, "the process that forks the tests' programs is gone"
+        assert response, "the process that forks the tests' subprocesses is gone"
         return int(response)
 
 
@@ -193,7 +193,7 @@ def _libraries() -> _Libraries:
 
 
 _FIRST_USE: Final = threading.Lock()
-"""Threads that start the first programs at the same time would make one each, and lose their children."""
+"""Threads that start the first children concurrently would create one each, and lose their children."""
 
 
 def _serve(requests: socket.socket) -> tuple[Start, list[int]]:
@@ -257,7 +257,7 @@ def _run(command: list[str]) -> None:
 
 
 def _leave(code: int) -> None:
-    """End as Python does, but for taking apart every module: that takes longer than most programs."""
+    """Exit as Python does, but without tearing down every module, which takes longer than most children."""
     threading._shutdown()  # type: ignore[attr-defined]
     atexit._run_exitfuncs()
     sys.stdout.flush()
@@ -266,7 +266,7 @@ def _leave(code: int) -> None:
 
 
 def _fork_all(libraries: _Libraries) -> None:
-    """Have whatever this program starts forked from these."""
+    """Make this process fork its subprocesses from these libraries."""
     global _libraries  # noqa: PLW0603
     _libraries = lambda: libraries  # type: ignore[assignment]  # noqa: E731
     subprocess.Popen = Popen  # type: ignore[misc]
@@ -279,7 +279,7 @@ def _main() -> None:
         import_module(library)
     gc.enable()
     own = [name for name in sys.modules if name.partition(".")[0] == "tests"]
-    for name in own:  # found from this folder, and perhaps not from that of the program
+    for name in own:  # found from this folder, and perhaps not from the child's
         del sys.modules[name]
     del sys.path[0]
     gc.collect()

@@ -27,7 +27,7 @@ PROGRAM = Path(sys.executable).with_name("nats-server")
 _MEMORY = Path("/dev/shm")
 _READY_S = 60.0
 _WITH_US = ["setpriv", "--pdeathsig", "KILL"] if shutil.which("setpriv") else []
-"""Starts a program that is killed when this process ends, however it ends."""
+"""Starts a command that is killed when this process ends, however it ends."""
 _DRAWN = SystemRandom()
 
 
@@ -118,7 +118,7 @@ class NatsServers:
             process.send_signal(number)
 
     def wait_ready(self) -> None:
-        """Wait until each server says that it takes streams."""
+        """Wait until each server reports that it accepts streams."""
         until = time.monotonic() + _READY_S
         for monitor in self.monitor.split(","):
             while not _is_ready(monitor):
@@ -126,7 +126,7 @@ class NatsServers:
                 time.sleep(0.05)
 
     def new_name(self) -> str:
-        """A stream that nobody uses."""
+        """An unused stream."""
         return f"s{next(self._names)}"
 
     def drop(self, name: str) -> None:

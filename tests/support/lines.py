@@ -1,4 +1,4 @@
-"""What a process says, waited for with a bound: a process that says nothing fails its test."""
+"""Reads a process's output with a timeout, so that a silent process fails its test."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from typing import Final
 from sqlalchemy import make_url
 
 _NO_ENCRYPTION: Final = (80877103, 80877104)  # requests for TLS and GSSAPI
-_ENDS_WITH_READY: Final = (b"Q", b"S")  # what the server ends its answer to, with ReadyForQuery
+_ENDS_WITH_READY: Final = (b"Q", b"S")  # the messages whose response ends with ReadyForQuery
 _GREETING: Final = {
     "server_version": "18.0",
     "client_encoding": "UTF8",

@@ -1,7 +1,7 @@
 """Projections in PostgreSQL for tests in virtual time: the database's clock follows the simulation.
 
-``now()`` is found by name, so a schema before ``pg_catalog`` in the search path can answer it. What is
-tested is the production statements, on a clock that stories can move.
+``now()`` is found by name, so a schema before ``pg_catalog`` in the search path can override it.
+What is tested is the production statements, on a clock that tests can move.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ CREATE FUNCTION hands.now() RETURNS timestamptz STABLE LANGUAGE sql AS
 
 
 class TimedConnections(Connections):
-    """Tells the database what time it is before each piece of work; outlives its projections."""
+    """Sets the database's time before each piece of work. It outlives its projections."""
 
     now_ms: Callable[[], float]
 

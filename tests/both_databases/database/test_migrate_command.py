@@ -67,7 +67,7 @@ def count(db: Session) -> int:
 
 
 def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
-    """Guards against a program that makes tables where only the deployment may."""
+    """Guards against an application that creates tables where only the deployment may."""
     engine = create_engine(url)
     shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)
     calls = [partial(shop.run_sync, count, key="1")]

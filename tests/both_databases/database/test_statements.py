@@ -440,7 +440,7 @@ def test_older_versions_are_found_with_the_index_of_open_effects(app_db, name):
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 def test_effects_are_found_by_index_despite_stale_statistics(app_db):
-    """Guards against a program that ran ANALYZE on its first day, and gets slower ever since."""
+    """Guards against an application that ran ANALYZE on its first day, and has slowed down ever since."""
     walks(app_db, 20)
     found = plans(app_db, _TIMED["several"](app_db.app_context))
     assert [

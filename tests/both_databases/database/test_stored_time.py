@@ -138,7 +138,7 @@ def test_a_correct_clock_logs_nothing(tmp_path: Path):
 async def test_a_signed_timestamp_is_checked_against_the_hosts_unadjusted_clock(
     tmp_path: Path,
 ):
-    """Else every delivery would be refused as stale from then on."""
+    """Otherwise every later delivery would be rejected as stale."""
     with life(tmp_path, Host(off_ms=HOUR_MS)) as first:
         receive(first)
     with life(tmp_path, Host()) as second:

@@ -130,7 +130,7 @@ async def test_a_failed_group_commit_is_stored_one_by_one(app_db, monkeypatch, i
 
 
 class Away:
-    """A database that takes no answers for a while."""
+    """A database that cannot store outcomes for a while."""
 
     def __init__(self, monkeypatch, *, tries: int | None) -> None:
         self.tries = 0
@@ -151,7 +151,7 @@ class Away:
 
 
 async def test_an_outcome_is_applied_after_recovery_and_a_failed_write(app_db, monkeypatch):
-    """Guards against the rescuer's end of the attempt that is taken for this answer's."""
+    """Guards against mistaking the recovery's end of the attempt for this response."""
 
     async def send(call):
         return call.response("200", result=b"ok")
@@ -171,7 +171,7 @@ async def test_an_outcome_is_applied_after_recovery_and_a_failed_write(app_db, m
 
 
 async def test_pending_outcomes_survive_a_database_outage(app_db, monkeypatch):
-    """Where nobody can be asked later, an answer that was given up would be a doubt for ever."""
+    """Without a lookup, a discarded response would leave the outcome permanently unknown."""
     with fake_apis() as far:
         async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
@@ -201,7 +201,7 @@ async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_d
     "point", ["crash-14", "crash-15", "crash-16", "crash-18", "crash-19", "crash-20"]
 )
 async def test_a_worker_killed_during_a_batch_loses_no_effect(app_db, point):
-    """Whatever was begun and not ended is unknown, sent or not; and each acts once in the end."""
+    """An attempt that never ended is unknown, sent or not. Each effect is eventually executed once."""
     contract = replace(worker_lives.REPLAYS, timeout_s=5.0)
     with fake_apis() as far:
         async with workers.acme(app_db, far, contract=contract) as acme:

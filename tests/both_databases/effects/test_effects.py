@@ -274,7 +274,7 @@ def test_two_application_transactions_enqueue_one_key_concurrently(app_db, level
 def test_the_superseded_check_waits_for_a_newer_version_that_is_starting(app_db):
     """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
 
-    On SQLite there is one writer, so nobody asks meanwhile.
+    On SQLite there is one writer, so no concurrent request is possible.
     """
     app_context = app_db.app_context
     older, newer = (
@@ -306,7 +306,7 @@ def test_the_superseded_check_waits_for_a_newer_version_that_is_starting(app_db)
 
 
 def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
-    """Until a session waits for a lock; asks the server again and again, for ten seconds at most."""
+    """Poll the server for up to ten seconds until a session waits for a lock."""
     with db.engine.connect() as conn:
         for _ in range(1000):
             waits = conn.execute(
@@ -318,7 +318,7 @@ def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
             conn.rollback()  # a transaction sees only the sessions that were there at its first look
             if waits[0] or unless():
                 return
-    raise AssertionError("nobody waits for a lock")
+    raise AssertionError("no session waits for a lock")
 
 
 def test_only_one_of_two_workers_starts_an_attempt(app_db):

@@ -473,7 +473,7 @@ def test_a_worker_context_is_built_from_plain_values():
 
 
 async def _until(condition, within_s: float = 60.0) -> None:
-    """Wait for a condition; looks again and again, and gives up after a while."""
+    """Poll until a condition holds, with a timeout."""
     async with asyncio.timeout(within_s):
         while not condition():
             await asyncio.sleep(0.01)

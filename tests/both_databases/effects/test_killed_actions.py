@@ -45,7 +45,7 @@ def is_whole(db: AppDb) -> bool:
 
 
 def every(step: int = 1) -> Iterator[int]:
-    """Statements to be killed at; the caller stops once an act came to its end."""
+    """The statements to be killed at. The caller stops once an action completes."""
     return itertools.count(0, step)
 
 

@@ -52,7 +52,7 @@ def in_state(db, state):
         contracts.register(app_context.on(conn), worker_lives.API, worker_lives.REPLAYS)
         requested = effects.request(app_context.on(conn), worker_lives.intent("k"))
         if state in responses:
-            # Not due again while the test looks, however slow the machine.
+            # Not due again during the test, however slow the machine is.
             later = settle.Delays(retry_us=60_000_000, lookup_us=60_000_000)
             response = responses[state]
             worker_lives.attempted(

@@ -76,7 +76,7 @@ def loop_of(landed: Landed, queue: str, *, on_event: Any = None, clock: Any = No
 
 
 class Bus:
-    """A destination that notes what reaches it, and answers as it is told."""
+    """A destination that records its messages, and returns the configured responses."""
 
     def __init__(
         self, response: Callable[[OutgoingMessage], SendResult | None] | None = None
@@ -235,7 +235,7 @@ def test_a_message_claimed_by_a_stalled_publisher_is_sent_with_the_same_id(
             still = asyncio.ensure_future(publisher(made, Slow()).run_once())
             await paused.wait()
             other = publisher(made, bus)
-            assert await other.run_once() == 0, "it is held, and nobody passes it"
+            assert await other.run_once() == 0, "it is held, and no other message passes it"
             await asyncio.to_thread(make_due, made)
             while await other.run_once():
                 pass

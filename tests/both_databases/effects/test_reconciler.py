@@ -89,7 +89,7 @@ async def test_a_replayed_error_is_not_retried_forever_and_opens_an_incident(app
             assert ("unknown_outcome", "warning") in acme.reviews()
             assert set(workers.outcomes(acme.attempts(effect_id))) == {"ambiguous"}
             assert {row.method for row in acme.questions(effect_id)} == {"resend"}
-            assert await acme.reconciler.run_once() == 0, "it comes again only after its delay"
+            assert await acme.reconciler.run_once() == 0, "it is retried only after its delay"
 
 
 async def test_a_request_in_flight_is_retried_with_the_same_key(app_db):
@@ -449,7 +449,7 @@ def _due_now(db) -> None:
 
 
 async def test_an_incident_closed_without_a_resolution_is_reopened(app_db):
-    """Closing the review of a doubt settles nothing; only evidence does."""
+    """Closing the incident of an unknown outcome resolves nothing. Only evidence does."""
     async with workers.acme(app_db) as acme:
         effect_id = app_db.transact(
             lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k1").effect_id

@@ -58,7 +58,7 @@ class Request:
 
 @dataclass
 class Server:
-    """A server of raw bytes: it counts what reaches it, and answers as it is told."""
+    """A raw TCP server that counts its requests, and returns the configured responses."""
 
     port: int = 0
     connections: int = 0
@@ -70,7 +70,7 @@ class Server:
 
 
 Respond = Callable[[int], bytes | None]
-"""By the number of the request, from 0: the bytes to answer; None resets the connection."""
+"""The response to each request, by its number from 0. None resets the connection."""
 
 
 def status(code: int, **headers: str) -> bytes:
@@ -222,7 +222,7 @@ async def test_a_refused_or_closed_connection_is_not_a_delivery(app_db: AppDb):
         assert server.connections == 1
     with shop(app_db) as made:
         await asyncio.to_thread(publish, made, ("a", None))
-        loop = publisher(made, server.url, secret=SECRET)  # nobody listens there any more
+        loop = publisher(made, server.url, secret=SECRET)  # the port is closed now
         await loop.run_once()
         await loop.close()
         assert states(made) == {"a": "queued"}

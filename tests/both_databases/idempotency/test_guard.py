@@ -1,4 +1,4 @@
-"""The API's library: a request acts once under its key, also when it is repeated, races or fails."""
+"""The library for APIs: a request is executed once per key, even if it is repeated, races or fails."""
 
 from __future__ import annotations
 
@@ -318,7 +318,7 @@ def test_a_connection_in_autocommit_is_rejected(db):
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 def test_a_commit_is_durable_even_if_the_transaction_lowered_durability(db):
-    """Guards against an answer that outlives a crash of the server, and its change that does not."""
+    """Guards against a stored response that survives a server crash while its change does not."""
 
     def kept(keep):
         with db.engine.begin() as conn:

@@ -1,4 +1,4 @@
-"""An API over HTTP: what its answers mean to a sender is what it publishes."""
+"""An API over HTTP: its responses mean to a sender what its published contract states."""
 
 from contextlib import asynccontextmanager
 from urllib.parse import quote
@@ -220,7 +220,7 @@ async def test_a_duplicate_header_is_rejected(app_db, name):
     "key", ["a/b", "a/tombstone", '"a b"', r'"a\"b"', "%2F", '"100%"', '".."', "a//"]
 )
 async def test_every_valid_key_can_be_looked_up_and_tombstoned(app_db, key):
-    """Guards against a look-up that answers "not found" for a key that acted."""
+    """Guards against a lookup that returns "not found" for an executed key."""
     header = key if key != "%2F" else '"%2F"'
     path = f"/idempotency-keys/{quote(key, safe='')}"
     async with api(app_db) as bank:
@@ -234,7 +234,7 @@ async def test_every_valid_key_can_be_looked_up_and_tombstoned(app_db, key):
 
 
 async def test_a_lookup_of_an_invalid_key_is_rejected_instead_of_reported_absent(app_db):
-    """Guards against "absent" as the answer to a question that was not understood."""
+    """Guards against "absent" as the response to a malformed lookup."""
     async with api(app_db) as bank:
         for path in (
             "/idempotency-keys/",

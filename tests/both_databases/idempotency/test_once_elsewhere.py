@@ -118,7 +118,7 @@ class Placed:
 
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
 async def test_async_run_executes_once_and_returns_the_functions_result(app_db, driver):
-    """Guards against a repeat outside of HTTP that acts, or gets another kind of value."""
+    """Guards against a repeat outside HTTP that is executed, or gets another type of value."""
     engine = create_async_engine(async_url(app_db.url, driver))
     async with engine.begin() as conn:
         await conn.run_sync(Base.metadata.create_all)
@@ -144,7 +144,7 @@ async def test_async_run_executes_once_and_returns_the_functions_result(app_db, 
 
 
 def test_a_renamed_function_keeps_its_keys_and_no_other_function_gets_them(app_db, landed):
-    """Guards against a retry after a release that is refused, or that gets another function's answer."""
+    """Guards against a retry after a deploy that is rejected, or gets another function's response."""
 
     def place(what: str, db: Session) -> str:
         db.add(Row(what=what))
@@ -183,7 +183,7 @@ def test_run_sync_executes_once(app_db, landed):
 def test_a_commit_with_an_unknown_outcome_is_looked_up_and_not_repeated(
     app_db, landed, monkeypatch, has_landed
 ):
-    """Guards against taking "nobody knows whether it landed" for a no."""
+    """Guards against treating an unknown commit outcome as a failure."""
     landed.run_sync(add, key="0", what="before")
     dialect, lost = app_db.engine.dialect, []
     commit = dialect.do_commit
@@ -204,7 +204,7 @@ def test_a_commit_with_an_unknown_outcome_is_looked_up_and_not_repeated(
 
 
 def test_an_old_response_is_erased_and_its_key_never_executes_again(app_db, landed):
-    """Guards against answers that nobody may keep any longer, and against a key that is free again."""
+    """Guards against responses that outlive their retention, and against a key that becomes free again."""
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert asyncio.run(landed.purge_responses(timedelta(days=1))) == 0
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"

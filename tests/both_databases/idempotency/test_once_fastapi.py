@@ -130,7 +130,7 @@ async def test_a_function_that_raises_stores_nothing_and_the_retry_executes(app_
 async def test_a_rejection_is_stored_as_the_response_and_its_changes_are_rolled_back(
     app_db, driver
 ):
-    """Guards against a late copy that gets what its sender was told is gone."""
+    """Guards against a late duplicate that gets a response that was reported as expired."""
     async with shop(app_db, driver) as made:
         called = []
 
@@ -252,7 +252,7 @@ async def _roll_back_a_request(made):
 
 @ON_EACH_DATABASE
 async def test_commit_rollback_and_begin_work_inside_the_function(app_db, driver):
-    """Guards against a transaction of ours that changes what a function does."""
+    """Guards against Landed's transaction changing a function's behavior."""
     async with shop(app_db, driver) as made:
 
         @made.app.post("/rows", status_code=204)
@@ -410,7 +410,7 @@ async def test_forms_are_compared_and_custom_responses_are_stored_in_full(app_db
         assert (again.text, again.headers["idempotent-replayed"]) == ("1", "true")
         assert again.headers["content-type"] == first.headers["content-type"]
         assert (other.status_code, other.json()["code"]) == (422, "idempotency_key_reused")
-        assert await made.rows() == ["n"], "an answer that is returned is kept with its changes"
+        assert await made.rows() == ["n"], "a returned response is stored with its changes"
 
 
 @ON_EACH_DATABASE
@@ -445,7 +445,7 @@ async def test_a_duplicate_waits_only_until_its_timeout_and_a_cancelled_request_
 
 @ON_EACH_DATABASE
 async def test_a_returned_error_response_is_not_stored(app_db, driver):
-    """Guards against a service that answers with its own outage for ever."""
+    """Guards against a service that permanently replays its own outage."""
     async with shop(app_db, driver) as made:
         statuses = [200, 503]
 
@@ -491,7 +491,7 @@ async def test_a_deadlock_gives_503_and_the_function_is_not_run_again(app_db, dr
 
 @ON_EACH_DATABASE
 async def test_a_request_without_a_caller_is_rejected_and_writes_nothing(app_db, driver):
-    """Guards against callers who are not logged in and share their answers."""
+    """Guards against anonymous callers who share stored responses."""
     async with shop(app_db, driver, caller=lambda: None) as made:
 
         @made.app.post("/rows")

@@ -35,7 +35,7 @@ def killed(
     invoices: int = 1,
     passes: int = 0,
 ) -> bool:
-    """Receive invoices and work, until SIGKILL at the point; says whether one was acknowledged.
+    """Receive invoices and work, until SIGKILL at the point. Return whether one was acknowledged.
 
     ``passes``: how often the point is passed unharmed first.
     """

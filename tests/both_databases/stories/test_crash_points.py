@@ -83,7 +83,9 @@ async def test_a_tombstone_request_is_retried_when_its_response_is_lost(
         with service.sessions.begin() as db:
             assert service.collect.cancel(db, "481") is False, "it may have been executed"
     killed("crash-24", app_db, bank, bus)
-    assert bank._tombstone(key).state == "tombstoned", "the seal was there, and its answer lost"
+    assert bank._tombstone(key).state == "tombstoned", (
+        "the tombstone was written, and its response lost"
+    )
     async with billing(app_db, bank, bus) as service:
         assert (await service.charge()).state == "unknown"
         await service.recover()
@@ -112,7 +114,7 @@ async def test_a_worker_paused_during_recovery_does_not_charge_twice(
         database = service.landed.runtime.database
         first, second = await database.read(lambda db: db.conn.execute(query).all())
         assert (first.outcome, second.outcome) == ("abandoned", "success")
-        assert first.late_outcome == "success", "its late answer is on record"
+        assert first.late_outcome == "success", "its late outcome is recorded"
 
 
 @SQLITE_FIRST

@@ -1,4 +1,4 @@
-"""The essential tests of reliable event handling, each told from the shop's webhook to the bank.
+"""The essential tests of reliable event handling, each covering the path from the shop's webhook to the bank.
 
 Nothing is replaced but the bank, which counts what it did in a database of its own.
 """
@@ -156,7 +156,7 @@ async def test_an_unknown_result_is_reconciled_and_not_charged_again(
         await service.work()
         await is_done_once(service)
         assert service.stored().certainty == Certainty.PROVEN
-        assert len(bank.requests) == 1, "it was asked about, and not sent again"
+        assert len(bank.requests) == 1, "it was looked up, and not sent again"
 
 
 async def test_an_unknown_outcome_that_did_not_execute_is_resent_with_the_same_key(

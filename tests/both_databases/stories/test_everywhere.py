@@ -1,4 +1,4 @@
-"""A user's program that calls a real API, crashed at every boundary that it passes."""
+"""An application that calls a real API, crashed at every boundary that it passes."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from tests.support.async_drivers import async_url
 def test_a_paid_order_is_captured_and_emailed_once(
     empty_postgres: str, driver: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against records that only one driver can write within the program's own session."""
+    """Guards against records that only one driver can write in the application's own session."""
     import test_examples
 
     monkeypatch.chdir(tmp_path)

@@ -117,7 +117,7 @@ def run(pytester: pytest.Pytester, test: str, *, webhook: bool = False) -> pytes
 
 
 def reported(result: pytest.RunResult) -> str:
-    """What a failed run says of the failure, without the lines around it."""
+    """Return the failure message of a run, without the surrounding lines."""
     lines = [line.strip() for line in result.outlines]
     start = next(n for n, line in enumerate(lines) if "this application" in line)
     return "\n".join(lines[start : start + 5])
@@ -169,7 +169,7 @@ def test_it(crash_test, tmp_path):
     ("test", "expected", "webhook"),
     [
         (
-            # It acts by itself, before its transaction commits.
+            # It calls the API directly, before its transaction commits.
             """
 def handle(app, db, collect, invoice):
     careful(app, db, collect, invoice)

@@ -41,7 +41,7 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_rolls_back_with_it(
     app_db: AppDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Guards against a loop or a transaction of ours that the program's own sessions do not know."""
+    """Guards against an event loop or a transaction that the application's own sessions do not share."""
     sample_app = SampleApp(app_db, driver)
     loops = []
 
@@ -50,7 +50,7 @@ async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_ro
         loops.append(asyncio.get_running_loop())
         await db.execute(note(event.object["id"]))
         await db.commit()
-        async with sample_app.sessions() as another:  # as any code of the program may
+        async with sample_app.sessions() as another:  # as any application code may
             await another.execute(select(1))
         if len(loops) == 1:
             raise ValueError("not yet")
@@ -76,7 +76,7 @@ async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_ro
 async def test_sync_application_has_sync_handlers_and_effects(
     app_db: AppDb,
 ) -> None:
-    """Guards against a door that only async programs can use."""
+    """Guards against an entry point that only async applications can use."""
     sample_app = SampleApp(app_db)
     mails = []
 
@@ -247,7 +247,7 @@ async def test_an_effect_that_has_not_started_can_be_cancelled(app_db: AppDb) ->
 
 @on_each_driver
 async def test_now_executes_an_effect_outside_a_transaction(app_db: AppDb, driver: str) -> None:
-    """Guards against a browser that waits for an address nobody can give, and locks held meanwhile."""
+    """Guards against a browser that waits for a URL that never comes, and locks that are held meanwhile."""
     sample_app = SampleApp(app_db, driver)
     sample_app.responses = lambda request: httpx.Response(200, json={"url": str(request.url)})
 
@@ -299,7 +299,7 @@ async def test_script_enqueues_without_starting_the_application(
 async def test_effect_exception_is_logged_if_no_request_was_sent(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Guards against a mistake in an effect that looks like another system that does not answer."""
+    """Guards against a bug in an effect that looks like an unresponsive API."""
     monkeypatch.setenv("BANK_KEY", "k")
     sample_app = SampleApp(app_db)
     bank = Api("bank", "http://127.0.0.1:9", headers=lambda: {"key": os.environ["BANK_KEY"]})
@@ -361,7 +361,7 @@ def test_a_renamed_function_fails_at_startup_and_shows_both_fixes(
 
 
 def test_release_without_a_rename_starts(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Guards against a release that is held up by a name that nobody changed."""
+    """Guards against a release that is blocked by an unchanged name."""
 
     def start(type: str, name: str) -> None:
         sample_app = SampleApp(app_db)
@@ -386,7 +386,7 @@ def test_release_without_a_rename_starts(app_db: AppDb, monkeypatch: pytest.Monk
 async def test_two_installations_use_different_idempotency_keys(
     tmp_path: Path,
 ) -> None:
-    """Guards against a developer whose first order gets the answer of production's first order."""
+    """Guards against a developer whose first order gets the response of production's first order."""
     keys: list[str] = []
 
     def respond(request: httpx.Request) -> httpx.Response:

@@ -47,7 +47,7 @@ async def press(
 
 
 async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None:
-    """Guards against a second charge by two people, or by one whose press got no answer."""
+    """Guards against a second charge by two operators, or by one whose request got no response."""
     app = SampleApp(app_db)
 
     @app.landed.effect(app.api)
@@ -98,7 +98,7 @@ async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None
 
 
 async def test_rejected_effect_is_retried_under_a_new_key(app_db: AppDb) -> None:
-    """Guards against a refusal that nothing can undo, since the API repeats its answer to the old key."""
+    """Guards against a rejection that cannot be retried, because the API replays it for the old key."""
     app = SampleApp(app_db)
     kept: dict[str, httpx.Response] = {}
     response = httpx.Response(402)
@@ -120,7 +120,7 @@ async def test_rejected_effect_is_retried_under_a_new_key(app_db: AppDb) -> None
             assert (matter["subject"], matter["summary"]) == ("order/77", "was rejected")
             assert (matter["note"] or {}).get("text") == (None, "It failed again.")[number]
             response = httpx.Response(200) if number else response
-            for _ in range(2):  # the second time as if the first answer was lost
+            for _ in range(2):  # the second time as if the first response was lost
                 again = await press(page, matter, "retry", key=str(number))
                 assert again.json()["incident"]["progress"], "listed until it is done"
         await app.work()
@@ -199,7 +199,7 @@ async def test_events_that_fail_for_one_cause_form_one_incident_group(app_db: Ap
 async def test_incident_reaches_the_hook_and_the_metric(
     app_db: AppDb,
 ) -> None:
-    """Guards against work that waits until a customer calls, since nobody looks at a page all day."""
+    """Guards against work that waits until a customer calls, because the dashboard is not watched all day."""
     app = SampleApp(app_db)
     heard: list[str] = []
     is_pager_down = True
@@ -224,7 +224,7 @@ async def test_incident_reaches_the_hook_and_the_metric(
         is_pager_down = False
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
         await app.work()
-        assert heard == ["order/77"], "what it missed comes again, once"
+        assert heard == ["order/77"], "what it missed is replayed once"
         assert (await page.get("/api/incidents")).json()["total"] == 1
         assert (await stranger.get("/api/incidents")).status_code == 403
 
@@ -235,7 +235,7 @@ async def test_incident_reaches_the_hook_and_the_metric(
     indirect=["app_db"],
 )
 async def test_handled_event_is_replayed_after_a_dry_run(app_db: AppDb, driver: str | None) -> None:
-    """Guards against rows that a wrong release wrote and nobody can have written anew, and against a second charge."""
+    """Guards against rows from a faulty release that cannot be rewritten, and against a second charge."""
     app = SampleApp(app_db, driver)
     release = "old"
 

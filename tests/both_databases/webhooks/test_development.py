@@ -30,7 +30,7 @@ def page_of(app: SampleApp) -> httpx.AsyncClient:
 
 
 async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "") -> Any:
-    """An event as it is once nothing of it waits: a press is answered before that on a busy machine.
+    """Return an event once none of its work is pending. On a busy machine, an action returns earlier.
 
     ``by`` is the function that comes last. Between two of them nothing may be waiting either.
     """

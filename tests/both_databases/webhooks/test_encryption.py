@@ -43,7 +43,7 @@ PERSON = "ann.smith@example.org"
 
 
 def hold(*keys: str) -> None:
-    """Start the program again with these keys."""
+    """Restart the application with these keys."""
     payload_keys._HELD[:] = [payload_keys.PayloadKeys(keys)]
 
 
@@ -56,7 +56,7 @@ def _keys(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 def declared(db: AppDb) -> SampleApp:
-    """A program that is told of a person wherever it can be."""
+    """An application that receives personal data in every possible place."""
     sample_app = SampleApp(db)
     sample_app.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
 
@@ -106,7 +106,7 @@ def stored(db: AppDb) -> dict[str, set[bytes]]:
 
 
 def in_files(db: AppDb) -> bool:
-    """Whether a SQLite file, or one beside it, speaks of the person."""
+    """Return whether a SQLite file, or one beside it, contains the personal data."""
     files = () if db.is_postgres else Path(db.url.removeprefix("sqlite:///")).parent.iterdir()
     return any(b"ann.smith" in file.read_bytes() for file in files)
 
@@ -165,7 +165,7 @@ async def test_no_table_contains_a_payload_in_plain_text(
 
 
 async def test_a_lost_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None:
-    """Guards against a program that repeats what it did, or fails in every corner, for want of a key."""
+    """Guards against an application that repeats its work, or fails everywhere, because a key is missing."""
     sample_app = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
@@ -409,7 +409,7 @@ async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detec
 async def test_names_option_erases_an_address_used_as_a_key(
     app_db: AppDb,
 ) -> None:
-    """Guards against a person who stays in the database as a key, or is greeted again once that is gone."""
+    """Guards against personal data that remains in a key, and against a repeated greeting after its erasure."""
     sample_app = SampleApp(app_db)
     greeted = []
 
@@ -443,7 +443,7 @@ async def test_names_option_erases_an_address_used_as_a_key(
 
 
 async def test_error_that_mentions_a_subject_is_erased(app_db: AppDb) -> None:
-    """Guards against what another system said of a person, about a thing that does not name them."""
+    """Guards against personal data in a provider's response about an unrelated object."""
     sample_app = SampleApp(app_db)
     hold()
 
@@ -501,7 +501,7 @@ def test_erasing_an_order_leaves_a_customer_of_the_same_number(app_db: AppDb) ->
 async def test_erasure_reports_payloads_that_it_could_not_search(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against a person who is told that everything is erased, while a key is missing."""
+    """Guards against reporting a complete erasure while a key is missing."""
     sample_app = SampleApp(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
@@ -589,7 +589,7 @@ def start(db: AppDb) -> None:
 def test_the_digest_key_can_be_moved_out_of_the_database(
     app_db: AppDb, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a database in use whose own secret tells what was encrypted in it."""
+    """Guards against a database whose own secret reveals what was encrypted in it."""
     monkeypatch.delenv("LANDED_DIGEST_KEY")
     app_db.transact(lambda conn: conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY_CHECK)))
     start(app_db)

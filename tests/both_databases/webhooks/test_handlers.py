@@ -322,7 +322,7 @@ def rolls_back(event, db):
 
 
 def breaks_the_transaction(event, db):
-    """Swallows a database error; PostgreSQL then keeps nothing, and would say so to nobody."""
+    """Swallows a database error. PostgreSQL then commits nothing, and reports no error."""
     bill_row(event, db)
     with suppress(DBAPIError):
         bill_row(event, db)
@@ -390,7 +390,7 @@ def test_tasks_of_an_unregistered_handler_stay_queued(app_db: AppDb):
 def test_tasks_without_a_function_form_one_incident_that_names_the_release(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ):
-    """Guards against two cards for one event, of which one says for ever that it is being done."""
+    """Guards against two cards for one event, one of which stays in progress permanently."""
 
     def declare(made):
         made.source.on(TYPE, name="gone")(ignore)
@@ -539,7 +539,7 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
             made.receive(id, order_key=id[0])
         loops = [made.loop(owner=f"w{n}") for n in range(2)]
 
-        # Nobody works yet, so whatever a second claim got would be worked on beside the first.
+        # No worker runs yet, so a second claim's work would run concurrently with the first.
         held = await asyncio.gather(*(loop.take(16) for loop in loops))
         ids = sorted(job.call.event.id for jobs in held for job in jobs)
         assert ids == ["a1", "b1"], "the head of each key, and nothing behind it"
@@ -555,7 +555,7 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 def test_the_database_server_also_enforces_the_handler_timeout(app_db: AppDb):
-    """A worker that stands still cannot hold its locks for ever."""
+    """A frozen worker cannot hold its locks indefinitely."""
 
     def handler(_event, db):
         if len(made.seen) == 1:
@@ -570,7 +570,7 @@ def test_the_database_server_also_enforces_the_handler_timeout(app_db: AppDb):
 
 
 def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(app_db: AppDb):
-    """Renewed: nobody takes over. On SQLite nobody could: the handler holds the one writer's place."""
+    """A renewed lease is not taken over. On SQLite it cannot be, because the handler holds the write lock."""
     settings = replace(QUICK, takeover_s=0.3)
     taken: list[Any] = []
 

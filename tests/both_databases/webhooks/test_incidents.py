@@ -58,7 +58,7 @@ def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str,
 
 
 def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
-    """A charge at an API that promises nothing, so that nothing but a person ends a doubt."""
+    """A charge at an API without guarantees, so that only an operator can resolve its unknown outcome."""
     contracts.register(db.on(conn), worker_lives.API, NOTHING)
     worker_lives.unknown_effect(db.on(conn), "k", NOTHING)
 
@@ -80,7 +80,7 @@ def parked_row(conn: Connection, db: AppDb) -> None:
 
 
 def test_first_of_two_concurrent_operators_wins(app_db: AppDb) -> None:
-    """Guards against a charge that one person had done again while another said that it happened."""
+    """Guards against a charge that one operator retries while another marks it as succeeded."""
     app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
     (entry,) = listed(app_db)
     with pytest.raises(ReasonMissingError):
@@ -98,7 +98,7 @@ def test_first_of_two_concurrent_operators_wins(app_db: AppDb) -> None:
         rejected == f"{first} already applied a different resolution. Your action was not applied."
     )
     again = pressed(app_db, entry, do, actor=first)
-    assert again == done, "a repeated press gets the first answer"
+    assert again == done, "a repeated action gets the first response"
     with pytest.raises(ActionRejectedError, match="Use a new id"):
         pressed(app_db, entry, "discard", actor=first, key=f"{entry['id']} {do}")
 
@@ -144,7 +144,7 @@ async def test_commands_escape_control_characters_in_stored_data(app_db, capsys)
 
 
 def test_work_that_no_worker_takes_is_listed(app_db: AppDb) -> None:
-    """Guards against a list that says "nothing" while nobody works at all."""
+    """Guards against an empty incident list while no worker runs."""
     context = app_db.app_context
     app_db.transact(
         lambda conn: receipts.store_receipts(context.on(conn), [worker_lives.arrival("e1")])
@@ -158,7 +158,7 @@ def test_work_that_no_worker_takes_is_listed(app_db: AppDb) -> None:
 def test_doctor_and_incidents_exit_with_1_while_an_incident_is_open(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against "every invariant holds" over events that wait for ever."""
+    """Guards against "every invariant holds" while events wait indefinitely."""
     database = ("--database", app_db.url)
 
     def run(*arguments: str) -> tuple[int, str]:

@@ -118,7 +118,7 @@ def test_a_savepoint_rollback_discards_its_effects_and_sequence_numbers(app_db: 
 
 @dataclass
 class Heard:
-    """What an engine was told to do, and every statement it ran."""
+    """The calls that an engine received, and every statement that it ran."""
 
     statements: list[str] = field(default_factory=list)
     ends: list[str] = field(default_factory=list)

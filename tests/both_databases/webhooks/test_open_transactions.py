@@ -60,7 +60,7 @@ async def test_open_transaction_blocks_only_its_own_event(app: SampleApp):
 
 
 async def test_a_transaction_that_would_wait_for_another_one_can_continue(app: SampleApp):
-    """Guards against a program's own transaction that hangs, or is lost, at an event held by another."""
+    """Guards against an application's transaction that hangs, or is lost, on an event that another has locked."""
     receive = app.stripe.receive_sync
     async with app:
         held = delivery(app, "held")

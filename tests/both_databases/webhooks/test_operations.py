@@ -54,7 +54,7 @@ def count(db: AppDb, table: Any, *conditions: Any) -> int:
 
 
 class Pager:
-    """Where alerts go; down until it is mended."""
+    """The destination of alerts. It is down until the test restores it."""
 
     def __init__(self) -> None:
         self.is_down = True
@@ -121,7 +121,7 @@ async def test_undeliverable_alerts_are_bounded_and_block_no_receipt(app_db: App
 async def test_logs_contain_no_keys_subjects_or_payloads(
     app_db: AppDb, bank: FaultyApi, bus: Path, capsys, caplog
 ):
-    """Through loss, refusal, doubt, conflict, a failing handler, and an alert."""
+    """Covers a lost response, a rejection, an unknown outcome, a conflict, a failing handler and an alert."""
     secret = "4111111111111111"
     facts: list[str] = []
     printed = log_lines.log_to(log_lines.LogFormat.JSON, SystemClock(), is_verbose=True)

@@ -46,7 +46,7 @@ def _settings(monkeypatch):
 
 
 class Reminding(SampleApp):
-    """One effect, and one handler that does with its session what a test says."""
+    """One effect, and one handler that uses its session as the test specifies."""
 
     def __init__(self, db: AppDb, way: str, *, is_pooled: bool = False) -> None:
         self.is_async = way != "sync"
@@ -90,7 +90,7 @@ async def test_handler_rollback_undoes_only_its_own_writes(app_db, way):
         if id.endswith("neighbour"):
             return
         db.commit()
-        app.remind.later(db, f"dropped by {id}")  # before the session has asked for anything
+        app.remind.later(db, f"dropped by {id}")  # before the session has enqueued anything
         if id == "error":
             with pytest.raises(IntegrityError):
                 db.execute(insert(notes), [{"id": 999}] * 2)
@@ -107,7 +107,7 @@ async def test_handler_rollback_undoes_only_its_own_writes(app_db, way):
 
 @EACH_WAY
 async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(app_db, way):
-    """Guards against events that count as handled, and never were. It even swallows the refusal."""
+    """Guards against events that count as handled, and never were. The handler even swallows the error."""
     app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:

@@ -31,7 +31,7 @@ async def deliver(
 
 
 async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb) -> None:
-    """Guards against an address that Slack does not accept, or that repeats what anybody says."""
+    """Guards against an endpoint that Slack does not accept, or that echoes unsigned input."""
     app = SampleApp(app_db)
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     app.landed.webhooks(slack)

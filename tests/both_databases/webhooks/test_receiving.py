@@ -156,7 +156,7 @@ async def test_an_endless_body_is_not_read_to_its_end(app_db: AppDb):
             yield b"x" * 1000
 
     async with door(app_db, max_body_bytes=5000) as at:
-        # httpx's ASGI transport takes the whole body first, so the application is asked directly.
+        # httpx's ASGI transport reads the whole body first, so the application is called directly.
         chunks = endless()
 
         async def receive():

@@ -80,7 +80,7 @@ def test_worker_finds_the_event_after_a_kill_following_the_response(
 ):
     (died,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e2"}], point="crash-4")
     assert died["signal"] == -signal.SIGKILL
-    assert rows(app_db, receipts) == 1, "crash-4 comes after the answer left"
+    assert rows(app_db, receipts) == 1, "crash-4 comes after the response was sent"
     assert handled(app_db) == ["e1"]
 
 

@@ -70,7 +70,7 @@ async def test_no_response_is_sent_before_its_commit(app_db: AppDb):
         gate = Gate(at.runtime.engine)
         posting = asyncio.create_task(at.post(at.webhook(INVOICE)))
         await gate.reached()
-        # The loop goes on meanwhile: another request is answered.
+        # The loop continues meanwhile: another request gets its response.
         assert (await at.post(at.webhook(INVOICE, key=b"another's"))).status_code == 401
         assert not posting.done()
         gate.open()

@@ -98,7 +98,7 @@ bodies = (
 
 @pytest.mark.parametrize("provider", [cloudevents(), None], ids=["CloudEvents", "Standard"])
 def test_arbitrary_request_gets_a_documented_response(app_db: AppDb, provider):
-    """Unsigned noise makes no receipt; signed noise makes one, or is refused, and never a 500."""
+    """Unsigned noise creates no receipt. Signed noise creates one or is rejected, and never causes a 500."""
 
     async def run(drawn: Any) -> None:
         async with door(app_db, provider) as at:

@@ -86,12 +86,12 @@ async def test_rerun_uses_the_fixed_handler_and_repeats_no_effect(
             return replay_id
 
         replay_id = app_db.transact(approved)
-        await app.work()  # the approval was the last thing that a person had to do
+        await app.work()  # the approval was the last manual step
         assert (await run_replay(replay_context, replay_id, source)).state == "completed", (
             "no harm is done"
         )
         assert sorted(app.notes()[2:]) == ["evt_1 right", "evt_2 right"]
-        assert len(app.requested) == 4, "only what is new is asked for"
+        assert len(app.requested) == 4, "only new effects are enqueued"
 
 
 async def test_rerun_skips_only_erased_and_discarded_events(app_db: AppDb, monkeypatch, capsys):

@@ -56,7 +56,7 @@ Make = Callable[[Connection, AppDb], object]
 
 
 def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Make:
-    """An effect at an API that promises nothing, so that nothing but a person ends a doubt."""
+    """An effect at an API without guarantees, so that only an operator can resolve its unknown outcome."""
 
     def make(conn: Connection, db: AppDb) -> Any:
         context = db.app_context
@@ -99,7 +99,7 @@ def mismatched(conn: Connection, db: AppDb) -> None:
 def contradicted(make: Make) -> Make:
     def contradict(conn: Connection, db: AppDb) -> None:
         effect = worker_lives.seen(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
-        settle.contradict(db.on(conn), effect, "their event says that it acted")
+        settle.contradict(db.on(conn), effect, "their event reports that it was executed")
 
     return contradict
 
@@ -182,8 +182,8 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     "effect parked": ("absent", did_not_happen),
     "effect parked, never sent": ("not_executed", effect_after(NotSent("refused"), contract=SPENT)),
     "effect parked, with proof": ("late_success", contradicted(did_not_happen)),
-    "effect refused": ("rejected", effect_after(RejectedByApi(b"", "402"))),
-    "effect refused, with proof": (
+    "effect rejected": ("rejected", effect_after(RejectedByApi(b"", "402"))),
+    "effect rejected, with proof": (
         "contradiction",
         contradicted(effect_after(RejectedByApi(b"", "402"), done_handlers=("collect.done",))),
     ),
@@ -214,7 +214,7 @@ ENDS_BY_ITSELF: Final = {
     *("effect pending", "effect sending", "effect retry", "effect accepted"),
     *("outbox queued", "review retrying"),
 }
-"""By a worker, or by the answer that is awaited."""
+"""By a worker, or by the awaited response."""
 OVER: Final = {
     *("outbox done", "outbox cancelled", "quarantine released", "quarantine rejected"),
     *("run completed", "run aborted", "review closed"),
@@ -222,7 +222,7 @@ OVER: Final = {
 
 
 def states_of(table: Any, column: str) -> set[str]:
-    """The states that a table allows, as its own check says."""
+    """The states that a table's check constraint allows."""
     (check,) = (
         str(c.sqltext)
         for c in table.constraints
@@ -256,7 +256,7 @@ def test_every_incident_kind_is_covered() -> None:
 
 @pytest.fixture
 def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """A program that commands can name: ``ways_out:landed``."""
+    """An application that commands can name: ``ways_out:landed``."""
     module = ModuleType("ways_out")
     landed = module.landed = declared(app_db)  # type: ignore[attr-defined]
 
@@ -273,7 +273,7 @@ def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
 def test_every_stuck_state_is_listed_with_actions_that_resolve_it(
     app_db: AppDb, state: str, program: Any
 ) -> None:
-    """Guards against work that waits for ever, because no list shows it or one of its buttons ends nothing."""
+    """Guards against work that is stuck, because no list shows it or one of its actions does not end it."""
     kind, make = MADE[state]
     app_db.transact(lambda conn: make(conn, app_db))
     (entry,) = entries(app_db)

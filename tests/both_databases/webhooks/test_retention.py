@@ -255,7 +255,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(app_db):
 
 
 async def test_retention_starts_within_an_hour_for_more_events_than_one_batch(app_db, monkeypatch):
-    """Guards against a busy program whose payloads outlive their retention: one batch an hour began to age."""
+    """Guards against a busy application whose payloads outlive their retention, with one batch per hour."""
     monkeypatch.setattr(retention, "BATCH", 2)
     with app_db.engine.begin() as conn:
         receipts.store_receipts(app_db.on(conn), [worker_lives.arrival(f"e{n}") for n in range(5)])

@@ -202,7 +202,7 @@ def test_breaker_opens_after_consecutive_failures_allows_one_probe_and_closes_on
     ):
         assert hosts.take_some(1)
         hosts.record_outcome(response)
-    assert not hosts.is_open, "an answer in between shows that it lives"
+    assert not hosts.is_open, "a response in between shows that it is alive"
     for _ in range(3):
         assert hosts.take_some(1)
         hosts.record_outcome(NotSent())

@@ -118,7 +118,7 @@ async def test_lookup_or_recovery_is_repeated_after_a_worker_is_killed(
             assert far.effects == (0 if state is EffectState.CANCELLED else 1)
             if point == "crash-24":
                 assert tombstoned_before == {str(effect.idempotency_key)}, (
-                    "the seal stands, unrecorded"
+                    "the tombstone is written, but not recorded"
                 )
             assert _settlements(app_db) == 1
             assert _broken(app_db) == []
@@ -147,7 +147,7 @@ def _broken(db):
 
 @pytest.mark.parametrize("deadly", ["e7", "s1"])
 def test_task_that_crashes_its_process_is_parked_and_other_work_continues(app_db, deadly):
-    """Guards against a claim that never comes back and counts as nothing: it was tried for ever."""
+    """Guards against a claim that never ends and is not counted, so that it is retried indefinitely."""
     names = [f"e{n}" for n in range(14)] + ["s1", "s2"]
     with shop(app_db, declare=lambda made: made.collect.done(handle)) as made:
         for name in names[:14]:
@@ -160,7 +160,7 @@ def test_task_that_crashes_its_process_is_parked_and_other_work_continues(app_db
         rest_done_after = None
         while _is_anything_left(app_db):
             exits.append(handled(app_db, deadly))
-            assert exits.count(DEATH) <= QUICK.tries_max, "it is never set aside"
+            assert exits.count(DEATH) <= QUICK.tries_max, "it is never quarantined"
             if rest_done_after is None and set(made.billed()) == set(names) - {deadly}:
                 rest_done_after = exits.count(DEATH)
             if exits[-1] == 0:
@@ -180,7 +180,7 @@ def test_task_that_crashes_its_process_is_parked_and_other_work_continues(app_db
 async def test_effect_that_always_crashes_its_process_stays_unknown_and_opens_an_incident(
     app_db,
 ):
-    """Guards against a sender or a look-up that takes its neighbours' attempts down, for ever."""
+    """Guards against a send or a lookup that keeps crashing the attempts of other effects."""
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
             ids = {acme.ask("k1"), acme.ask("k2")}
@@ -188,7 +188,7 @@ async def test_effect_that_always_crashes_its_process_stays_unknown_and_opens_an
             for effect_id in ids:
                 acme.outdate(effect_id)
             assert await acme.rescuer.run_once() == 2
-            assert await acme.reconciler.run_once() == 1, "each is asked about alone"
+            assert await acme.reconciler.run_once() == 1, "each is looked up separately"
             (deadly,) = [id for id in ids if acme.see(id).state is EffectState.UNKNOWN]
             for _ in range(schedule.EXPIRED_LEASES_MAX - 1):
                 assert len(await acme.reconciler.take(10)) == 1  # and the process is gone

@@ -41,7 +41,7 @@ def devices() -> list[Device]:
 
 @pytest.fixture
 def device(browser: Browser, shop: Shop, devices: list[Device]) -> Iterator[Callable[..., Device]]:
-    """Makes a device. One whose clock or scripts are changed is asked for with ``is_own``: it ends with its test."""
+    """Creates a device. Pass ``is_own`` to change its clock or scripts: it then ends with its test."""
     lent: list[Device] = []
     own: list[Device] = []
 

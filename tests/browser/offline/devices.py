@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 
 def until(found: Callable[[], T], seconds: float = PATIENCE_S) -> T:
-    """Ask until the answer is true."""
+    """Poll until the result is true."""
     ends = time.monotonic() + seconds
     while not (value := found()):
         assert time.monotonic() < ends, f"not within {seconds} s"
@@ -33,7 +33,7 @@ def until(found: Callable[[], T], seconds: float = PATIENCE_S) -> T:
 
 
 class Shop:
-    """The program, which can be stopped, killed and started again at its address."""
+    """The application, which can be stopped, killed and restarted at the same address."""
 
     def __init__(
         self, folder: Path, app: str = "tests.browser.offline.shop:app", *, log: str = ""

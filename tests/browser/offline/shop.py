@@ -1,4 +1,4 @@
-"""The program under test: shared lists, a rule that can be switched, and a look into the log."""
+"""The application under test: shared lists, a switchable rule, and a route that reads the log."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ asked: list[str] = []
 
 
 class Stock(Aggregate):
-    """What pages may save where the program has a class."""
+    """What pages may save if the application has an aggregate class."""
 
     count = 0
 
@@ -58,7 +58,7 @@ def key(_user: str, name: str) -> Aggregate | str | None:
 
 
 async def check(_user: str, name: str, _event: str, data: Any) -> None:
-    """Refuse what the test forbids."""
+    """Reject what the test forbids."""
     if name in rules["busy"]:
         raise Rejected("busy", "the shop is closed", retryable=True)
     if name in rules["slow"]:

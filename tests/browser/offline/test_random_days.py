@@ -28,7 +28,7 @@ class Person:
         self.user = user
         self.saved: list[str] = []
         self.unsure: set[str] = set()
-        """The browser was killed before it said "saved"."""
+        """The browser was killed before it reported "saved"."""
         self.tabs: list[Tab] = []
         self.device: Device | None = None
 
@@ -77,7 +77,7 @@ class Person:
 
 
 class Network:
-    """Loses requests and answers, and lets strangers answer."""
+    """Loses requests and responses, and injects responses from other servers."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
@@ -161,7 +161,7 @@ def day(playwright: Playwright, shop: Shop, folder: Path, seed: int, steps: int)
 
 
 def test_a_random_session_loses_and_duplicates_nothing(playwright, shop, tmp_path):
-    """Guards against what no single scenario shows: cuts, lost answers and kills, one upon the other."""
+    """Guards against combinations of disconnections, lost responses and kills."""
     assert day(playwright, shop, tmp_path, seed=1, steps=20)["saved"] > 5
 
 

@@ -11,7 +11,7 @@ from tests.browser.offline.devices import until
 
 
 def test_two_devices_see_the_same_in_the_end(shop, device, name):
-    """Guards against a view that shows its own events in its own order for ever."""
+    """Guards against a view that permanently shows its own events in its own order."""
     ann, ben = device("ann"), device("ben")
     a, b = ann.tab(name), ben.tab(name)
     a.save("milk")
@@ -31,7 +31,7 @@ def test_two_devices_see_the_same_in_the_end(shop, device, name):
 def test_a_stream_goes_on_where_the_copy_is_when_the_server_was_stopped_or_killed(
     shop, device, name
 ):
-    """Guards against a copy with gaps, and against a server that waits for its streams for ever."""
+    """Guards against a copy with gaps, and against a server that waits indefinitely for its streams."""
     a, b = device("ann").tab(name), device("ben").tab(name)
     a.save("milk")
     b.shows("milk")

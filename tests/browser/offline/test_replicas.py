@@ -1,4 +1,4 @@
-"""Two processes of one program behind one address, of which the first is slow to write what it was sent."""
+"""Two processes of one application behind one address. The first one writes slowly."""
 
 from __future__ import annotations
 
@@ -31,7 +31,9 @@ def begin(browser: Browser, replicas: tuple[Shop, Shop], name: str) -> Iterator[
     """Saves an event; the first replica has it and keeps silent, and all that follows is the second's."""
     first, second = replicas
     ann = Device.new(browser, first)
-    ann.context.route("**/offline/events?*", lambda route: route.abort())  # only answers count here
+    ann.context.route(
+        "**/offline/events?*", lambda route: route.abort()
+    )  # only responses count here
     with ThreadPoolExecutor() as threads:
 
         def saved(what: str) -> tuple[Tab, Future[Any]]:
@@ -75,9 +77,9 @@ def test_what_a_slow_replica_writes_late_is_there_once(replicas, begin, name):
 
 
 def test_a_refusal_waits_until_no_slow_replica_can_write_the_event_any_more(replicas, begin, name):
-    """Guards against "refused" for an event that lands a moment later."""
+    """Guards against "rejected" for an event that is committed a moment later."""
     first, second = replicas
-    second.ask("/rules", {"forbidden": ["gin"]})  # it runs the newer program
+    second.ask("/rules", {"forbidden": ["gin"]})  # it runs the newer release
     tab, late = begin("gin")
     until(lambda: tab.status()["lastError"] == "confirming a rejection")
     assert tab.status()["rejected"] == []

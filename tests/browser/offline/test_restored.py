@@ -111,7 +111,7 @@ def test_a_restored_device_knows_its_events_again_under_every_name(
 def test_a_copied_device_takes_an_identity_of_its_own_at_the_first_clash(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against two devices that take each other's numbers for ever."""
+    """Guards against two devices that keep taking each other's sequence numbers."""
     device, tab = open_profile(tmp_path / "a")
     tab.save("first")
     tab.is_sent()

@@ -28,7 +28,7 @@ def test_what_is_saved_without_a_network_outlives_its_tab_and_lands_once(shop, d
 
 @pytest.mark.parametrize("shows_what_landed", [True, False])
 def test_an_answer_that_is_lost_doubles_nothing(shop, device, name, shows_what_landed):
-    """Guards against a resend under a new number. An event landed if an answer says so, or if the log shows it."""
+    """Guards against a resend under a new number. An event is committed if a response or the log shows it."""
     ann, lost = device(), []
     if not shows_what_landed:
         ann.context.route("**/offline/events?*", lambda route: route.abort())
@@ -78,7 +78,7 @@ def test_the_answer_of_a_stranger_changes_nothing(shop, device, name, response):
 
 
 def test_a_refused_event_stops_its_name_alone_until_the_page_decides(shop, device, name):
-    """Guards against a refusal that holds up everything, and against one that is skipped in silence."""
+    """Guards against a rejection that blocks everything, and against one that is silently skipped."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     tab = device().tab(name)
     tab.page.evaluate(
@@ -97,7 +97,7 @@ def test_a_refused_event_stops_its_name_alone_until_the_page_decides(shop, devic
 
 
 def test_the_page_s_own_code_decides_what_is_refused(shop, device, name):
-    """Guards against a refusal that only a person can end."""
+    """Guards against a rejection that only the user can resolve."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     page = device().blank()
     page.evaluate(
@@ -117,7 +117,7 @@ def test_the_page_s_own_code_decides_what_is_refused(shop, device, name):
 
 
 def test_an_event_that_landed_is_never_called_refused(shop, device, name):
-    """Guards against a rule that changed between the first try, whose answer was lost, and the second."""
+    """Guards against a rule that changed between the first attempt, whose response was lost, and the second."""
     ann, lost = device(), []
     tab = ann.tab(name)
 
@@ -197,7 +197,7 @@ def test_the_same_id_again_changes_nothing(shop, device, name):
 
 
 def test_saving_never_waits_for_the_network(device, name):
-    """Guards against a save that is held up by a request without an answer."""
+    """Guards against a save that is blocked by a request without a response."""
     ann, held = device(), []
     ann.context.route("**/offline/events", lambda route: held.append(route.request))
     tab = ann.tab(name)
@@ -251,7 +251,7 @@ def test_a_page_of_another_origin_sends_with_its_token(shop, device, name):
 
 
 def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
-    """Guards against an event that no server could read back, kept for ever."""
+    """Guards against permanently storing an event that no server could read."""
     stock = f"stock{name}"
     tab = device().tab(name)
     save = "([name, data]) => queue.save(name, 'counted', data)"
@@ -262,7 +262,7 @@ def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
 
 
 def test_what_no_server_would_take_is_refused_before_it_is_saved(device, name):
-    """Guards against an event that holds up everything behind it for ever."""
+    """Guards against an event that permanently blocks all later ones."""
     tab = device().tab(name)
     rejected = tab.page.evaluate(
         """async (name) => {

@@ -79,7 +79,7 @@ def test_storage_that_is_cleared_under_an_open_page_begins_anew_and_says_what_is
 
 
 def test_storage_whose_opening_the_browser_aborts_is_opened_again(shop, device, name):
-    """Guards against a failed opening that is remembered: clearing the storage aborts one under way."""
+    """Guards against caching a failed open: clearing the storage aborts one that is in progress."""
     ann = device(is_own=True)
     ann.context.add_init_script(
         """{
@@ -135,7 +135,7 @@ def test_a_private_window_works_while_it_is_open_and_says_that_it_keeps_nothing(
 def test_a_clock_that_is_a_year_off_or_set_back_changes_nothing_but_the_time_shown(
     shop, device, name
 ):
-    """Guards against pauses, orders and refusals that rest on a clock that people set."""
+    """Guards against delays, ordering and rejections that depend on a clock that users can set."""
     ann = device(is_own=True)
     page = ann.context.new_page()
     page.add_init_script(

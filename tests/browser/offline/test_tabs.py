@@ -31,7 +31,7 @@ def test_a_frozen_tab_holds_nothing_up(shop, device, name):
 
 
 def test_a_tab_that_was_cut_off_when_another_took_over_follows_again_after_it(shop, device, name):
-    """Guards against a page that waits for a way to send, has nothing to send, and shows nothing new for ever."""
+    """Guards against a page that waits to send, has nothing to send, and never shows new events."""
     ann = device()
     one = ann.tab(name)
     one.page.route("**/offline/events", lambda route: route.abort())

@@ -51,7 +51,7 @@ async def what_was_accepted_on_top_of_a_failed_flush_fails_with_it(trial: Engine
     first, *others = await failing
     expect(Unknown, first)
     for response in others:
-        # An engine that judges a group only when the one before has settled finds a conflict.
+        # An engine that validates a group only after the previous one has completed finds a conflict.
         assert isinstance(response, Unknown | VersionConflict)
     assert await trial.versions(key()) == [1]
     assert await trial.land(write(key(), 2, at=1)) == 2

@@ -51,7 +51,7 @@ class Requirement:
 
     @property
     def sentence(self) -> str:
-        """The name as a person reads it."""
+        """The name as a readable sentence."""
         return self.name.replace("_", " ")
 
     @property

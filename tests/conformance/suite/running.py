@@ -114,7 +114,7 @@ def on_postgres(dsn: Dsn) -> MakeLog:
             try:
                 yield open_again
             finally:
-                with suppress(Exception):  # what failed before says more
+                with suppress(Exception):  # the earlier failure is more informative
                     connection.execute("DROP SCHEMA landed CASCADE")
 
     return make_log

@@ -214,11 +214,11 @@ def delete(
 
 
 def expect(kind: type[_Response], response: LogResponse) -> _Response:
-    """Return the answer, which must be of this kind."""
+    """Return the response, which must be of this type."""
     assert isinstance(response, kind), f"expected {kind.__name__}, got {response}"
     return response
 
 
 def count(kind: type[LogResponse], responses: Iterable[LogResponse]) -> int:
-    """How many answers are of a kind."""
+    """Count the responses of a type."""
     return sum(isinstance(response, kind) for response in responses)

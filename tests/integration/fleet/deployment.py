@@ -21,13 +21,13 @@ from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Wit
 from tests.simulation.fleet.history import CallerRequest
 
 WINDOW_S: Final = 900.0
-"""Longer than any test, so that no answer may have expired."""
+"""Longer than any test, so that no stored response can have expired."""
 POLICY: Final = (
     *("--attempt-timeout", "0.7", "--deadline", "2.5"),
     *("--window", str(WINDOW_S), "--margin", "10"),
 )
 PATIENCE_S: Final = 3.5
-"""A caller waits so long for an answer: a little more than a replica takes to give one."""
+"""How long a caller waits for a response: a little longer than a replica's own timeout."""
 RESPONSE_WITHIN_S: Final = 90.0
 CALLERS: Final = 6
 ACCOUNTS: Final = tuple(UUID(int=number) for number in (1, 2, 3))
@@ -116,7 +116,7 @@ class Deployment:
 
 
 class Load:
-    """Callers that ask for one thing after the other, each until it is answered for good."""
+    """Callers that send one request after another, each until its response is final."""
 
     def __init__(self, deployment: Deployment, recorder: Recorder, rng: random.Random) -> None:
         self._deployment = deployment
@@ -125,7 +125,7 @@ class Load:
         self._is_over = False
         self.orders: Callable[[], BankOrder] = self._any_order
         self.looks = 0.2
-        """How often a caller looks at a balance between two requests."""
+        """How often a caller reads a balance between two requests."""
 
     async def until_acknowledged(self, count: int) -> None:
         """Wait for so many more successes."""
@@ -136,7 +136,7 @@ class Load:
 
     @asynccontextmanager
     async def on(self) -> AsyncIterator[None]:
-        """Callers call all the while that the block runs; afterwards each of them has its answer."""
+        """Callers send requests during the block. Afterwards, each of them has its response."""
         async with asyncio.TaskGroup() as group:
             for _ in range(CALLERS):
                 group.create_task(self._call())
@@ -150,7 +150,7 @@ class Load:
         self._is_over = True
 
     async def settle(self) -> None:
-        """When all is calm, everything that was ever asked for is asked for once more."""
+        """After the faults have ended, every request is sent once more."""
         requests = iter(list(self._recorder.history.requests))
         await asyncio.gather(*[self._repeat_request(requests) for _ in range(CALLERS)])
         for replica in self._deployment.replicas:
@@ -174,7 +174,7 @@ class Load:
                 await recorder.look(on, rng.choice(recorder.accounts), timeout_s=PATIENCE_S)
 
     async def _until_final_response(self, request: CallerRequest) -> None:
-        """Now and then a caller does not hear the answer, or asks again although it did."""
+        """Sometimes a caller loses the response, or retries although it received it."""
         while True:
             on = self._rng.choice(self._deployment.replicas)
             patience = self._rng.choice((0.02, PATIENCE_S, PATIENCE_S, PATIENCE_S))
@@ -205,7 +205,7 @@ async def live(
     rng: random.Random,
     between: int = 12,
 ) -> tuple[Recorder, Counter[str]]:
-    """Load a fleet while blow after blow comes down on it, and let it settle.
+    """Load a fleet while faults are injected, and let it recover.
 
     Args:
         deployment: not started yet; ended afterwards.

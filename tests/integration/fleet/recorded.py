@@ -1,4 +1,4 @@
-"""What callers of real processes asked and were told, as the history that the simulator's checkers judge."""
+"""The requests and responses of real processes, as a history for the simulator's checkers."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class Recorder:
         self.history = History(service=UUID(CLIENT_ID), window_s=window_s, names=names)
         self.history.now = time.monotonic
         self.acknowledged: set[int] = set()
-        """Numbers of the requests that were answered with a success."""
+        """The numbers of the requests that succeeded."""
 
     def request(self, key: UUID, order: BankOrder) -> CallerRequest:
         """Note a new intent."""
@@ -82,7 +82,7 @@ class Recorder:
         return call
 
     async def look(self, on: Process, account: UUID, *, timeout_s: float) -> PlainRead | None:
-        """Read a balance through one replica; None if it was not told."""
+        """Read a balance through one replica. Return None if the read failed."""
         began_at = self.history.now()
         try:
             response = await self._http.get(
@@ -120,10 +120,10 @@ class Recorder:
         self.history.truth = Truth(batches, tuple(feed))
 
     def verify(self, excused: Collection[int] = ()) -> None:
-        """The checkers of the simulator, each with its own question, and none may find an answer.
+        """Run the simulator's checkers, and fail if any finds a violation.
 
         Args:
-            excused: numbers of calls that may have been told that a human is needed.
+            excused: numbers of calls that may have ended in manual review.
         """
         faults = [
             call
@@ -135,7 +135,7 @@ class Recorder:
         assert not wrong, "\n".join(wrong[:SHOWN_MAX])
 
     def landed_ids(self) -> dict[AggregateKey, list[tuple[int, UUID | None]]]:
-        """Version and event id of everything that the log tells, to be held against its rows."""
+        """Return the version and event id of everything that the log returns, to compare with its rows."""
         reported: dict[AggregateKey, list[tuple[int, UUID | None]]] = defaultdict(list)
         for key, batches in self.history.truth.batches.items():
             reported[key] += [
@@ -174,14 +174,14 @@ def _http_of(order: BankOrder) -> tuple[str, dict[str, object]]:
 
 
 class _Both(msgspec.Struct):
-    """What a transfer is answered with."""
+    """The response to a transfer."""
 
     from_: AccountResponse = msgspec.field(name="from")
     to: AccountResponse
 
 
 def _outcome_of(order: BankOrder, response: httpx.Response) -> ReportLine:
-    """From what HTTP says back to what the loop said."""
+    """Convert an HTTP response back to the loop's outcome."""
     if response.status_code == 200:
         if isinstance(order, Transfer):
             both = msgspec.json.decode(response.content, type=_Both)

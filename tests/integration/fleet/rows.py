@@ -47,5 +47,5 @@ def of_postgres(conninfo: str) -> Rows:
 
 
 def packed(reported: dict[AggregateKey, list[tuple[int, UUID | None]]]) -> Rows:
-    """What the log itself told, in the same form."""
+    """What the log itself returned, in the same form."""
     return {key.packed: events for key, events in reported.items()}

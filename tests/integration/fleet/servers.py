@@ -57,7 +57,7 @@ def free_port() -> int:
 
 
 class Ground:
-    """A folder for servers, the programs, and the user that may run them."""
+    """A folder for servers, the binaries, and the user that may run them."""
 
     def __init__(self, home: Path) -> None:
         self.home = home
@@ -73,7 +73,7 @@ class Ground:
         self.environment = {**os.environ, "LC_ALL": "C", "HOME": str(home)}
 
     def run(self, program: str, *arguments: str) -> None:
-        """Run one of PostgreSQL's programs to its end."""
+        """Run one of PostgreSQL's binaries to completion."""
         postgres._run(
             [self.binaries / program, *arguments], env=self.environment, cwd=self.home, **self.user
         )
@@ -108,7 +108,7 @@ class Server:
         )
 
     def start(self, *, standby_names: str = "") -> None:
-        """Start it, and wait until it answers.
+        """Start it, and wait until it responds.
 
         Args:
             standby_names: ``synchronous_standby_names``, which counts while it is a primary.
@@ -131,10 +131,10 @@ class Server:
                 start_new_session=True,
                 **self._ground.user,
             )
-        self._wait(lambda: self.ask("SELECT 1") == 1, "it does not answer")
+        self._wait(lambda: self.ask("SELECT 1") == 1, "it does not respond")
 
     def ask(self, question: str) -> Any:
-        """One value from one statement; None if nobody answers."""
+        """Return one value from one statement, or None if the server does not respond."""
         with suppress(psycopg.OperationalError), psycopg.connect(self.conninfo) as connection:
             row = connection.execute(question).fetchone()  # type: ignore[call-overload]
             return None if row is None else row[0]
@@ -157,14 +157,14 @@ class Server:
         self.stop()
 
     def crash(self) -> None:
-        """What ``pg_ctl stop -m immediate`` does: gone without a checkpoint, but told to go."""
+        """Stop without a checkpoint, as ``pg_ctl stop -m immediate`` does."""
         processes = self._processes()
         processes[0].send_signal(signal.SIGQUIT)
         self._wait(lambda: not any(map(_is_alive, processes)), "it does not end")
         self.stop()
 
     def freeze(self) -> None:
-        """SIGSTOP: it keeps its sockets and answers nobody."""
+        """SIGSTOP: it keeps its sockets open and does not respond."""
         self._signal(signal.SIGSTOP)
 
     def thaw(self) -> None:

@@ -1,7 +1,7 @@
 """A primary that is killed, or that sleeps through its own succession, under a fleet at work.
 
 What fencing is for is shown as well: an old primary that wakes acknowledges nothing, since its standby
-is gone, but it still answers reads from the past, and a replica that writes there and reads here finds
+is gone, but it still serves stale reads, and a replica that writes there and reads here finds
 that the log is shorter than it was. Only ending the old primary puts an end to that; nothing on our
 side of a connection can.
 """
@@ -63,7 +63,7 @@ def pair_of(*, is_strict: bool) -> Iterator[Pair]:
 async def audit(
     recorder: Recorder, deployment: Deployment, pair: Pair, excused: Collection[int] = ()
 ) -> None:
-    """What the new primary holds, told by the log and by its rows, against all that was answered."""
+    """Compare the new primary's log and rows with all responses."""
     await recorder.read_log(deployment.log)
     assert rows.packed(recorder.landed_ids()) == rows.of_postgres(pair.primary.conninfo)
     recorder.verify(excused)
@@ -215,7 +215,7 @@ async def test_an_unreplicated_commit_is_lost_in_failover_and_reappears_on_the_o
                 await log.write(write(key(), 2, at=1), timeout_s=0.5)
         pair.primary.kill()
         if is_restarted:
-            # Why a crashed primary is succeeded rather than restarted: nobody else has this write.
+            # Why a crashed primary is replaced and not restarted: no other server has this write.
             pair.primary.start(standby_names="*")
         else:
             pair.standby.start()

@@ -1,4 +1,4 @@
-"""A server whose file is damaged says nothing of it, and leaves out what it cannot read."""
+"""A server with a damaged file does not report it, and omits what it cannot read."""
 
 from __future__ import annotations
 

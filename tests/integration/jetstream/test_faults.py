@@ -29,7 +29,7 @@ FAULTS = int(os.environ.get("LANDED_TEST_FAULTS", "100"))
 
 
 class Callers:
-    """What they were told. ``told`` has the version that a value was acknowledged with; 0: it is taken."""
+    """The callers' results. ``reported`` has the version that each value was acknowledged with, or 0 if it is taken."""
 
     def __init__(self, log: Log, pause_s: float) -> None:
         self.log = log
@@ -47,7 +47,7 @@ class Callers:
         self.reported[value] = (await self.log.write(request, timeout_s=5)).versions[0]
 
     async def alone(self, number: int) -> None:
-        """One who asks again until it is known, with an aggregate of his own."""
+        """A caller with its own aggregate, which retries until the outcome is known."""
         me, seq = ClientId(uuid4()), 0
         while not self.is_ending:
             seq += 1
@@ -122,7 +122,7 @@ async def run(cluster: Cluster, faults: list[Fault], pause_s: float) -> Callers:
 
 
 async def progress(callers: Callers) -> None:
-    """Every fault is over in time, and nobody had to help."""
+    """Every fault ends in time, without an operator."""
     wanted = len(callers.reported) + 2 * WRITERS
     async with asyncio.timeout(90):
         while len(callers.reported) < wanted:
@@ -164,7 +164,7 @@ def check(cluster: Cluster, callers: Callers) -> str:
 async def test_no_acknowledged_write_is_lost_or_duplicated_when_writers_die_or_pause(
     nats_cluster: NatsServers, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    """Guards against a failover that loses a write, repeats one, or needs a person."""
+    """Guards against a failover that loses a write, repeats one, or needs an operator."""
     cluster = Cluster(nats_cluster, tmp_path)
     callers = await run(cluster, list(CHEAP), pause_s=0.2)
     reported = await asyncio.to_thread(check, cluster, callers)

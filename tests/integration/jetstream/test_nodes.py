@@ -89,7 +89,7 @@ async def until_writes(node: Node) -> None:
 async def test_a_client_is_redirected_to_the_leader(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
-    """Guards against a failover that needs a person, or another URL in every program."""
+    """Guards against a failover that needs an operator, or a new URL in every application."""
     async with two_nodes(nats_cluster, tmp_path) as (first, second):
         log = await connect(f"landed://{second.address}", leader_search_timeout_s=30)
         event = Event.new(1, b"v", client_seq=1, event_id=UUID(int=1))
@@ -130,7 +130,7 @@ async def test_an_election_of_the_servers_does_not_change_the_writer(
     async with two_nodes(nats_cluster, tmp_path) as (first, second):
         monkeypatch.setattr(first.store, "renew", lambda _after_s: None)  # it cannot commit either
         await asyncio.sleep(LEASE_S / 4)  # the other one has seen its last message
-        second.store.is_new = False  # and asks no other node before it claims
+        second.store.is_new = False  # and contacts no other node before it claims
         with monkeypatch.context() as without_leader:
             without_leader.setattr(Stream, "state", lambda _self: None)
             await asyncio.sleep(2 * LEASE_S)
@@ -187,7 +187,7 @@ async def test_the_error_explains_how_to_connect_to_a_log_on_jetstream() -> None
 async def test_the_leader_writes_a_snapshot_after_enough_changes(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a stream that grows for ever, and that only tools can copy."""
+    """Guards against a stream that grows without bound, and that only tools can copy."""
     monkeypatch.setattr(background, "is_snapshot_due", lambda changed, _size, _since_s: changed > 0)
     recorded: dict[str, object] = {}
     name = nats_cluster.new_name()

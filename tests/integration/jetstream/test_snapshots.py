@@ -44,7 +44,7 @@ async def test_a_node_that_joins_after_a_purge_begins_with_the_snapshot(
 async def test_a_snapshot_closes_a_gap_that_every_server_has(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a gap that spread to all servers, and would keep every other node out for ever."""
+    """Guards against a gap that spread to all servers, and would permanently exclude every other node."""
     name, file = nats_cluster.new_name(), tmp_path / "1.db"
     trial = await writing(store_on(nats_cluster, name, file))
     for seq in (1, 2, 3):

@@ -68,7 +68,7 @@ class Machines(Cluster):
         return f"{self.servers.hosts[at]}:{self.ports[at]}"
 
     def command(self, at: int, *words: str) -> list[str]:
-        """One of ours, on a machine."""
+        """A Landed node on a machine."""
         return ["ip", "netns", "exec", self.machines[at], sys.executable, "-m", "landed", *words]
 
     def _start(self, at: int) -> None:
@@ -117,7 +117,7 @@ async def writer_cut_off(cluster: Cluster) -> None:
 async def test_the_majority_partition_continues_and_the_minority_does_not_respond(
     tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    """Guards against two logs after a split, and against the past told by a writer that is cut off."""
+    """Guards against two logs after a split, and against stale reads from an isolated writer."""
     with three_machines() as machines:
         servers = NatsServers(
             tmp_path,

@@ -41,7 +41,7 @@ def api(servers: NatsServers, verb: str, name: str, requested: object = None) ->
 async def test_a_message_that_one_read_omitted_is_requested_again(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a gap in a node's file, because the replica that answered is damaged."""
+    """Guards against a gap in a node's file, because the replica that responded is damaged."""
     name = nats_cluster.new_name()
     await with_writes(store_on(nats_cluster, name, tmp_path / "1.db"), 1, 2, 3)
     whole, left_out = Stream.read, [3, 3]
@@ -62,7 +62,7 @@ async def test_a_message_that_one_read_omitted_is_requested_again(
 async def test_a_node_continues_although_a_server_lacks_its_last_message(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a node that is kept out for ever, because it was opened beside a damaged server."""
+    """Guards against a node that is permanently excluded, because it was opened beside a damaged server."""
     name = nats_cluster.new_name()
     first = store_on(nats_cluster, name, tmp_path / "1.db")
     trial = await writing(first)
@@ -116,7 +116,7 @@ async def test_a_file_that_is_ahead_of_the_stream_is_rejected(
     messages = stream.read(1)
     api(nats_cluster, "STREAM.DELETE", name)
     api(nats_cluster, "STREAM.CREATE", name, config)
-    for message in messages[:-2]:  # the last one says that the node stepped down
+    for message in messages[:-2]:  # the last one reports that the node stepped down
         stream.publish(message.data, expected_last=message.sequence - 1, within_s=5)
     with pytest.raises(AheadOfStreamError, match="landed log copy sqlite:///"):
         store.follow()

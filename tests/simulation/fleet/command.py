@@ -121,9 +121,9 @@ def explore(
 ) -> None:
     """Run the real server, pool, loop and engine under simulated faults, and check what must hold.
 
-    Every run has a fleet of replicas, callers that retry, lost answers, resets, crashes of the
+    Every run has a fleet of replicas, callers that retry, lost responses, resets, crashes of the
     server's machine in the middle of a flush, hosts that stop and clocks that step, all from its
-    seed. The first run in which something is wrong is told as a story, with the command that
+    seed. The first run in which something is wrong is printed as a timeline, with the command that
     replays it; the exit code is then 1.
 
     Example: python -m tests.simulation.fleet --seeds 1000
@@ -176,7 +176,7 @@ def _print_run(finding: Finding, *, as_json: bool) -> None:
 
 
 def _draw(finding: Finding, kind: RunOptions, html: Path | None, save: Path | None) -> None:
-    """Write the page, and the folder, that were asked for."""
+    """Write the requested page and folder."""
     from tests.simulation.fleet.report.page import draw_page
 
     seed = finding.plan.seed

@@ -52,7 +52,7 @@ class Finding:
 
 
 class RunReport(NamedTuple):
-    """What is left of a run once it is judged."""
+    """What remains of a run after it has been checked."""
 
     seed: int
     violations: tuple[Violation, ...]
@@ -64,7 +64,7 @@ class RunReport(NamedTuple):
 def simulate(plan: RunPlan, *, is_reported: bool = True) -> Finding:
     """Simulate one run to its end and check everything that must hold then.
 
-    ``is_reported``: note every arrival as well, for a reader of the story.
+    ``is_reported``: also record every arrival, for the timeline.
     """
     collect_if_due()
     history = History(
@@ -140,7 +140,7 @@ def collected_between_runs() -> Iterator[None]:
         yield
     finally:
         gc.enable()
-        if not was_frozen:  # else what the program has frozen would be thawed too
+        if not was_frozen:  # otherwise what the application has frozen would be thawed too
             gc.unfreeze()
 
 

@@ -25,7 +25,7 @@ class TimelineEntry(NamedTuple):
     """Virtual seconds."""
     host: str
     what: str
-    """A dotted word, as of facts."""
+    """A dotted name, like that of a log event."""
     fields: Mapping[str, object]
 
 
@@ -70,19 +70,19 @@ class RecordedCall:
     began_at: float
     ended_at: float | None = None
     outcome: CommandOutcome[AccountResponse, int] | None = None
-    """What the loop answered, whether the caller heard it or not. None: cancelled or cut off."""
+    """The loop's outcome, whether or not the caller received it. None if it was cancelled or interrupted."""
     writes: int = 0
     """Writes it handed to the log."""
     is_resent: bool = False
-    """A write of it was sent again behind its back, and it knows the second answer only."""
+    """One of its writes was resent without its knowledge, and it has only the second response."""
     deadline_at: float = math.inf
-    """Nothing may be asked of the log on its behalf that could last longer."""
+    """No request to the log on its behalf may last longer."""
     is_last: bool = False
     """Made at the end, when nothing goes wrong and nothing is late any more."""
 
     @property
     def done(self) -> Done[AccountResponse] | None:
-        """The success it was answered, if it was one."""
+        """Its success, if it succeeded."""
         return self.outcome if isinstance(self.outcome, Done) else None
 
 
@@ -108,7 +108,7 @@ class Shipped(NamedTuple):
 
 @dataclass(slots=True)
 class WriterOperation:
-    """One act of a writer."""
+    """One operation of a writer."""
 
     request: Write | Trim | Delete
     is_reported: bool = False
@@ -145,7 +145,7 @@ class Truth:
 
 
 class History:
-    """Everything noted in one run."""
+    """Everything that was recorded in one run."""
 
     def __init__(
         self,
@@ -180,7 +180,7 @@ class History:
         self.entries.append(TimelineEntry(self.now(), host, what, fields))
 
     def noter(self, host: str) -> Callable[[str, Mapping[str, object]], None]:
-        """Where the product's own facts of one host go."""
+        """Return the callback that records one host's log events."""
 
         def on_event(name: str, fields: Mapping[str, object]) -> None:
             self.entries.append(TimelineEntry(self.now(), host, name, fields))

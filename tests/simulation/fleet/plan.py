@@ -28,7 +28,7 @@ Views = Literal["own", "slow", "shared"]
 """Where a replica's aggregate states are: in it, elsewhere, or elsewhere for all replicas together."""
 
 _ON_DISK: Final = 0.2
-"""The share of runs on a disk, where nothing else is said."""
+"""The default share of runs on a disk."""
 _SMALL_PAGE: Final = 400
 """Bytes of a page that ends after three or four batches, so that a history takes several."""
 _ONE_BATCH: Final = 120
@@ -64,7 +64,7 @@ class RunPlan:
     """Accounts a replica's projection holds; below the number of accounts it evicts all the time."""
     pipeline_depth: int
     connections_max: int
-    """Requests a pool sends over one connection before the first is answered."""
+    """The requests that a pool sends over one connection before the first response."""
     busy_retries: int
     tries_max: int
     """How often a caller tries a request."""
@@ -73,20 +73,20 @@ class RunPlan:
     patience_s: float
     """A caller that cancels does so within this time."""
     unheard: float
-    """How often the answer to a caller is lost on its way, so that it tries again."""
+    """How often the response to a caller is lost, so that it retries."""
     cancel: float
     cancel_at_max: int
     """How often a call that is cancelled at an await may have waited before; 0: none is."""
     resend: float
-    """How often a pool sends a write again after "unknown" and shows only the second answer."""
+    """How often a pool resends a write after "unknown" and returns only the second response."""
     copy: float
-    """How often a write that was answered is delivered once more, later."""
+    """How often a completed write is delivered once more, later."""
     twice: float
     """How often a caller sends a request to several replicas at once, or to one several times."""
     copies: int
     """How many calls it makes then."""
     replay: float
-    """How often a caller asks again for what it was already answered."""
+    """How often a caller repeats a request that already has its response."""
     disturb_every_s: float
     """Mean time between disturbances; 0 for none."""
     disturbances: tuple[str, ...]
@@ -103,7 +103,7 @@ class RunPlan:
     writer_keys: tuple[AggregateKey, ...]
     """Aggregates that random writers write, trim and delete; none in most runs."""
     operations_max: int
-    """How many acts each random writer does."""
+    """The number of operations of each random writer."""
     views: Views
     view_way_s: float
     """Longest way to folded states that do not lie in the replica."""

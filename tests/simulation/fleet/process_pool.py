@@ -32,7 +32,7 @@ def _settle_in() -> None:
 
 
 def _end_with_the_parent() -> None:
-    """A parent that is killed cannot end its workers, and they would wait for work for ever."""
+    """A parent that is killed cannot end its workers, and they would wait for work indefinitely."""
     parent = multiprocessing.parent_process()
     assert parent is not None
     parent.join()

@@ -2,7 +2,7 @@
 
 It has three parts. First callers call while faults happen. Then the faults end, and what is still
 on its way arrives. Last, every request is made once more without faults, because that is the
-promise: the same key gets the original answer, on any replica.
+promise: the same key gets the original response, on any replica.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from tests.simulation.fleet.plan import RunPlan
 
 SERVICE: Final = UUID("5e771ce0-0000-4000-8000-000000000001")
 _RECORDED_LATER: Final = {"crash_server", "fail_flush", *Flaw}
-"""Disturbances that are noted when they happen: at the next flush, if there is one."""
+"""Faults that are recorded when they happen: at the next flush, if there is one."""
 _SOON_S: Final = 1.0
 """Where dead batches are looked for so often, none is left in the end."""
 _LATE_S: Final = 60.0
@@ -45,7 +45,7 @@ _LATE_S: Final = 60.0
 
 
 class SimulatedRun:
-    """One run of one plan. The history says what happened."""
+    """One run of one plan. The history records what happened."""
 
     def __init__(self, plan: RunPlan, history: History) -> None:
         self._plan = plan
@@ -148,7 +148,7 @@ class SimulatedRun:
                 await self._look(rng)
 
     async def _pursue(self, request: CallerRequest, rng: Random) -> None:
-        """Try one request until it is answered for good, or patience or the window ends."""
+        """Retry one request until its response is final, or the retries or the window end."""
         plan = self._plan
         for _ in range(plan.tries_max):
             if not self._is_promised(request):
@@ -166,7 +166,7 @@ class SimulatedRun:
             await asyncio.sleep(plan.pause_s * rng.random())
 
     async def _try(self, request: CallerRequest, rng: Random) -> RecordedCall | None:
-        """One call; None if the caller did not hear the answer."""
+        """Make one call. Return None if the caller did not receive the response."""
         plan = self._plan
         replica = rng.choice(self._replicas)
         cancel_at = rng.randint(1, plan.cancel_at_max) if plan.cancel_at_max else 0
@@ -237,7 +237,7 @@ class SimulatedRun:
             case "reset_host":
                 sim_loop().network.reset_host(host)
             case "fail_flush":
-                self._fail_flush(StorageError("the seed says so"))
+                self._fail_flush(StorageError("injected fault"))
             case "slow_flush":
                 self._slow_flushes(rng.choice((0.0, self._plan.policy.attempt_timeout_s)))
             case "crash_server":
@@ -292,14 +292,14 @@ class SimulatedRun:
         number = len(self._history.requests) + 1
         order: Any = Deposit(self._rng.choice(self._plan.accounts), 1)
         if self._plan.subject is not None:
-            # One that was wished before: a new one might name an aggregate that is not checked.
+            # An earlier intent: a new one might name an aggregate that is not checked.
             order = self._rng.choice(self._history.requests).order
         request = CallerRequest(number, EventId(UUID(int=self._rng.getrandbits(127) | 1)), order)
         self._history.requests.append(request)
         return request
 
     async def _retry_all_requests(self, *, is_last: bool = False) -> None:
-        """Ask for every request that is still promised its answer, on any replica."""
+        """Retry every request whose response is still guaranteed, on any replica."""
         for requests in self._plan.callers:
             for request in requests:
                 if request.began_at and self._is_promised(request):

@@ -21,7 +21,7 @@ from landed.log.model import Batch
 from landed.log.projections.base import Domain
 
 ANY_ID: Final = EventId(UUID(int=1))
-"""Stands for a caller's key where only the targets of a command are asked for."""
+"""A placeholder for a caller's key, where only a command's targets are needed."""
 
 
 class Wish(NamedTuple):
@@ -39,7 +39,7 @@ class Wish(NamedTuple):
 
 @runtime_checkable
 class Subject(Protocol):
-    """A domain, what callers wish of it, and what must hold of its events in the end."""
+    """A domain, its callers' intents, and what must hold of its final events."""
 
     @property
     def domain(self) -> Domain[Any]:
@@ -48,22 +48,22 @@ class Subject(Protocol):
     def wish(self, rng: Random, /) -> Wish:
         """Draw one intent, on one of a few aggregates: many make less trouble.
 
-        All chance must come from ``rng``, or a seed would not tell the same story twice.
+        All randomness must come from ``rng``, or a seed would not reproduce its run.
         """
 
     def check(self, log: Mapping[AggregateKey, tuple[Batch, ...]], /) -> Iterator[str]:
-        """Say what is wrong with the log at the end, a sentence each: stock below zero, and such.
+        """Return what is wrong with the log at the end, a sentence each: stock below zero, and such.
 
-        That every request landed at most once, whole, and was answered as it landed is checked
+        That every request was committed at most once, whole, and with a true response is checked
         for every subject.
         """
 
 
 def load_subject(target: str) -> Subject:
-    """Import a subject by its path ``package.module:name``; the current folder is looked into first.
+    """Import a subject by its path ``package.module:name``; the current folder is searched first.
 
     Raises:
-        ConfigurationError: there is none; the message says what was found instead.
+        ConfigurationError: there is none; the message names what was found instead.
     """
     module_name, colon, name = target.partition(":")
     if not colon or not module_name or not name:

@@ -1,4 +1,4 @@
-"""What many runs came to: counted, watched while they run, and told as JSON."""
+"""The totals of many runs: counted, shown as progress, and reported as JSON."""
 
 from __future__ import annotations
 

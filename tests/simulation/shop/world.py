@@ -70,7 +70,7 @@ class World:
         return self.faults[target].pop(0) if self.faults[target] else None
 
     def enter(self, work: Work, **details: Any) -> None:
-        """Record that a function was called, and make it fail if a step says so."""
+        """Record that a function was called, and make it fail if a step specifies that."""
         fault = self._next_fault(work.function)
         self._history.record("called", work, fault=fault, **details)
         if fault == "kill":

@@ -1,4 +1,4 @@
-"""Typed aggregates: events are methods, state follows from them, and a mistake is told at once."""
+"""Typed aggregates: events are methods, state follows from them, and mistakes raise at once."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ async def test_a_key_always_returns_its_first_response_even_in_another_process()
 
 
 async def test_two_applications_that_write_to_one_busy_aggregate_both_succeed():
-    """Guards against callers that are refused because others are faster."""
+    """Guards against callers that are rejected because others are faster."""
     log = await open_log()
     stores = [AggregateStore("shop", log), AggregateStore("shop", log)]
     await issue(stores[0], 800)
@@ -281,7 +281,7 @@ async def test_a_renamed_class_does_not_silently_lose_its_history():
 
     await run(AggregateStore("shop", log), "1", b"", Address(Clock, "m"), count)
     del Clock
-    gc.collect()  # the program that starts now has no such class
+    gc.collect()  # the application that starts now has no such class
 
     class Gauge(Aggregate): ...
 
@@ -301,7 +301,7 @@ async def test_a_renamed_class_does_not_silently_lose_its_history():
 
 
 async def test_an_old_response_is_erased_and_its_key_never_executes_again():
-    """Guards against answers that nobody may keep any longer, and against a key that is free again."""
+    """Guards against responses that outlive their retention, and against a key that becomes free again."""
     log = await open_log()
     store = AggregateStore("shop", log)
     await issue(store, 500)

@@ -1,4 +1,4 @@
-"""``@landed.once`` on functions that take aggregates: what is refused when they are declared, and Flask."""
+"""``@landed.once`` on functions that take aggregates: checks at registration, and Flask."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_a_flask_view_runs_a_command_once(landed):
 
 
 def test_any_route_can_return_aggregates(landed):
-    """Guards against a program that does not start, because a route that only reads says what it gives."""
+    """Guards against a startup failure because a read-only route has a return annotation."""
     app = fastapi.FastAPI()
     landed.install(app)
 
@@ -105,7 +105,7 @@ def test_any_route_can_return_aggregates(landed):
 
 
 def test_an_invalid_function_is_rejected_at_registration(landed):
-    """Guards against programs that start, and fail at a customer's request."""
+    """Guards against applications that start, and fail at a customer's request."""
 
     def both(card: Card, db: Session) -> None: ...
 
@@ -177,7 +177,7 @@ def test_a_command_with_a_stale_expected_version_changes_nothing(landed):
 
 
 def test_multiple_aggregates_are_returned_in_the_requested_order(landed):
-    """Guards against a page that asks for each of its cards by itself."""
+    """Guards against a page that reads each of its cards separately."""
 
     def add(card: Card, cents: int) -> Card:
         card.added(cents)
@@ -254,7 +254,7 @@ def test_a_function_without_the_decorator_is_read_once(landed, monkeypatch):
 
 
 def test_a_server_purges_old_responses_automatically():
-    """Guards against an age that is told to the program, and that nothing keeps to."""
+    """Guards against a configured age that is not enforced."""
     shop = Landed("shop", "memory:", caller="anonymous", response_ttl=timedelta(seconds=-60))
 
     def add(card: Card) -> None:

@@ -1,4 +1,4 @@
-"""``landed erase`` on the log: an aggregate goes with everything that says what it was."""
+"""``landed erase`` on the log removes an aggregate and everything derived from it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ async def _everything(url: str) -> bytes:
 def test_erasing_an_aggregate_permanently_removes_its_snapshots_and_responses(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against a person who is still told of by a kept state or answer, or comes back with a retry."""
+    """Guards against personal data that remains in a stored state or response, or returns with a retry."""
     monkeypatch.setattr(Snapshots, "every", 2)
     monkeypatch.setattr(Snapshots, "lookup_after", 1)
     url = f"sqlite:///{tmp_path}/log.sqlite"

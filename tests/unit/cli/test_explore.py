@@ -25,7 +25,7 @@ def broken(monkeypatch):
 
 def test_passing_runs_are_counted_with_their_coverage(capsys):
     code, out, err = run(capsys, "--seeds", "3", "--start", "40")
-    assert (0, "") == (code, err)  # no bar where nobody looks
+    assert (0, "") == (code, err)  # no progress bar without a terminal
     assert out.startswith("3 runs from seed 40, 2 to 5 replicas on memory or SQLite: clean\n")
     assert "runs/s" in out
     assert "unknown outcome" in out

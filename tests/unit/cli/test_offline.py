@@ -84,7 +84,7 @@ def test_operator_can_abandon_and_unblock(store, tmp_path, capsys):
 def test_blocked_device_event_is_resolved_with_the_printed_command_while_the_device_runs(
     store, capsys
 ):
-    """Guards against a device that stands still until its program is stopped for the decision."""
+    """Guards against a device that is blocked until its application is stopped for the decision."""
     block(store)
 
     def listed():

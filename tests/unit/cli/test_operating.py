@@ -83,7 +83,7 @@ def test_replay_and_its_quarantined_events_are_resolved_with_commands(
         "--actor",
         "ann",
     )
-    # With the variable set as well, a run that was done is told as done.
+    # With the variable set as well, a completed run is reported as completed.
     monkeypatch.setenv("LANDED_DATABASE_URL", "sqlite:///app.db")
     assert landed(*approve)[0] == 0
     code, report = landed("replay", "start", draft["replay_id"], *declared)

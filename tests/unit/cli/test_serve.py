@@ -132,7 +132,7 @@ def test_a_log_event_prints_one_line(form, line):
 
 
 def test_frequent_event_names_match_the_emitted_names():
-    """Guards against a fact that gets another name and is printed with every commit since."""
+    """Guards against a log event that is renamed, and is then printed with every commit."""
     sources = Path(landed.__file__).parent.rglob("*.py")
     recorded = "".join(path.read_text() for path in sources if path.name != "cli/options.py")
     assert {name for name in FREQUENT if f'"{name}"' not in recorded} == set()
@@ -247,7 +247,7 @@ def test_the_threads_of_a_server_share_one_heap():
 
 
 def test_key_lines_are_parsed_for_any_caller_name(tmp_path, capsys):
-    """Guards against a callers' file that a command of ours has made unreadable."""
+    """Guards against a callers' file that a Landed command has made unreadable."""
     assert door.run(["log", "keygen", 'the "new" till']) == 0
     path = tmp_path / "callers.toml"
     path.write_text(capsys.readouterr().out)

@@ -41,7 +41,7 @@ async def test_disconnect_during_a_dashboard_request_is_not_an_error():
 
 
 async def test_disconnect_during_an_idempotent_request_is_not_an_error():
-    """Guards against the same in a program's own functions."""
+    """Guards against the same in an application's own functions."""
 
     async def receive() -> dict[str, str]:
         return {"type": "http.disconnect"}

@@ -217,7 +217,7 @@ async def test_a_request_that_never_ends_reaches_no_replica():
 
 
 async def test_a_request_with_a_foreign_host_header_reaches_no_replica():
-    """Guards against pages whose name leads here, and which then spend the money of who looks at them."""
+    """Guards against DNS rebinding, by which another site could spend its visitors' money."""
     async with balancing(responding) as bench:
         request = post().replace(b"Host: 127.0.0.1", b"Host: evil.example")
         assert b" 421 " in (await send(bench.port, request)).partition(b"\r\n")[0]

@@ -1,4 +1,4 @@
-"""A part of the demo that ends is started again, and what hinders it is told."""
+"""A part of the demo that exits is restarted, and its failure is reported."""
 
 from __future__ import annotations
 

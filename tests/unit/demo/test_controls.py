@@ -1,4 +1,4 @@
-"""Whatever is sent to the demo's own controls gets an answer."""
+"""Every request to the demo's controls gets a response."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ def test_a_database_is_readable_only_by_its_owner(tmp_path: Path) -> None:
 
 
 def test_a_connection_stops_tracking_its_files_before_it_closes_them(tmp_path: Path) -> None:
-    """Guards against commits refused because another thread closed the last connection meanwhile."""
+    """Guards against commits that fail because another thread closed the last connection meanwhile."""
     known_while_closing = []
 
     class Closing(sqlite3.Connection):

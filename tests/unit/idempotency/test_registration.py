@@ -1,4 +1,4 @@
-"""What ``@landed.once`` refuses when the program starts, each in one sentence that says what to write."""
+"""What ``@landed.once`` rejects at startup, each with one sentence that shows the fix."""
 
 import io
 from collections.abc import AsyncIterator
@@ -106,7 +106,7 @@ def test_a_function_that_cannot_be_idempotent_fails_at_startup(function, message
 
 @pytest.mark.parametrize("caller", [None, True])
 def test_a_route_without_a_caller_fails_at_startup(caller):
-    """Guards against one caller who gets another one's answer."""
+    """Guards against a caller who gets another caller's response."""
     with pytest.raises(ConfigurationError, match="caller="):
         Landed("shop", create_engine("sqlite://"), caller=caller).once(another_engine)
 
@@ -147,7 +147,7 @@ def test_once_above_the_route_decorator_fails_at_startup(place):
 
 
 class Routers:
-    """Where a larger program keeps them."""
+    """Where a larger application keeps them."""
 
     orders = APIRouter()
 
@@ -162,7 +162,7 @@ def test_once_above_a_route_is_found_wherever_its_router_is():
 
 
 def test_a_streaming_route_fails_at_startup():
-    """Guards against an answer that the first request finds out cannot be kept, since nothing is annotated."""
+    """Guards against an unannotated response that turns out not to be storable at the first request."""
     with pytest.raises(
         ConfigurationError, match="remove response_class=StreamingResponse from its route"
     ):

@@ -75,7 +75,7 @@ def test_an_empty_key_file_fails_at_startup(
 def test_an_invalid_encryption_key_error_shows_how_to_generate_one(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """Guards against a program that starts, and finds out at its first event that it cannot encrypt."""
+    """Guards against an application that starts, and then cannot encrypt its first event."""
     for wrong in ("short", "ä", base64.b64encode(bytes(31)).decode()):
         monkeypatch.setenv(payload_keys.ENVIRONMENT, f"{ONE} {wrong}")
         with pytest.raises(ConfigurationError, match="openssl rand -base64 32"):

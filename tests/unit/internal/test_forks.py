@@ -1,4 +1,4 @@
-"""What a process has open, in a child that it forks: refused there, and left alone."""
+"""A forked child may not use its parent's open resources, and leaves them alone."""
 
 import asyncio
 import gc
@@ -25,7 +25,7 @@ KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
 
 def in_child(work: Callable[[], object]) -> str:
-    """What a forked child is told when it does something; "done" if nothing stops it."""
+    """Return the error that a forked child gets for an action, or "done" if there is none."""
     own, theirs = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -33,7 +33,7 @@ def in_child(work: Callable[[], object]) -> str:
         reported = "done"
         try:
             work()
-        except BaseException as error:  # noqa: BLE001  # whatever it is, the parent judges it
+        except BaseException as error:  # noqa: BLE001  # whatever it is, the parent checks it
             reported = f"{type(error).__name__}: {error}"
         os.write(theirs, reported.encode())
         os._exit(0)
@@ -60,7 +60,7 @@ def test_a_queue_raises_in_a_forked_child_and_works_in_the_parent(tmp_path: Path
 
 
 def test_an_async_queue_raises_in_a_forked_child_instead_of_hanging(tmp_path: Path) -> None:
-    """Guards against waiting for ever for a thread that only the parent has."""
+    """Guards against waiting indefinitely for a thread that only the parent has."""
     queue = asyncio.run(AsyncQueue.open(tmp_path / "queue.db"))
     asyncio.run(queue.enqueue(KEY, 1, b"before"))
     assert "parent process" in in_child(lambda: asyncio.run(queue.enqueue(KEY, 1, b"lost")))

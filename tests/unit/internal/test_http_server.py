@@ -16,7 +16,7 @@ HEAD = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n"
 
 
 async def app(scope, receive, send):
-    """Reads the body, then takes its time to answer, for longer than a request may take to arrive."""
+    """Reads the body, then delays its response for longer than a request may take to arrive."""
     while (await receive()).get("more_body"):
         pass
     await send({"type": "http.response.start", "status": 200, "headers": []})
@@ -56,7 +56,7 @@ async def nothing():
     [(b"", False), (HEAD[:9], False), (HEAD, False), (HEAD + b"whole", True)],
 )
 async def test_a_connection_with_an_unfinished_request_is_closed(monkeypatch, sent, has_response):
-    """Guards against silent connections that take the place of all callers, and against cut answers."""
+    """Guards against idle connections that crowd out all callers, and against truncated responses."""
     monkeypatch.setattr(http_server, "REQUEST_S", 0.1)
     async with serving() as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)

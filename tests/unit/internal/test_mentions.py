@@ -1,4 +1,4 @@
-"""Where a stored content speaks of a person or a thing."""
+"""Finding references to a subject in stored content."""
 
 from __future__ import annotations
 

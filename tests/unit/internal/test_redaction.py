@@ -1,4 +1,4 @@
-"""No door prints a password, whatever the scheme of the address it refuses."""
+"""No entry point prints a password, whatever the scheme of the URL that it rejects."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ async def restored(device: Device, log) -> None:
 
 
 async def test_a_restored_store_is_detected_and_continues_with_new_sequences():
-    """Guards against a device that waits for a person after a restore."""
+    """Guards against a device that waits for its user after a restore."""
     async with world() as (device, log):
         await restored(device, log)
         assert await device.put("new", "newer") == [3, 4], "the counter went back"
@@ -72,7 +72,7 @@ async def test_a_restored_store_is_detected_and_continues_with_new_sequences():
 
 
 async def test_a_lost_rejection_after_a_restore_is_not_mistaken_for_a_lost_acknowledgement():
-    """The refusal of the first sending is lost; the second must not mark the event."""
+    """The rejection of the first send is lost. The second must not mark the event."""
     async with world() as (device, log):
         await device.put("1", "2")
         await device.queue.sync(log)
@@ -102,7 +102,7 @@ async def test_events_that_the_original_sent_are_recognised_after_a_restore():
 
 
 async def test_a_cloned_store_gets_a_new_client_id():
-    """Guards against two devices that take each other's numbers for ever; neither loses anything."""
+    """Guards against two devices that keep taking each other's sequence numbers. Neither loses anything."""
     async with world() as (device, log):
         await device.put("1")
         await device.queue.sync(log)
@@ -131,7 +131,7 @@ async def test_a_cloned_store_gets_a_new_client_id():
 
 
 async def test_another_writer_with_the_queues_client_id_causes_no_loss():
-    """Guards against a program that read the identity in the log, and takes the numbers of events that wait."""
+    """Guards against an application that read the identity in the log, and takes the numbers of pending events."""
     async with world() as (device, log):
         await device.put("mine", "mine too")
         stranger = Event.new(1, b"not mine", client_seq=2, event_id=UUID(int=9))
@@ -142,7 +142,7 @@ async def test_another_writer_with_the_queues_client_id_causes_no_loss():
 
 
 async def test_an_aggregate_is_blocked_if_the_log_cannot_show_the_outcome():
-    """Sent once without an answer, and the part of the history that would tell is trimmed away."""
+    """Sent once without a response, and the part of the history that would show its outcome is trimmed."""
     async with world() as (device, log):
         await restored(device, log)
         await device.put("new")
@@ -167,7 +167,7 @@ async def test_a_copied_store_keeps_its_client_id_while_a_blocked_event_may_be_c
         (stuck,) = (await device.queue.sync(log)).recovered.stuck
         await device.queue.sync(log)
         assert device.queue.client_id == CLIENT
-        device.store.abandon(stuck, "decided by a person")
+        device.store.abandon(stuck, "decided by the user")
         await device.queue.sync(log)
         assert device.queue.client_id != CLIENT
 
@@ -190,7 +190,7 @@ async def test_a_restored_store_claims_only_sequences_that_the_log_confirms():
 
 
 async def test_an_outbox_row_that_is_not_visible_in_the_log_is_unknown():
-    """Guards against "not ours" and "new" for an event whose history is trimmed."""
+    """Guards against classifying an event as foreign or new when its history is trimmed."""
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
         sent = {"sequence": from_upstream(1), "event_id": UUID(int=1)}

@@ -170,7 +170,7 @@ async def test_an_aggregate_is_tried_again_once_it_is_unblocked():
     "rejection", [NotAllowedError("", code=10003), IdentityRejectedError("unknown")]
 )
 async def test_a_device_that_the_server_does_not_know_yet_sends_again(rejection):
-    """Guards against a mistake in a server's file after which a person must look at every device."""
+    """Guards against a mistake in a server's file after which an operator must visit every device."""
     async with world() as (device, log):
         await device.put("a")
         log.on_write(Respond(rejection))
@@ -261,7 +261,7 @@ async def test_aggregates_are_served_round_robin():
 
 
 async def test_an_event_that_breaks_its_connection_does_not_block_earlier_events():
-    """Guards against smaller events that wait for ever behind one that the server hangs up on."""
+    """Guards against smaller events that are stuck behind one that makes the server disconnect."""
     async with world() as (device, log):
         await device.put("1", "2", "large", "4")
         for _ in range(2):

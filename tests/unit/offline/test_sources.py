@@ -46,7 +46,7 @@ def outbox() -> sqlite3.Connection:
 
 
 def world_of(sequence_of):
-    """An outbox worker that numbers rows as told; every call of what it returns is a new process."""
+    """An outbox worker that numbers rows as configured. Each call of the returned function is a new process."""
 
     def make_state():
         sql = outbox()

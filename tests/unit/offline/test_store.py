@@ -1,4 +1,4 @@
-"""What "saved" means: on the disk, numbered for good, bounded, and owned by one process."""
+"""What "saved" means: on the disk, permanently numbered, bounded, and owned by one process."""
 
 import asyncio
 import re

@@ -175,7 +175,7 @@ def test_only_the_old_and_new_secrets_verify_during_rotation(kind):
 
 @pytest.mark.parametrize("kind", [Square, Twilio])
 def test_provider_that_signs_its_url_needs_it_at_startup(kind):
-    """Guards against deliveries that are all refused behind a proxy, where the address is another."""
+    """Guards against rejecting all deliveries behind a proxy, where the URL differs."""
     with pytest.raises(ConfigurationError, match=rf"{kind.name.upper()}_WEBHOOK_URL.*url="):
         kind(OLD).load({})
     there, elsewhere = (kind(OLD, url=f"https://{host}.example") for host in ("a", "b"))
@@ -252,7 +252,7 @@ def test_each_event_in_a_batch_has_its_own_id_and_a_malformed_one_affects_no_oth
 
 
 def test_slack_interactions_and_commands_are_events():
-    """Guards against a form that is refused because it is no JSON."""
+    """Guards against a form that is rejected because it is not JSON."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     click = (
         b"payload=%7B%22type%22%3A%22block_actions%22%2C%22user%22%3A%7B%22id%22%3A%22U1%22%7D%7D"
@@ -267,7 +267,7 @@ def test_slack_interactions_and_commands_are_events():
 @pytest.mark.parametrize("kind", VENDORS)
 @pytest.mark.parametrize("given", [None, "", "short", ["", OLD]])
 def test_application_with_a_weak_secret_imports_but_does_not_start(kind, given):
-    """Guards against a variable that is not set: anybody could sign, or nobody can import."""
+    """Guards against an unset variable that lets anyone sign, or makes the import fail."""
     vendor = kind(given, **({"url": "https://shop.example"} if kind.signs_url else {}))
     with pytest.raises(ConfigurationError, match=kind.name):
         vendor.load({})
@@ -312,7 +312,7 @@ def test_no_other_split_of_the_signed_bytes_is_a_new_twilio_event(configured):
 
 
 def test_slack_url_verification_echoes_the_challenge():
-    """Guards against an address that Slack refuses to send to."""
+    """Guards against an endpoint that Slack does not accept."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     requested = {
         "token": "Jhj5dZrVaK7ZwHHjRyZWjbDl",
@@ -327,7 +327,7 @@ def test_slack_url_verification_echoes_the_challenge():
 
 
 def test_two_functions_define_a_provider():
-    """Guards against a check whose answer is taken for a yes because it is not empty."""
+    """Guards against a check whose result counts as true because it is not empty."""
     acme = Webhook(
         "acme",
         verify=lambda headers, body: headers.get("x-token") == "right" or "no",  # type: ignore[return-value]
@@ -347,7 +347,7 @@ def test_two_functions_define_a_provider():
     "body", [b"", b"[]", b"{}", b'{"id":null,"type":null}', b"\xff", b"[" * 99_999]
 )
 def test_a_delivery_that_is_not_an_event_is_returned_with_its_bytes_and_an_error(kind, body):
-    """Guards against an authentic delivery that ends in an error of ours."""
+    """Guards against an authentic delivery that causes an internal error."""
     (event,) = kind(OLD).read({}, body)
     assert event.error
     assert event.data == body
@@ -429,14 +429,14 @@ def test_event_uses_its_providers_names(vendor, headers, body, event):
 
 
 def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:
-    """Guards against tests that have to know how a program starts."""
+    """Guards against tests that have to know how an application starts."""
     headers, body = Stripe("whsec_of_the_tests_0123456789").sign("charge.refunded", {}, "evt_1")
     assert "stripe-signature" in headers
     assert b"evt_1" in body
 
 
 def test_subject_template_names_an_event():
-    """Guards against events that nobody finds by the number of an order, and against one refused for it."""
+    """Guards against events that cannot be found by an order's number, and against one rejected for it."""
     output = ["order/{metadata.order}", "invoice/{number}"]
     stripe = Stripe(OLD, subject=output)
 

@@ -17,7 +17,7 @@ PLAIN_HTTP = ("api", "requests", "httpx", "via requests", "via httpx")
 MAIL = ("smtplib", "django")
 
 TEMPORARY = ("refused", "429", "401")
-"""The provider executes nothing, and says so."""
+"""The provider executes nothing, and reports that."""
 REJECTIONS = ("402", "400", "error in 200")
 UNCLEAR = ("lost", "dropped", "truncated", "500", "502 executed", "hang", "409")
 REDIRECTS = ("301", "303 executed")

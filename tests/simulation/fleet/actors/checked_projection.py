@@ -1,4 +1,4 @@
-"""A projection in memory that sees to it that no answer it keeps is given up earlier than was said."""
+"""A projection in memory that checks that no stored response expires earlier than promised."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.simulation.fleet.history import History
 
 
 class CheckedProjection(MemoryProjection[int]):
-    """Note it as a violation if an answer is kept for less time than before."""
+    """Record a violation if a response is stored for less time than before."""
 
     def __init__(self, history: History, *, aggregates_max: int, clock: Clock) -> None:
         super().__init__(aggregates_max=aggregates_max, clock=clock)

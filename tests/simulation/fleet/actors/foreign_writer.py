@@ -44,7 +44,7 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
             await asyncio.sleep(plan.pause_s * rng.random())
             # It may well stamp the id of the same upstream request as the fleet does.
             event_id = rng.choice(rng.choice(plan.callers)).event_id
-            # Never the same wish, though: that would be the fleet's own, under an unknown client
+            # Never the same intent, though: that would be the fleet's own, under an unknown client
             # id.
             cents = 100 + rng.randint(1, 100)
             event = Event.new(
@@ -55,7 +55,7 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
             )
             write = Write.to(key, [event], client_id=CLIENT, expected_version=ANY)
             for _ in range(_SENDINGS_MAX):
-                # A short patience, so that it asks again while the first copy is still in flight.
+                # A short timeout, so that it retries while the first request is still in flight.
                 is_in = await _send(
                     log, write, key, event_id, patience_s=_RESPONSE_TIMEOUT_S * rng.random()
                 )
@@ -64,7 +64,7 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
                     break
                 await asyncio.sleep(plan.policy.backoff_first_s * rng.random())
             else:
-                return  # never skip ahead: a number above would close this one for ever
+                return  # never skip ahead: a higher number would permanently close this one
     finally:
         await pool.close()
 

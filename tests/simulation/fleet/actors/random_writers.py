@@ -2,8 +2,8 @@
 
 They share a few aggregates, and each has a client id. A random writer writes to several aggregates
 at once, sends old writes again, trims, deletes and creates again, while a reader reads all the
-time. Each answer is checked when the engine gives it (``tests/simulation/fleet/disk/expected_log.py``),
-and what was answered is compared with the log at the end.
+time. Each response is checked when it is returned (``tests/simulation/fleet/disk/expected_log.py``),
+and the responses are compared with the log at the end.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _EVENTS_MAX: Final = 3
 _OLD_NUMBERS: Final = 0.15
 _DETAILS: Final = 0.4
 _READS: Final = 0.9
-"""A random number below the first asks for details, below the second for a page, above for the feed."""
+"""A random number below the first requests details, below the second a page, and above it the feed."""
 _KINDS: Final = ("write", "write", "write", "again", "trim", "delete")
 
 
@@ -66,7 +66,7 @@ class _Kept(NamedTuple):
 
 
 async def run_random_writers(plan: RunPlan, history: History, address: str) -> None:
-    """Run the random writers of a plan until every act is done. Call it on their host."""
+    """Run the random writers of a plan until every operation is done. Call it on their host."""
     is_over = asyncio.Event()
     async with asyncio.TaskGroup() as tasks:
         reader = tasks.create_task(_keep_reading(plan, history, address, is_over))
@@ -145,7 +145,7 @@ def _draw_operation(
     kind = rng.choice(_KINDS)
     if kind == "again" and kept.writes:
         write = rng.choice(kept.writes)
-        # As a writer that has read the newest version: otherwise it is told of a conflict.
+        # As a writer that has read the newest version. Otherwise it gets a conflict.
         return write._replace(
             parts=tuple([part._replace(expected_version=ANY) for part in write.parts])
         )
@@ -215,7 +215,7 @@ async def _keep_reading(
 
 
 def _has_no_node(pool: Pool) -> bool:
-    """Whether the pool would refuse without asking a node: so most reads of all runs would end."""
+    """Whether the pool would reject without contacting a node, which would end most reads of all runs."""
     nodes = pool.stats().values()
     return bool(nodes) and all(
         node.breaker is BreakerState.OPEN and not (node.idle or node.busy or node.dialling)

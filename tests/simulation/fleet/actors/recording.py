@@ -1,8 +1,8 @@
-"""A log and an engine that write down what they are asked and what comes back, and change nothing.
+"""A log and an engine that record their requests and responses, and change nothing.
 
 ``WatchedLog`` stands between a replica's loop and its pool, ``WatchedEngine`` between the server
-and the engine: what one was asked once must not reach the other twice. The timeline and most
-coverage marks are made of their notes.
+and the engine: a request to one must not reach the other twice. The timeline and most
+coverage marks are built from their records.
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ from tests.simulation.fleet.history import History, RecordedCall
 _ROUNDING_S: Final = 1e-6
 
 CALL: ContextVar[RecordedCall | None] = ContextVar("landed_sim_call", default=None)
-"""The call on whose behalf the log is asked."""
+"""The call on whose behalf the log is used."""
 
 
 class WatchedLog(Log):
-    """Note every request of one replica and its answer."""
+    """Record every request of one replica and its response."""
 
     def __init__(
         self, log: Log, history: History, host: str, *, behind: DuplicatedWrites | None = None
@@ -141,7 +141,7 @@ class WatchedLog(Log):
         self._note("log.again", call=number, why=why, parts=parts_of(write), event_id=event_id)
 
     def _owner(self, page: Page, seq: int) -> str:
-        """Whose the contested sequence is, as the log tells."""
+        """Return the owner of the contested sequence, according to the log."""
         call = CALL.get()
         for batch in page.batches:
             for event in batch.events:
@@ -156,9 +156,9 @@ class WatchedLog(Log):
 
 
 class WatchedEngine:
-    """Note every write that reaches the engine of one host. Implements ``Engine``.
+    """Record every write that reaches the engine of one host. Implements ``Engine``.
 
-    Each answer is checked at the moment it is given: nothing is told that is not flushed.
+    Each response is checked when it is returned: it may report only what has been flushed.
     """
 
     def __init__(self, engine: Engine, history: History, host: str, store: SimStore) -> None:
@@ -213,7 +213,7 @@ class WatchedEngine:
         return checked
 
     def _as_reported(self, response: LogResponse) -> LogResponse:
-        """Now and then what landed is told as unknown, as by a server that gave a flush up."""
+        """Sometimes a committed write is reported as unknown, as by a server that abandoned a flush."""
         if (
             isinstance(response, Appended)
             and sim_loop().faults is not CALM

@@ -92,13 +92,13 @@ class SimulatedReplica:
         cancel_at: int = 0,
         is_promised: Callable[[], bool] = lambda: True,
     ) -> RecordedCall:
-        """Execute a request; the record says what came of it.
+        """Execute a request, and return the record of its outcome.
 
         Args:
             request: what to execute.
             is_last: made when nothing goes wrong any more.
             cancel_at: cancel it where it waits for the so many-th time; 0: let it end.
-            is_promised: asked when the host takes it up, which may have stood still meanwhile. A
+            is_promised: called when the host starts it, which may follow a pause. A
                 request that lay until its key was forgotten is another one: it is cut off.
 
         Raises:
@@ -151,7 +151,7 @@ class SimulatedReplica:
         return seen if isinstance(seen, StateAt) else None
 
     async def restart(self, down_s: float) -> None:
-        """Kill it and start it again: everything under way is cut off, everything known is gone."""
+        """Kill and restart it. Calls in progress are interrupted, and its state is lost."""
         if self._is_down:
             return
         self._is_down = True

@@ -50,7 +50,7 @@ class Disk:
         self.limits = limits or Limits()
         self._rng = rng or Random(0)  # repeatable on purpose
         self.durable = Durable()
-        """What all server processes committed, as the store itself was told."""
+        """What all server processes committed, as the store received it."""
         self._root: Path | None = None
         self._starts = 0
         self._image: DiskImage | None = None

@@ -1,7 +1,7 @@
 """A server that crashes and is started again on the same disk, and the supervisor that does it.
 
 A process ends with its machine (power, kernel), or because the engine stopped itself over a commit
-in doubt. What a crashed process still does reaches neither the disk nor the network nor the
+of unknown outcome. What a crashed process still does reaches neither the disk nor the network nor the
 timeline.
 """
 

@@ -1,4 +1,4 @@
-"""From an order to a command: what it writes, when it is refused, what it answers. Pure."""
+"""Pure functions from an order to a command: its writes, its rejections and its result."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.simulation.fleet.bank.domain import (
 
 
 class AccountResponse(msgspec.Struct, rename="camel"):
-    """What a caller is told of one account."""
+    """What a caller receives about one account."""
 
     account_id: UUID
     balance_cents: int

@@ -43,7 +43,7 @@ _NAMES: Final = {
     BankEventType.TRANSFERRED_IN: "TransferredIn",
 }
 _KINDS: Final = {kind.value: kind for kind in BankEventType}
-"""By the number: every fold of an event asks, and calling an enumeration is dearer than the rest."""
+"""By number: every fold of an event needs it, and calling an enumeration costs more than the rest."""
 _ADDS: Final = frozenset({BankEventType.DEPOSITED, BankEventType.TRANSFERRED_IN})
 _OTHER_MEMBER: Final = {
     BankEventType.TRANSFERRED_OUT: "ToAccountId",

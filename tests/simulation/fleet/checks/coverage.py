@@ -1,4 +1,4 @@
-"""Which interesting states a run went through: coverage that a reader can judge.
+"""Which interesting states a run went through: coverage that a reader can assess.
 
 A seed that finds nothing proves little if it never came near a fault. A mark that no seed reaches
 is a hole in the explorer, and a test fails on it.

@@ -83,11 +83,11 @@ def a_transfer_is_atomic(history: History) -> Iterator[str]:
             yield f"request {request.number} landed {parts[0]} times out and {parts[1]} times in"
 
 
-# --- Does the feed tell every change once, in an order that agrees with each account's?
+# --- Does the feed return every change once, in an order that agrees with each account's?
 
 
 def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
-    """Positions rise, and the batches told of an account are its batches, in their order."""
+    """Positions rise, and the feed's batches of an account are its batches, in their order."""
     position = 0
     reported: dict[AggregateKey, list[Batch | None]] = {key: [] for key in history.truth.batches}
     for entry in history.truth.feed:
@@ -101,11 +101,11 @@ def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
             yield f"the feed has {len(reported[key])} batches of {history.names[key]} that differ from the log"
 
 
-# --- Does the file itself hold what the engine shows, and what callers were told?
+# --- Does the file itself hold what the engine shows, and what callers received?
 
 
 def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
-    """Rows, not answers: an engine that is wrong may be so in the same way twice.
+    """Check rows, not responses: an engine that is wrong may be so in the same way twice.
 
     Of a run on a disk only.
     """
@@ -137,7 +137,7 @@ def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
 def a_write_is_sent_at_most_once(history: History) -> Iterator[str]:
     """A pool never sends again what may have been received.
 
-    What is sent again behind the fleet's back is counted as a sending; the fleet asks its pools not
+    What is sent again behind the fleet's back is counted as a sending; the fleet's pools are set not
     to wait out a busy node. So every arrival has a sending of its own.
     """
     handed: Counter[object] = Counter()
@@ -172,7 +172,7 @@ def an_unguarded_write_commits_once(history: History) -> Iterator[str]:
                 yield f"the foreign writer's event {shipped.client_seq} is not on {history.names[key]}"
 
 
-# --- Is what writers were told in the log, whole, and once?
+# --- Is every acknowledged write in the log, whole and once?
 
 _Part = tuple[AggregateKey, ClientId, tuple[tuple[object, ...], ...]]
 """One part of a write, as it can be found again: whatever number the log gave its events."""

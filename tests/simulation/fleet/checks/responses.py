@@ -1,4 +1,4 @@
-"""What callers were told: is it true, the same for every copy, and final?"""
+"""Checks that responses are true, the same for every duplicate, and final."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from landed.log.model import Event
 from tests.simulation.fleet.bank.domain import decode, order_of
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 
-# --- Is every answered success in the log, with the version and the balance that were told?
+# --- Is every success in the log, with the reported version and balance?
 
 
 def every_success_is_in_the_log(history: History) -> Iterator[str]:
@@ -83,17 +83,17 @@ def balances_fold_from_the_log(history: History) -> Iterator[str]:
                 )
 
 
-# --- Does a retried request get its original answer?
+# --- Does a retried request get its original response?
 
 
 def a_retry_gets_the_original_response(history: History) -> Iterator[str]:
-    """Within the window every completed call of one request says the same, on any replica.
+    """Within the window every completed call of one request returns the same, on any replica.
 
-    Behind the window a scan may still recognise the request; the answer is then rebuilt from a
-    later state, and says so.
+    Behind the window a scan may still recognise the request; the response is then rebuilt from a
+    later state, and is marked as such.
 
-    Once a call was answered with a success, no later call may be told anything final but that
-    success: a landed withdrawal is never answered "insufficient funds".
+    Once a call has succeeded, no later call may get any final response but that
+    success: a committed withdrawal never gets "insufficient funds".
     """
     for request in history.requests:
         yield from _of_one(history, request)
@@ -137,7 +137,7 @@ def _is_excused(history: History, call: RecordedCall) -> bool:
     return call.ended_at > call.request.began_at + history.window_s
 
 
-# --- Is there no event where callers were told that nothing was applied?
+# --- Is there no event for a request that was reported as not applied?
 
 _Sent = tuple[Any, Any]
 """An event id, and what a write with it insists on: for each part its key, expected version and sequence."""
@@ -148,7 +148,7 @@ def a_request_reported_not_applied_has_no_event(history: History) -> Iterator[st
 
     An outcome covers the attempts of its own call, so one call that was cut off, that succeeded or
     whose outcome is unknown excuses the event. So does a pool that sends again by itself: the loop
-    sees only the answer to the second copy.
+    sees only the response to the second request.
     """
     for event_id in {request.event_id: None for request in history.requests}:
         calls = history.calls_of(event_id)
@@ -163,10 +163,10 @@ def a_request_reported_not_applied_has_no_event(history: History) -> Iterator[st
 
 
 def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str]:
-    """Of a call that ended "not applied" no write is in the log, whatever later calls are told.
+    """Of a call that ended "not applied" no write is in the log, whatever later calls return.
 
-    A write is known by its event id, expected versions and sequences. One that another call handed over as
-    well, or that was sent again behind the caller's back, may be there on their account.
+    A write is known by its event id, expected versions and sequences. One that another call handed
+    over as well, or that was sent again behind the caller's back, may be there on their account.
     """
     denied: dict[object, RecordedCall] = {
         call.number: call for call in history.calls if _is_denied(call)
@@ -191,7 +191,7 @@ def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str
 def _is_there(
     history: History, call: RecordedCall, key: AggregateKey, expected: int | None, client_seq: int
 ) -> bool:
-    """Not if another wish under the same key stands there: what it insists on may be the same."""
+    """Not if another intent under the same key is there, because its conditions may be the same."""
     return any(
         expected in (None, batch.version - 1)
         and batch.events[0].client_seq == client_seq
@@ -201,16 +201,16 @@ def _is_there(
 
 
 def _is_denied(call: RecordedCall) -> bool:
-    """Whether a call that nothing was done behind was told that it changed nothing."""
+    """Whether a call without hidden resends was reported as not applied."""
     outcome = call.outcome
     return not call.is_resent and outcome is not None and outcome.applied is Applied.NOT_APPLIED
 
 
-# --- Is "this key is used for another request" said only of keys that were?
+# --- Is "this key is used for another request" returned only for keys that were?
 
 
 def key_reused_is_reported_only_for_reused_keys(history: History) -> Iterator[str]:
-    """A caller that used its key for one wish only is never told otherwise."""
+    """A caller that used its key for only one intent never gets a key conflict."""
     for call in history.calls:
         if not isinstance(call.outcome, KeyReused):
             continue
@@ -220,15 +220,15 @@ def key_reused_is_reported_only_for_reused_keys(history: History) -> Iterator[st
             yield f"call {call.number} reported that its key is reused, and no other request used it"
 
 
-# --- Is "taken" said only to writers whose expected version was right?
+# --- Is "taken" returned only to writers whose expected version was right?
 
 
 def expected_version_is_checked_before_sequence(history: History) -> Iterator[str]:
     """The expected version comes before the sequence.
 
-    A write with an expected version that is told "taken" (2002) thus stood at exactly its expected version, so the
-    number it carries was used by the fleet at or below that version. Told otherwise, a writer with
-    a stale view learns of a duplicate where it should learn of a conflict.
+    A write with an expected version that gets "taken" (2002) thus stood at exactly its expected
+    version, so the number it carries was used by the fleet at or below that version. Otherwise, a
+    writer with a stale view learns of a duplicate where it should learn of a conflict.
     """
     for entry in history.entries:
         if entry.what != "log.wrote" or entry.fields["answer"] != "SequenceTaken":
@@ -254,7 +254,7 @@ def _highest(history: History, key: AggregateKey, version: int) -> int:
     )
 
 
-# --- Does a read begun after an answer see what was answered?
+# --- Does a read that begins after a response see that write?
 
 
 def a_read_sees_acknowledged_writes(history: History) -> Iterator[str]:
@@ -272,13 +272,13 @@ def a_read_sees_acknowledged_writes(history: History) -> Iterator[str]:
                     )
 
 
-# --- Does every request get its answer once nothing goes wrong any more?
+# --- Does every request get its response once the faults have ended?
 
 
 def every_request_completes_without_faults(history: History) -> Iterator[str]:
-    """Asked for when nothing is late any more, a request is answered for good, and so is a new one.
+    """Once nothing is delayed, a retried request gets a final response, and so does a new one.
 
-    Safety alone is easy: a log that refuses everything has it.
+    Safety alone is easy: a log that rejects everything has it.
     """
     for call in history.calls:
         if call.is_last and (call.outcome is None or call.outcome.is_retryable):

@@ -1,4 +1,4 @@
-"""Is every answered success of a user's own command in the log, at the version it was told?"""
+"""Is every success of a user's own command in the log, at the reported version?"""
 
 from __future__ import annotations
 
@@ -32,6 +32,6 @@ def a_command_is_atomic(history: History) -> Iterator[str]:
 
 
 def the_subject_is_sound(history: History) -> Iterator[str]:
-    """What the user says must hold of the log at the end."""
+    """The user's own checks of the final log."""
     if history.subject is not None:
         yield from history.subject.check(history.truth.batches)

@@ -1,8 +1,8 @@
-"""What a log must hold, told by its rules alone from what was committed; and what answers get wrong.
+"""What a log must hold, derived by its rules from the commits, and checks of responses against it.
 
-It never asks the engine what it thinks. Every group that is flushed moves a small model of each
-aggregate by the rules of lifecycles, first versions and numbers; every answer is held against the
-states that readers could see between the request and the answer.
+It never queries the engine's state. Every group that is flushed moves a small model of each
+aggregate by the rules of lifecycles, first versions and numbers; every response is compared with the
+states that readers could see between the request and the response.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class LogChange(NamedTuple):
     generation: int
     batch: Batch | None
     version: int
-    """As the feed tells it: of a trim the first version left, of a delete the last one."""
+    """As in the feed: the first remaining version of a trim, or the last version of a delete."""
 
 
 NOTHING: Final = ExpectedAggregate()
@@ -110,7 +110,7 @@ class Durable:
         self._torn = tuple(group)
 
     def found(self, position: int, store: LogStore) -> None:
-        """A server process says how far the log goes; what it reads must be what was flushed."""
+        """Check that the position that a server process reads is the one that was flushed."""
         torn, self._torn = self._torn, ()
         if torn and position == torn[-1].position:
             self.take(torn)
@@ -183,7 +183,7 @@ class Durable:
             yield f"the file holds {_named(operation)}, which was never committed"
 
     def disagrees(self, store: LogStore) -> Iterator[str]:
-        """What a store looks up otherwise than it was committed."""
+        """Return the differences between a store's lookups and what was committed."""
         keys, pairs = list(self._states), list(self.sequences)
         stored = store.load(keys, pairs)
         for key in keys:
@@ -195,7 +195,7 @@ class Durable:
             if found != self.sequences[pair]:
                 yield f"the highest sequence of {pair[1]} on {pair[0]} is looked up as {found}, not {self.sequences[pair]}"
 
-    # --- what is told
+    # --- responses
 
     def see(self, request: Request) -> VisibleState:
         taken: dict[AggregateAndClient, int] = {}
@@ -207,7 +207,7 @@ class Durable:
         return VisibleState(self._visible, taken)
 
     def untrue(self, request: Request, response: LogResponse, seen: VisibleState) -> Iterator[str]:
-        """What an answer tells that was not so at any moment since its request (C1, C2, C5)."""
+        """Return what a response reports that was never true since its request (C1, C2, C5)."""
         match request, response:
             case Write(), Appended():
                 yield from self._of_landed(request, response, seen)
@@ -262,7 +262,7 @@ class Durable:
                 yield f"sequence {lowest} of {part.key} landed again, {highest} was flushed"
 
     def _has(self, part: Part, client_id: ClientId, version: int) -> bool:
-        """From the newest act back: what was just answered is found at once."""
+        """Searches from the newest change, so that a recent response is found at once."""
         return any(
             operation.key == part.key
             and operation.batch is not None
@@ -273,7 +273,7 @@ class Durable:
         )
 
     def _of_taken(self, write: Write, taken: SequenceTaken) -> Iterator[str]:
-        """In flight has an answer of its own (I3, I9)."""
+        """An in-flight write has its own response (I3, I9)."""
         assert taken.key is not None
         flushed = self.sequences.get((taken.key, write.client_id), 0)
         if (taken.highest_seq or 0) > flushed:
@@ -388,7 +388,7 @@ def _shows(
     filters: ReadFilters,
     response: Page | BelowFirstVersion | AggregateMissing,
 ) -> bool:
-    """Say whether a read in this state may have had this answer."""
+    """Return whether a read in this state could have had this response."""
     if not isinstance(response, Page):
         if isinstance(response, AggregateMissing):
             return not state.is_live

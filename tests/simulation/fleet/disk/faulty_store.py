@@ -39,7 +39,7 @@ class Flaw(StrEnum):
     CRASH_TORN = "crash_torn"
     """The machine dies in the middle of the flush."""
     CRASH_AFTER = "crash_after"
-    """The machine dies when it is flushed and nobody knows."""
+    """The machine dies after the flush, before it is reported."""
 
 
 class SimulatedDisk(Protocol):
@@ -61,7 +61,7 @@ class SimulatedDisk(Protocol):
 
 
 class SimStore:
-    """A store that a seed can fail, doubt or cut off in a commit. Implements ``LogStore``."""
+    """A store whose commits a seed can fail, interrupt or leave unknown. Implements ``LogStore``."""
 
     def __init__(
         self,
@@ -100,7 +100,7 @@ class SimStore:
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Commit a group, or let happen to it what the seed says.
+        """Commit a group, or inject the seed's fault.
 
         Raises:
             StorageError: nothing of it is stored, or that is unknown.
@@ -109,19 +109,19 @@ class SimStore:
             raise StorageError("the machine is off", is_outcome_known=False)
         flaw, self.flaw = self.flaw, None
         if flaw is Flaw.CRASH_TORN and len(group) == 1 and self._disk.prefers_large():
-            flaw, self.flaw = None, flaw  # half a group tells more than half a row
+            flaw, self.flaw = None, flaw  # half a group reveals more than half a row
         if flaw is None:
             self._flush(group)
             return
         self._on_event(f"disk.{flaw}", {"changes": len(group)})
         match flaw:
             case Flaw.FULL:
-                raise StorageError("the disk is full, says the seed")
+                raise StorageError("injected fault: the disk is full")
             case Flaw.UNKNOWN_LOST:
-                raise StorageError("an I/O error, says the seed", is_outcome_known=False)
+                raise StorageError("injected fault: an I/O error", is_outcome_known=False)
             case Flaw.UNKNOWN_STORED:
                 self._flush(group)
-                raise StorageError("an I/O error, says the seed", is_outcome_known=False)
+                raise StorageError("injected fault: an I/O error", is_outcome_known=False)
             case _:
                 self._crash(flaw, group)
 
@@ -177,5 +177,5 @@ class SimStore:
         self._disk.durable.published()
 
     def untrue(self, request: Request, response: LogResponse, seen: VisibleState) -> Iterator[str]:
-        """What an answer tells that is not flushed: durable, then visible."""
+        """Return what a response reports that is not flushed. A change must be durable before it is visible."""
         return self._disk.durable.untrue(request, response, seen)

@@ -21,7 +21,7 @@ _CHECK_BYTES: Final = 4
 
 
 class Filed(NamedTuple):
-    """One batch as its row says it."""
+    """One batch as stored in its row."""
 
     version: int
     client_id: UUID

@@ -1,1 +1,1 @@
-"""A run told as text or drawn as a page."""
+"""A run formatted as text or drawn as a page."""

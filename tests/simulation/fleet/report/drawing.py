@@ -1,6 +1,6 @@
 """A history as a picture: a writer for each host, an arrow for each message, whatever broke in red.
 
-One row is one line of the story. Time goes downwards, and rows keep its order but not its measure:
+One row is one line of the timeline. Time goes downwards, and rows keep its order but not its measure:
 a pause of a minute is as high as one of a microsecond.
 """
 

@@ -13,7 +13,7 @@ from tests.simulation.fleet.report.drawing import ROW_PX, WRITER_PX, Picture, Pi
 from tests.simulation.fleet.report.timeline import record_log
 
 _PAUSE_S: Final = 1.0
-"""From here on the page says how much time passed between two rows."""
+"""From this gap on, the page shows how much time passed between two rows."""
 
 _STYLE: Final = """
 :root { color-scheme: light dark; --ink: #1d1f23; --soft: #6d727b; --line: #d9dce1;

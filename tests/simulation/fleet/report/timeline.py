@@ -1,4 +1,4 @@
-"""A history as lines that a person can read: who did what, when, and what came back."""
+"""A history as readable lines: who did what, when, and with which result."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.simulation.fleet.history import History, TimelineEntry
 from tests.simulation.fleet.subject import Wish
 
 _TOO_FINE: Final = frozenset({"net.landed", "loop.ended"})
-"""True, and of no use to a reader: every segment that arrives, and ends that are told twice."""
+"""Entries that a reader does not need: every segment that arrives, and ends that are recorded twice."""
 _ASIDE: Final = frozenset(
     {
         "loop.ended",
@@ -24,7 +24,7 @@ _ASIDE: Final = frozenset(
         "log.details",
     }
 )
-"""What another entry tells as well, or what connections do all the time."""
+"""Entries that repeat another, or that connections produce all the time."""
 
 
 _IN_WORDS: Final = {
@@ -62,11 +62,11 @@ _IN_WORDS: Final = {
     "pool.discarded": "drops a connection: {reason}",
     "pool.unknown": "the outcome of a write is unknown: {reason}",
 }
-"""What facts and faults are called in a story; what is not here is told as it was noted."""
+"""The timeline's text for events and faults. Others are shown as they were recorded."""
 
 
 def tell(history: History, *, last: int | None = None) -> list[str]:
-    """The timeline, one line an entry; only the last so many that matter, if asked."""
+    """Return the timeline, one line per entry. ``last`` limits it to the last relevant entries."""
     names = history.names
     began = history.entries[0].at if history.entries else 0.0
     left_out = _TOO_FINE if last is None else _TOO_FINE | _ASIDE

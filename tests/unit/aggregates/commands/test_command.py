@@ -1,4 +1,4 @@
-"""A command is a value that says what is wished, and mistakes in it are told at once."""
+"""A command is a value that describes an intent, and mistakes in it raise at once."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ async def test_several_events_of_one_command_are_one_batch_with_rising_sequences
         it.expired.add(key("K1"))  # three events of one request are meant to be there
         first = await a.loop.execute(command)
         assert isinstance(first, Done)
-        assert first.result == (115, 2), "the answer is computed after the last of them"
+        assert first.result == (115, 2), "the result is computed after the last of them"
         (batch,) = (await it.history(X))[1:]
         assert [event.client_seq for event in batch.events] == [2, 3, 4]
         assert {event.event_id for event in batch.events} == {key("K1")}
@@ -133,7 +133,7 @@ async def test_an_error_in_a_business_rule_is_raised_before_anything_is_sent() -
 
 
 async def test_a_fingerprint_mismatch_raises_before_anything_is_sent() -> None:
-    """Guards against retries that are refused as other requests, only once the process is another."""
+    """Guards against retries that are rejected as different requests, but only in another process."""
     async with fleet(1) as it:
         (a,) = it.replicas
         command = Command.on(

@@ -1,4 +1,4 @@
-"""Whose sequence it was: the log is asked, page after page, and a trim restarts it only once."""
+"""The owner of a sequence: the log is read page by page, and a trim restarts the search only once."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def _batch(
 
 
 class Script:
-    """Answers each read with the next thing in line."""
+    """Responds to each read with the next item."""
 
     def __init__(self, *responses: Page | Exception) -> None:
         self._responses = list(responses)

@@ -1,4 +1,4 @@
-"""A fold moves the cursor and carries the answers it passed, in one value."""
+"""A fold returns the new cursor and the responses that it passed, in one value."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ def test_a_fold_in_two_parts_is_the_fold_of_the_whole(
     first = _fold(batches[:cut])
     second = _fold(batches[cut:], first.view)
     assert second.view._replace(recorded=None) == whole.view._replace(recorded=None)
-    # Page by page an answer may live longer, never shorter.
+    # Page by page a response may live longer, never shorter.
     longest = {e.event_id: e for e in (*first.step.entries, *second.step.entries)}
     for entry in whole.step.entries:
         assert longest[entry.event_id].life_ms >= entry.life_ms

@@ -1,4 +1,4 @@
-"""A projection in memory: bounded, and never a cursor without its answers."""
+"""A projection in memory is bounded, and never has a cursor without its responses."""
 
 from __future__ import annotations
 

@@ -72,9 +72,9 @@ async def test_every_step_is_one_statement(postgres_url: str) -> None:
         entries = tuple(ResultEntry(id_of(n), RecordedResult(1, 1, b"f"), 9e4) for n in range(100))
         for number in range(1, 8):  # past the point at which the driver prepares them
             await projection.load((key(number), key(99)), id_of(1), DOMAIN)
-            assert traced.statements() == 1, "cursor and answer are one look"
+            assert traced.statements() == 1, "cursor and response are read together"
             await projection.advance(step(number, entries=entries))
-            assert traced.statements() == 1, "a fold with all its answers"
+            assert traced.statements() == 1, "a fold with all its responses"
             await projection.record([step(number, base=1, version=2), step(99 - number)])
             assert traced.statements() == 1, "all parts"
             await projection.raise_floor(key(number), 5)

@@ -1,4 +1,4 @@
-"""Replicas of the account service in one process, on one log, asked over ASGI."""
+"""Replicas of the account service in one process, on one log, called over ASGI."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The live stream: nothing is missed that was not said to be missed."""
+"""The live stream reports every gap."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is written about the problems is what the table says, and the guide's claims are the code's."""
+"""The documentation of the problems matches the table, and the guide's claims match the code."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The HTTP contract: what is answered, with which headers, and what is never written."""
+"""The HTTP contract: the responses, their headers, and what is never written."""
 
 from __future__ import annotations
 
@@ -391,7 +391,7 @@ async def test_a_client_disconnect_does_not_cancel_its_request():
         again = await fleet.deposit(X, 50, key="K", on=1)
         assert again.headers["idempotency-result"] == "original"
         assert len(await fleet.events(X)) == 1
-        # The replica that was left alone recorded what it had begun: it answers without a read.
+        # The replica that was left alone recorded what it had begun: it responds without a read.
         fleet.log.read = None
         there = await fleet.get(f"/api/accounts/{X}/balance?minVersion=1")
         assert there.json()["balanceCents"] == 50

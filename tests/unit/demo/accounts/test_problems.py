@@ -1,4 +1,4 @@
-"""One table says what every outcome is answered with."""
+"""One table defines the response for every outcome."""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ def _written(tree: ast.AST) -> list[str]:
     """States named where an effect is written: a move's target, or a value of the column."""
     found: list[str | None] = []
     for node in ast.walk(tree):
-        # An EffectSituation says where an effect is, to ask the table where it goes.
+        # An EffectSituation holds an effect's state, to look up the next one in the table.
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") != "EffectSituation":
             found += [_named(k.value) for k in node.keywords if k.arg == "state"]
             if isinstance(node.func, ast.Name) and node.func.id in ("moved", "_move"):

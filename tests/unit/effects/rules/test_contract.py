@@ -74,7 +74,7 @@ def test_an_inconsistent_contract_is_rejected_with_an_explanation(contract, sent
     "contract",
     [
         Contract(lookup=Lookup()),
-        Contract(ambiguity_reason="a person looks"),
+        Contract(ambiguity_reason="an operator checks"),
         replace(FINE, retry_window_s=8 * 86_400.0, lookup=Lookup()),
     ],
 )

@@ -28,7 +28,7 @@ STANDINGS = st.builds(
 )
 HAPPENINGS = st.sampled_from(Trigger)
 
-# What settles a doubt: an answer that says it acted, a final absence, a seal, or a person.
+# What resolves an unknown outcome: a success, a final absence, a tombstone, or an operator.
 EVIDENCE = {
     Trigger.SUCCESS,
     Trigger.PRESENT,

@@ -199,12 +199,12 @@ def test_the_lookup_lag_is_added_after_the_last_possible_execution():
     lagging = Lookup(lag_s=20.0)
     fenced = Contract(fence=Fence(), lookup=lagging)
     assert absence(fenced, checked_s=226.9, newer_s=207) is Finality.NONE, (
-        "it may have acted at 206"
+        "it may have been executed at 206"
     )
     assert absence(fenced, checked_s=227.0, newer_s=207) is Finality.FENCE
     unstated = replace(fenced, lookup=Lookup(lag_s=None))
     assert absence(unstated, checked_s=10**9, newer_s=207) is Finality.NONE
-    last_s = 100.0 + 50.0  # a request may arrive until then, and act
+    last_s = 100.0 + 50.0  # a request may arrive until then, and be executed
     quiet = replace(lagging, absence=Finality.QUIESCENCE, quiescence_s=50.0)
     assert absence(Contract(lookup=quiet), checked_s=last_s + 19.9) is Finality.NONE
     assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) is Finality.QUIESCENCE

@@ -1,8 +1,8 @@
-"""A node that speaks real frames and does whatever its script says. Runs on either loop.
+"""A node that speaks real frames and follows its script. Runs on either loop.
 
 ``script`` holds a list of steps for each connection, in the order in which they are accepted; a
-step answers (or does not answer) one request. Requests beyond the script get ``default``, and who
-says who it is gets ``welcome``.
+step handles one request. Requests beyond the script get ``default``, and an
+identification gets ``welcome``.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ def value_of(page: Page) -> bytes:
 
 
 def honest(request: WireRequest) -> WireResponse:
-    """An answer that belongs to this request and to no other."""
+    """Return a response that belongs to this request and to no other."""
     match request:
         case Write():
             return Appended((1,) if len(request.parts) == 1 else ())
@@ -188,7 +188,7 @@ class HostileNode:
         self.timers: list[asyncio.TimerHandle] = []
         self.peak = 0
         self.held: list[tuple[Line, Received]] = []
-        """Requests that ``hold`` has not answered yet."""
+        """The requests that ``hold`` has not responded to yet."""
 
     @property
     def address(self) -> str:
@@ -237,7 +237,7 @@ def error(code: int, **fields: object) -> Step:
 
 
 def hold() -> Step:
-    """Answer when the test says ``release``."""
+    """Respond when the test calls ``release``."""
     return lambda line, received: line.node.held.append((line, received))
 
 
@@ -247,8 +247,7 @@ def release(node: HostileNode) -> None:
 
 
 def hand_over(node: HostileNode, pool: Pool) -> None:
-    """Let the pool's only connection read the next answer now, without the loop turning in
-    between."""
+    """Make the pool's only connection read the next response now, without an iteration of the loop."""
     line, received = node.held.pop(0)
     data = _whole(line, received)
     (connection,) = pool._cluster.node(parse_address(node.address))._connections
@@ -289,7 +288,7 @@ def no_correlation() -> Step:
 
 
 def wrong_type() -> Step:
-    """A well-formed page in answer to anything but a read."""
+    """A well-formed page in response to anything but a read."""
 
     def action(line: Line, received: Received | None) -> None:
         other = received._replace(request=read(), operation=2)
@@ -307,7 +306,7 @@ def drip(interval_s: float) -> Step:
 
 
 def truncate(count: int, then: Step) -> Step:
-    """The first bytes of the right answer; negative: all but so many."""
+    """The first bytes of the right response. A negative count omits that many."""
     return lambda line, received: (
         line.send(_whole(line, received)[:count]),
         then(line, received),
@@ -398,7 +397,7 @@ async def scene(*nodes: HostileNode, **options: object) -> AsyncIterator[Pool]:
 
 @contextmanager
 def deaf(host: str) -> Iterator[None]:
-    """Dials to this host are never answered while the block lasts (simulated loop only)."""
+    """Connection attempts to this host hang during the block (simulated loop only)."""
     loop = asyncio.get_running_loop()
     assert isinstance(loop, SimLoop)
     network = loop.network

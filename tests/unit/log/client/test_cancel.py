@@ -1,4 +1,4 @@
-"""A caller who stops waiting never leaves another request's answer behind."""
+"""A caller who stops waiting never leaves its response for another request."""
 
 import asyncio
 

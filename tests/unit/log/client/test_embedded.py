@@ -45,7 +45,7 @@ from tests.unit.log.client.node import CLIENT, batch, key, now, read, write
 
 
 class ScriptedEngine:
-    """An engine that answers what it is told to; None: never."""
+    """An engine that returns the configured responses. None means that it never responds."""
 
     identity = LogIdentity(CLIENT, 3)
     position = 8

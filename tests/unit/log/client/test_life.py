@@ -284,7 +284,7 @@ async def test_closing_does_not_wait_for_a_hanging_connection_attempt():
 
 
 async def test_closing_during_the_handshake_leaves_no_connection(monkeypatch):
-    """Guards against a connection that belongs to nobody: its dial is over, and no pool holds it."""
+    """Guards against an orphaned connection: it has connected, and no pool holds it."""
     node = HostileNode()
     take = PoolConnection.buffer_updated
 

@@ -1,4 +1,4 @@
-"""What a pool may be told, and what `connect` makes of a URL."""
+"""The options of a pool, and how `connect` parses a URL."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""What a failure means: not sent, refused, or nobody knows. One node."""
+"""What a failure means on one node: not sent, rejected, or unknown."""
 
 import asyncio
 import tracemalloc
@@ -63,7 +63,7 @@ HANG_UPS = {
     "half a body, then half closed": (truncate(-6, half_close()), "eof"),
     "another's correlation id": (wrong_correlation(), "protocol"),
     "no correlation id": (no_correlation(), "protocol"),
-    "a page in answer to a write": (wrong_type(), "protocol"),
+    "a page in response to a write": (wrong_type(), "protocol"),
     "too large": (oversize(2**31), "protocol"),
     "undecodable": (undecodable(), "protocol"),
     "garbage": (garbage(40), "protocol"),

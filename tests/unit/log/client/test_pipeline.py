@@ -1,4 +1,4 @@
-"""Several requests over one connection before the first answer, without any answer going astray."""
+"""Several requests over one connection before the first response, each matched with its own."""
 
 import asyncio
 
@@ -113,7 +113,7 @@ async def test_a_broken_connection_makes_only_its_pending_requests_unknown():
         unknown = [end for end in ended if isinstance(end, OutcomeUnknownError)]
         assert ended[2 : 2 + len(unknown)] == unknown
         assert {end.reason for end in unknown} == {"eof"}
-        assert 3 <= len(unknown) <= 5  # two answers may have made room for two more
+        assert 3 <= len(unknown) <= 5  # two responses may have made room for two more
         assert ended[2 + len(unknown) :] == [Appended((1,))] * (7 - len(unknown))
         seqs = [frame.request.parts[0].key.id.int for frame in node.frames]
         assert seqs[:4] == [1, 2, 3, 4]

@@ -1,4 +1,4 @@
-"""Random trouble, exact accounts: slots, outcomes, answers."""
+"""Random faults, with exact accounting of slots, outcomes and responses."""
 
 import asyncio
 from random import Random
@@ -137,7 +137,7 @@ def check_accounts(node, ends):
 
 
 async def check_health(pool, node):
-    """The node is well again: as many requests as slots can be under way at once."""
+    """The node has recovered: every slot can have a request in progress at once."""
     await asyncio.sleep(2.0)
     node.default, node.greeting = reply(), None
     await pool.read(read())  # the breaker may still want a trial

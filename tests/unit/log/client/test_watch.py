@@ -68,7 +68,7 @@ async def test_a_watch_yields_existing_and_then_new_events(place: str) -> None:
 
 
 async def test_a_watch_continues_after_its_connections_were_lost() -> None:
-    """Guards against a watcher that is silent because nobody is there to tell it."""
+    """Guards against a watcher that stays silent after its server has gone."""
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
@@ -81,7 +81,7 @@ async def test_a_watch_continues_after_its_connections_were_lost() -> None:
 
 
 async def test_a_watch_raises_when_the_log_is_gone() -> None:
-    """Guards against a watcher that waits for ever for news that cannot come."""
+    """Guards against a watcher that waits indefinitely for changes that cannot come."""
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
@@ -95,7 +95,7 @@ async def test_a_watch_raises_when_the_log_is_gone() -> None:
 
 @each
 async def test_a_watch_that_cannot_continue_raises(place: str) -> None:
-    """Guards against a state that misses events which its reader was never told."""
+    """Guards against a state that misses events which its reader never received."""
     async with log_in(place) as (log, _scene):
         for number in (1, 2, 3):
             for seq in range(1, 4):
@@ -163,7 +163,7 @@ async def test_a_watch_continues_after_a_log_that_could_not_respond(
 async def test_a_watch_resumes_after_reaching_a_lagging_node(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Guards against an aggregate that is taken for deleted, since a node that lags answered for a dead one."""
+    """Guards against an aggregate that seems deleted, because a lagging node responded for a dead one."""
     async with log_in("in process") as (log, scene):
         for seq in (1, 2):
             await log.write(write(1, seq))

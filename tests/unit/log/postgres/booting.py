@@ -1,4 +1,4 @@
-"""A replica that starts when it is told to: prepares the projection's tables and says what it did."""
+"""A replica that starts on a signal, prepares the projection's tables and prints what it did."""
 
 from __future__ import annotations
 

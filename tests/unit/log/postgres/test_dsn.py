@@ -1,4 +1,4 @@
-"""URLs of databases: what passes to the driver, what is ours, and what is refused without a leak."""
+"""Database URLs: the driver's parameters, Landed's own, and rejections that leak no secret."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Failures by phase: an answer of the server settles it, silence after a COMMIT does not."""
+"""Failures by phase: a response from the server determines the outcome, and silence after COMMIT does not."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ def test_four_concurrent_processes_create_the_tables_once(postgres_url: str) -> 
         for replica in replicas:
             stack.callback(replica.kill)  # before the end of the block waits for it
         keys = {next_line(replica) for replica in replicas}
-        assert len(keys) == 1, "a lock whose key differs excludes nobody"
+        assert len(keys) == 1, "a lock with another key excludes nothing"
         with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as admin:
             for _ in range(10):
                 admin.execute("DROP SCHEMA IF EXISTS landed CASCADE")

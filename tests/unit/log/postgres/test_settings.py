@@ -1,4 +1,4 @@
-"""What holds in each transaction of ours."""
+"""The settings of each of the log's transactions."""
 
 from __future__ import annotations
 

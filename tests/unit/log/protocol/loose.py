@@ -1,4 +1,4 @@
-"""MessagePack written the way nobody writes it, to see what a reader takes.
+"""MessagePack in unusual encodings, to see what a reader accepts.
 
 ``parse`` turns a canonical body into a tree, ``write`` turns a tree into bytes with whatever form a
 ``choose`` function picks. Neither uses the product's own reader or writer.

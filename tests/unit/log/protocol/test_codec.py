@@ -149,12 +149,12 @@ def agree(is_request: bool, operation: Operation, body: bytes) -> None:
     try:
         decode(operation, body)
     except MalformedBodyError:
-        # What is refused has no legal meaning, except one beyond the shape.
+        # What is rejected has no legal meaning, except one beyond the shape.
         if fast is not None:
             assert operation in {Operation.IDENTIFY, Operation.FEED}
 
 
-# --- what nobody may send -------------------------------------------------------------------------
+# --- invalid messages -----------------------------------------------------------------------------
 
 
 def spoil(tree: Node, path: tuple[int, ...], new: Node) -> Node:

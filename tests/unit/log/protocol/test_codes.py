@@ -56,7 +56,7 @@ KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 WRITE, TRIM, DELETE = Operation.WRITE, Operation.TRIM, Operation.DELETE
 READ, DETAILS, IDENTIFY = Operation.READ, Operation.DETAILS, Operation.IDENTIFY
 
-# Every refusal with the number and the fields it travels as.
+# Every rejection, with its code and fields on the wire.
 SPOKEN = [
     (WRITE, NoEvents(None), 2000, {}),
     (WRITE, ReservedType(None, 9), 2001, {"client_seq": 9}),
@@ -95,7 +95,7 @@ SPOKEN = [
 ]  # fmt: skip
 
 E = errors
-# Code -> error and outcome, in answer to an operation it belongs to.
+# Code -> error and outcome, in response to an operation that it belongs to.
 RAISED = {
     **dict.fromkeys([1000], (READ, E.TrimmedError, Outcome.REJECTED)),
     **dict.fromkeys([1001], (READ, E.AggregateMissingError, Outcome.REJECTED)),
@@ -134,7 +134,7 @@ RAISED = {
     **dict.fromkeys(range(10001, 10008), (IDENTIFY, E.NotAllowedError, Outcome.REJECTED)),
 }  # fmt: skip
 
-# What each code says of the request that it answers.
+# The outcome that each code implies for its request.
 CLASSES = {
     CodeClass.READ_SIDE: [
         *range(1000, 1006), *range(5000, 5003), *range(6000, 6003), *range(7000, 7003),

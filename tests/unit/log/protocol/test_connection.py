@@ -315,8 +315,7 @@ def test_an_invalid_header_closes_the_connection_before_its_body_is_read(head, r
     ],
 )
 def test_a_request_that_is_only_too_large_is_reported_as_not_applied(type, length):
-    """Guards against a client that takes the silence for unknown and sends the same again for
-    ever."""
+    """Guards against a client that treats the silence as unknown, and resends indefinitely."""
     violation = server_after(header(type=type, length=length)).next_request()
     assert violation.farewell == PROTOCOL_ERROR
     assert "the limit is" in violation.reason
@@ -418,7 +417,7 @@ def test_a_corrupt_response_raises_only_a_protocol_error(vector, data):
             client.next_response(Operation.WRITE)
 
 
-# --- answers --------------------------------------------------------------------------------------
+# --- responses ------------------------------------------------------------------------------------
 
 
 def test_a_response_echoes_the_correlation_id_or_its_absence():
@@ -447,7 +446,7 @@ def test_a_write_of_several_parts_does_not_return_its_versions():
 
 
 def test_an_oversized_response_becomes_an_error_response():
-    """The reference drops it, and its client waits for ever."""
+    """The reference drops it, and its client waits indefinitely."""
     small = Limits(max_frame_size=1000)
     batch = Batch(1, UUID(int=1), None, 0, (Event(1, 1, None, 0, 1, 0, b"x" * 1000),))
     frame = ServerConnection(small).response(received(Operation.READ), Page((batch,), None))
@@ -611,7 +610,7 @@ def test_the_response_to_a_trim_has_one_element():
 
 
 def test_a_part_without_events_can_be_encoded():
-    """It is the rules that refuses it (2000), so that its answer is the same everywhere."""
+    """The rules reject it (2000), so that its response is the same everywhere."""
     empty = Write(UUID(int=7), (Part(KEY, (), 0, True, True),))
     assert server_after(frame_of(empty)).next_request().request == empty
 
@@ -648,7 +647,7 @@ def test_a_request_with_too_many_items_is_rejected_before_they_are_allocated(
     found = server.next_request()
     assert isinstance(found, ProtocolViolation)
     assert words in found.reason
-    assert found.farewell, "it is told that nothing was applied"
+    assert found.farewell, "it learns that nothing was applied"
 
 
 def test_a_large_request_releases_its_buffer_once_consumed():

@@ -1,4 +1,4 @@
-"""Every frame of the specification that this product speaks means here what it says there."""
+"""Every frame of the specification that Landed supports has the specified meaning."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_an_error_frame_is_read_with_its_code_and_written_byte_for_byte(vector: 
 def test_the_protocol_error_frame_says_that_the_request_was_not_understood():
     vector = named("res_protocol_error")
     assert taken_by_a_client(vector.frame, Operation.WRITE) == (NotUnderstood(), None)
-    # An unassigned type is answered with exactly this frame.
+    # An unassigned type gets exactly this frame in response.
     violation = taken_by_a_server(named("rej_unknown_request_type_11").frame)
     assert violation.farewell == vector.frame
 
@@ -108,7 +108,7 @@ def test_a_response_that_must_be_rejected_is_not_trusted():
 
 @pytest.mark.parametrize("vector", section("not_served"), ids=repr)
 def test_a_request_that_is_not_served_yet_is_an_unknown_type(vector: Vector):
-    """Watch, lists and schemas: not applied, says the farewell, and the connection closes."""
+    """Watch, lists and schemas: the last frame reports "not applied", and the connection closes."""
     violation = taken_by_a_server(vector.frame)
     assert violation.farewell == named("res_protocol_error").frame
     assert violation.reason == f"unknown message type {vector.type}"

@@ -1,4 +1,4 @@
-"""Every version of the protocol says the same, in its own bytes and by its own rules."""
+"""Every version of the protocol has the same meaning, in its own bytes and by its own rules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The specification's frames, and what their JSON says they mean."""
+"""The specification's frames, and their meaning according to their JSON."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """A naive model of the log, written from the sentences of log-semantics and from nothing else.
 
-It keeps every accepted change in one plain list, and finds every answer by walking that list from
+It keeps every accepted change in one plain list, and finds every result by walking that list from
 its beginning. Slow, and easy to believe.
 """
 
@@ -63,7 +63,7 @@ class Model:
     # --- what happens to the list
 
     def take(self, change: Mutation) -> tuple[int, ...] | Rejection:
-        """The answer to a change: its versions (none for trims and deletes), or the refusal."""
+        """Return the result of a change: its versions (none for trims and deletes), or the rejection."""
         rejection = self.rejection(change)
         if rejection is not None:
             return rejection
@@ -94,7 +94,7 @@ class Model:
         visible.accepted = [each for each in self.accepted if each.is_durable]
         return visible
 
-    # --- what the list says
+    # --- queries of the list
 
     def lives(self, key: AggregateKey) -> list[Lifecycle]:
         """Every life the key has had, its last one last."""

@@ -48,7 +48,7 @@ DELETED = replace(LIVE, lifecycle=Lifecycle.DELETED, allow_recreate=True)
 
 
 class Uncommitted:
-    """One state for every key and client, as the test says it."""
+    """One state for every key and client, as the test sets it."""
 
     def __init__(
         self, head: Head = NEVER, highest_seq: int = 0, in_flight: int | None = None

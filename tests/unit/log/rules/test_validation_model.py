@@ -1,4 +1,4 @@
-"""The rules against a naive model: random changes that settle, fly, or are rolled back."""
+"""The rules against a naive model: random changes that commit, stay in flight, or are rolled back."""
 
 from __future__ import annotations
 

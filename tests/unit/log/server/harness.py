@@ -15,7 +15,7 @@ from landed.log.storage.memory import open_memory
 
 
 class Scene:
-    """What a test holds: the server, its engine, and the facts both noted."""
+    """The server, its engine, and the log events that both emitted."""
 
     def __init__(self) -> None:
         self.facts: list[tuple[str, Mapping[str, object]]] = []

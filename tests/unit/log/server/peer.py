@@ -60,7 +60,7 @@ class Peer:
         self._number = 0
 
     def frames(self, requests: Iterable[WireRequest]) -> bytes:
-        """The bytes of requests, and expect their answers in this order."""
+        """Send the bytes of requests, and expect their responses in this order."""
         parts = []
         for request in requests:
             self._number += 1
@@ -78,12 +78,12 @@ class Peer:
         await self.writer.drain()
 
     async def response(self):
-        """The answer to the oldest request that has none yet."""
+        """Return the response to the oldest pending request."""
         operation, correlation = self._send_read.popleft()
         while (responded := self.wire.next_response(operation)) is NEED_DATA:
             data = await self.reader.read(65_536)
             if not data:
-                raise EOFError("the server closed without an answer")
+                raise EOFError("the server closed without a response")
             self.wire.receive(data)
         if responded.correlation is not None:
             assert correlation == responded.correlation
@@ -97,7 +97,7 @@ class Peer:
         return await self.response()
 
     async def rest(self) -> bytes:
-        """What came beyond the answers, until the server closes; b"" also after a reset."""
+        """Return what follows the responses until the server closes, or b"" after a reset."""
         buffer = self.wire._buffer
         left = bytes(buffer._data[buffer._start :])
         try:

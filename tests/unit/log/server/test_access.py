@@ -40,7 +40,7 @@ OTHER = UUID(int=99)
 
 
 def callers(folder: Path, **lines: str) -> Path:
-    """A file with one caller, who has a key and may write as ``CLIENT`` unless told otherwise."""
+    """A file with one caller, who has a key and by default may write as ``CLIENT``."""
     entry = {"key": hashed(SECRET), "client_id": str(CLIENT), **lines}
     text = "".join(f"{name} = '{value}'\n" for name, value in entry.items() if value)
     path = folder / "callers.toml"
@@ -93,7 +93,7 @@ async def test_a_key_pair_is_identified_by_its_public_key(tmp_path, capsys):
 async def test_an_organisation_scoped_caller_can_watch_but_cannot_read_the_feed(
     tmp_path, monkeypatch
 ):
-    """Guards against a record of refusals in which those that matter are not seen."""
+    """Guards against a log of rejections that hides the important ones."""
     monkeypatch.setattr("landed.log.client.watch.PAUSE_S", 0.01)
     access = Access(callers(tmp_path, organisation=str(key(1).org)))
     async with running(host=str(tmp_path / "log"), access=access) as scene:
@@ -178,14 +178,14 @@ async def test_a_caller_with_an_unknown_key_is_rejected_and_disconnected(tmp_pat
 
 
 async def test_a_request_before_authentication_is_not_executed(tmp_path):
-    """Guards against a server that looks at the key only after it has served."""
+    """Guards against a server that checks the key only after it has served a request."""
     async with (
         running(access=Access(callers(tmp_path))) as scene,
         dial(scene.port) as peer,
     ):
         await peer.send(write(1, 1), GetDetails(key(1)))
         assert (await peer.response()).code == 10004
-        assert await peer.rest() == b"", "nothing behind it is answered"
+        assert await peer.rest() == b"", "nothing behind it gets a response"
         assert scene.server.log_position == 0
 
 
@@ -362,7 +362,7 @@ def test_a_socket_that_is_in_use_is_not_taken_over(tmp_path):
 
 
 async def test_a_renewed_certificate_that_is_rejected_leaves_the_old_one_in_place(tmp_path):
-    """Guards against a server that nobody can connect to after a mistake in a file."""
+    """Guards against a server that rejects all connections after a mistake in a file."""
     authority = Authority(tmp_path)
     old, new = authority.issue("log.example"), authority.issue("renewed.example")
     tls = server_context(old, old)
@@ -390,7 +390,7 @@ async def test_an_unknown_caller_takes_no_memory_for_a_request(tmp_path):
 
 
 async def test_rejected_callers_free_their_connection_slots(tmp_path):
-    """Guards against strangers who ask once, are refused, and keep the places of known callers."""
+    """Guards against strangers who are rejected once, and keep the connections of known callers."""
     limits = Limits(connections_max=2, drain_timeout_s=60)
     async with (
         running(limits, access=Access(callers(tmp_path))) as scene,

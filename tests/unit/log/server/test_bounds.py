@@ -276,7 +276,7 @@ async def test_one_connection_more_than_allowed_is_closed_at_once():
 
 
 async def test_a_full_server_closes_a_connection_that_sent_no_request():
-    """Guards against a stranger who opens connections, says nothing, and so keeps all others out."""
+    """Guards against a stranger who opens connections, sends nothing, and so keeps all others out."""
     async with running(Limits(connections_max=3)) as scene, dial(scene.port) as requesting:
         await requesting.ask(Probe())
         async with dial(scene.port) as silent, dial(scene.port), dial(scene.port) as late:
@@ -314,7 +314,7 @@ async def test_a_client_with_expensive_requests_leaves_half_of_the_time_to_other
 
 
 async def test_queued_expensive_requests_are_throttled_too():
-    """Guards against a client that gets around its rests by sending before it is answered."""
+    """Guards against a client that avoids its pauses by sending before it has a response."""
     count = 5_000
     events = [event(0, b"") for _ in range(count)]
     large = [

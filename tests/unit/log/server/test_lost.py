@@ -12,7 +12,7 @@ from tests.unit.log.server.peer import CLIENT, dial, key, write
 
 
 def hang_up(scene, peer):
-    """Close it, as a client does that ends: what the server then sends is refused."""
+    """Close it as an exiting client does, so that what the server then sends is discarded."""
     peer.abort()
 
 
@@ -95,7 +95,7 @@ async def test_a_half_closed_client_still_waits_for_a_slow_flush():
 
 
 async def settled(peer, request):
-    """The answer once nothing of it is in flight any more."""
+    """Return the response once no part of the request is in flight."""
     while (response := await peer.ask(request)).__class__.__name__ == "SequenceInFlight":
         await asyncio.sleep(0.01)
     return response

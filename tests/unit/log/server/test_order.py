@@ -1,4 +1,4 @@
-"""Requests of one connection: executed in order, answered in order, sharing flushes."""
+"""The requests of one connection are executed in order, respond in order, and share flushes."""
 
 import asyncio
 import struct

@@ -1,4 +1,4 @@
-"""Nobody takes the server from others: its time, or its connections, with however many of one's own."""
+"""No caller can monopolize the server's time or connections, however many connections it opens."""
 
 from __future__ import annotations
 
@@ -111,7 +111,7 @@ async def flood(peer: Peer) -> None:
 
 
 async def test_a_full_server_closes_a_connection_of_the_caller_with_the_most(tmp_path):
-    """Guards against one caller who takes all places, so that nobody else gets in."""
+    """Guards against one caller who takes all connections and locks out the others."""
     limits = Limits(connections_max=8)
     async with (
         running(limits, access=access(tmp_path, greedy=0, modest=0)) as scene,
@@ -127,7 +127,7 @@ async def test_a_full_server_closes_a_connection_of_the_caller_with_the_most(tmp
 
 
 async def test_rejections_deletes_and_trims_are_logged_with_caller_and_target(tmp_path):
-    """Guards against a log that was deleted, and nobody knows by whom."""
+    """Guards against a delete whose caller is not recorded."""
     async with (
         running(access=access(tmp_path, till=1)) as scene,
         AsyncExitStack() as stack,

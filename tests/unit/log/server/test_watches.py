@@ -1,4 +1,4 @@
-"""Clients of the protocol that watch: what they are told, and when."""
+"""Watching clients of the protocol: which notifications they get, and when."""
 
 from __future__ import annotations
 

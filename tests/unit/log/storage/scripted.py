@@ -1,4 +1,4 @@
-"""A store in memory that notes what the writer asks of it, and fails when it is told to."""
+"""A store in memory that records the writer's calls, and fails on demand."""
 
 from __future__ import annotations
 

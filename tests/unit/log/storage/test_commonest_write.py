@@ -1,4 +1,4 @@
-"""The commonest write takes a shorter way to the disk, and is judged there as everywhere."""
+"""The most common write takes a shorter path to the disk, and is validated in the same way."""
 
 from __future__ import annotations
 

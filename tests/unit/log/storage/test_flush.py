@@ -1,4 +1,4 @@
-"""The test knobs of a flush, and that they are inert unless a process says it is a test."""
+"""The test options of a flush, which are inert outside a test process."""
 
 from __future__ import annotations
 

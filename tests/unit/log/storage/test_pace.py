@@ -25,7 +25,7 @@ pytestmark = pytest.mark.real_loop
 
 
 class Disk(ScriptedStore):
-    """A store whose commits take as long as it is told, by its own clock."""
+    """A store whose commits take a configured time on its own clock."""
 
     def __init__(self) -> None:
         super().__init__(Limits())
@@ -106,7 +106,7 @@ async def test_a_commit_runs_on_the_loops_thread_once_it_is_known_to_be_fast() -
 
 
 async def write_together(writer: GroupCommitWriter, count: int, value: bytes = b"x") -> set[type]:
-    """Write one group; return the kinds of its answers."""
+    """Write one group, and return the types of its results."""
     key, first = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), writer.position + 1
     events = [Event.new(1, value, client_seq=first + n, event_id=None) for n in range(count)]
     writes = [Write.to(key, [one], client_id=UUID(int=7), expected_version=None) for one in events]
@@ -225,7 +225,7 @@ async def test_responses_do_not_wait_for_the_next_inline_commit() -> None:
 async def test_flushing_continues_after_a_fault_between_two_commits() -> None:
     def fail(_group: object) -> None:
         del writer._revalidate
-        raise RuntimeError("a refusal was not taken")
+        raise RuntimeError("the callback failed")
 
     faults: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))
@@ -317,7 +317,7 @@ async def test_a_single_write_waits_at_most_one_loop_iteration() -> None:
 def test_a_group_waits_only_while_it_grows_and_up_to_the_previous_size() -> None:
     company = CommitDelay()
     company.begin()
-    assert not company.is_arriving(1)  # nobody shared a flush before
+    assert not company.is_arriving(1)  # no flush was shared before
     company.last_count = 8
     company.begin()
     assert [company.is_arriving(count) for count in (1, 3, 3)] == [True, True, False]

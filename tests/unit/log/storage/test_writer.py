@@ -173,7 +173,7 @@ async def test_caches_are_bounded_and_what_is_in_flight_stays() -> None:
     pending = [submit_request(writer, write(key(id), 4)) for id in range(50)]
     last = submit_request(writer, write(key(99), 1))
     assert await submit_request(writer, write(key(0), 4, at=3)) != Appended((4,)), (
-        "judged after all of them"
+        "validated after all of them"
     )
     lookups = len(store.loads)
     for id in range(50):
@@ -218,7 +218,7 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
 
 
 async def test_what_a_waiting_change_needs_is_not_evicted() -> None:
-    """Else its parts could drive each other out for ever."""
+    """Otherwise its parts could keep evicting each other."""
     limits = Limits(cached_heads_max=0, cached_sequences_max=0, inline_lookup_ms=0)
     writer, store = await open_scripted(limits)
     await warm(writer, 1)
@@ -354,7 +354,7 @@ async def test_an_unknown_outcome_stops_the_writer_permanently(error: BaseExcept
     assert "writer.stopped" in facts.names
     for request in (write(key(1), 5), Read(key(1)), GetDetails(key(1)), FeedRead(0)):
         assert isinstance(await submit_request(writer, request), Unknown)
-    assert len(store.commits) == 2, "nothing was committed behind the one in doubt"
+    assert len(store.commits) == 2, "nothing was committed after the unknown one"
     await writer.close()
 
 
@@ -370,7 +370,7 @@ async def test_a_failed_read_does_not_affect_other_reads() -> None:
     store.fail["read"] = RuntimeError("a bug")
     bad, other = await submit_all(writer, [Read(key(1)), Read(key(2))])
     assert isinstance(bad, Unknown)
-    assert isinstance(other, Unknown), "a bug fails the whole hop, and nobody waits for ever"
+    assert isinstance(other, Unknown), "a bug fails the whole hop, and no caller hangs"
     forget_recent(writer)
     store.fail["feed"] = StorageError("bad checksum")
     assert isinstance(await submit_request(writer, FeedRead(0)), Unknown)
@@ -520,7 +520,7 @@ async def test_feed_reads_that_wait_for_the_same_entry_share_one_query() -> None
 
 
 async def test_buffered_feed_entries_match_the_store() -> None:
-    """Guards against a second feed that tells what was trimmed or deleted, or ends elsewhere."""
+    """Guards against a second feed that returns trimmed or deleted events, or ends elsewhere."""
     draw = Random(7)
     writer, store = await open_scripted(replace(Limits(), max_response_size=4_000))
     looks = 0

@@ -75,7 +75,7 @@ async def assert_readers_see(writer: GroupCommitWriter, durable: Model, key: Agg
 
 
 def rests_on_flight(result: object, change: Mutation, model: Model) -> bool:
-    """Whether the writer may put the answer off until what is in flight has settled (W19)."""
+    """Whether the writer may defer the response until the changes in flight have completed (W19)."""
     in_flight = [each.change for each in model.accepted if not each.is_durable]
     named = {
         part.key if hasattr(part, "key") else part
@@ -98,7 +98,7 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
     for step in [*history, 1]:
         if isinstance(step, int) or step is None:
             assert await submit_request(writer, Write(A, (part(KEYS[0]),))) == NoEvents(KEYS[0]), (
-                "all are judged"
+                "all are validated"
             )
             if step is None and any(not each.is_durable for each in model.accepted):
                 writer.gate.fails_next = StorageError("made to fail")
@@ -120,7 +120,7 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
         admitted = len(model.accepted) > len(before)
         if not admitted and rests_on_flight(expected, step, model):
             model.accepted = before
-            continue  # put off: what it is answered in the end has requirements of its own
+            continue  # deferred: its eventual response has requirements of its own
         result = submit_request(writer, step)
         if not admitted:
             assert await result == (Trimmed() if expected == () else expected)
@@ -148,4 +148,4 @@ async def test_a_writer_agrees_with_the_naive_model(limits: Limits) -> None:
     checked = 0
     for seed in range(30):
         checked += await run(long_history(Random(seed).randrange(2**32), steps=50), limits)
-    assert checked > 300, "most refusals are compared"
+    assert checked > 300, "most rejections are compared"

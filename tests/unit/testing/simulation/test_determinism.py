@@ -18,7 +18,7 @@ ROUGH = testing.FaultSettings(
 
 
 async def many_talk() -> None:
-    """Ten clients talk to a server that answers from threads."""
+    """Ten clients talk to a server that responds from threads."""
 
     async def respond(reader, writer):
         try:
@@ -61,7 +61,7 @@ async def many_talk() -> None:
 
 
 def digest(seed: int) -> str:
-    """A hash over every fact of the network and its moment."""
+    """A hash of every network event and its time."""
     seen = blake2b(digest_size=16)
     loop = testing.SimLoop(seed, faults=ROUGH)
     loop.network._on_event = lambda name, fields: seen.update(

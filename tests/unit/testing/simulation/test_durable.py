@@ -1,4 +1,4 @@
-"""What was committed is held against the rules, and every answer against what could be seen."""
+"""Commits are checked against the rules, and every response against what was visible."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Lifecycle:
         self.writer, self.store, self.disk = writer, store, disk
 
     async def does(self, request):
-        """Ask, and insist that the true answer is taken for true."""
+        """Send a request, and check that the true response is accepted as true."""
         seen = self.store.see(request)
         response = await submit_request(self.writer, request)
         self.store.published()

@@ -1,4 +1,4 @@
-"""Each invariant says yes to a history in order, and no to the one thing it is there for."""
+"""Each invariant accepts a correct history, and rejects the violation that it exists for."""
 
 from dataclasses import replace
 from uuid import UUID
@@ -184,7 +184,7 @@ def test_a_committed_write_reported_as_not_applied_is_a_violation(history):
     own = history.calls[-1].request
     history.calls[-1].request = replace(own, order=Deposit(A, 999))
     assert "a_call_reported_not_applied_did_not_commit" not in broken(history), (
-        "another wish landed"
+        "another intent was committed"
     )
     history.calls[-1].request = own
     history.entries.append(TimelineEntry(1.2, "replica-1", "log.write", {**of(1), "parts": parts}))
@@ -264,7 +264,7 @@ def test_a_file_that_lacks_visible_or_acknowledged_data_is_a_violation(history):
 
 
 def action(history, *landed_on, is_reported=True):
-    """A write of a writer on these aggregates, and the acts it left on them."""
+    """A writer's write on these aggregates, and the changes that it made to them."""
     event = Event.new(1, b"1", client_seq=1, event_id=ONE)
     parts = tuple(Part(each, (event,), None, True, True) for each in (KEY_A, KEY_B))
     history.random_writes = [WriterOperation(Write(CLIENT, parts), is_reported)]

@@ -24,7 +24,7 @@ class Seen:
 
 
 async def exchange(seen: Seen) -> None:
-    """Send a request, wait ten seconds for the answer."""
+    """Send a request, and wait ten seconds for the response."""
     done = asyncio.Event()
 
     class Server(asyncio.Protocol):

@@ -16,7 +16,7 @@ MIB = 1 << 20
 
 
 def test_only_another_message_resolves_an_unknown_publish_as_failed() -> None:
-    """Guards against a write called refused that an earlier try has stored or will store."""
+    """Guards against rejecting a write that an earlier attempt has stored or will store."""
     for result, found in product(PublishResult, SequenceOwner):
         outcome = rules.classify_publish(result, found, was_unknown=True)
         is_proof = result is PublishResult.OTHER_SEQUENCE and found is SequenceOwner.OTHER_NODE
@@ -26,7 +26,7 @@ def test_only_another_message_resolves_an_unknown_publish_as_failed() -> None:
 
 
 def test_an_own_message_at_the_expected_sequence_is_committed() -> None:
-    """Guards against a write that is sent again because the answer to its first try was lost."""
+    """Guards against a write that is sent again because the response to its first attempt was lost."""
     found = rules.classify_publish(
         PublishResult.OTHER_SEQUENCE, SequenceOwner.OURS, was_unknown=True
     )
@@ -34,13 +34,13 @@ def test_an_own_message_at_the_expected_sequence_is_committed() -> None:
 
 
 def test_a_node_claims_leadership_after_a_lease_without_messages() -> None:
-    """Guards against a second writer while the first one still answers reads."""
+    """Guards against a second writer while the first one still serves reads."""
     assert not rules.may_claim(newest_since_s=10.0, now_s=12.9, lease_s=3.0)
     assert rules.may_claim(newest_since_s=10.0, now_s=13.0, lease_s=3.0)
 
 
 def test_only_commit_results_are_sent_after_the_lease() -> None:
-    """Guards against a deposed writer that tells an old version, or refuses for one."""
+    """Guards against a deposed writer that returns an old version, or rejects a write because of one."""
     late = {"committed_s": 10.0, "now_s": 12.75, "lease_s": 3.0}
     for proven in (Appended((1,)), Unknown("")):
         assert rules.may_respond(proven, **late)
@@ -62,7 +62,7 @@ def test_a_stream_that_may_drop_messages_is_rejected(name: str, value: object) -
 
 
 def test_a_snapshot_is_triggered_by_change_volume_and_by_time() -> None:
-    """Guards against streams that grow for ever, and against copying a large file for a small change."""
+    """Guards against streams that grow without bound, and against copying a large file for a small change."""
     due = rules.is_snapshot_due
     assert due(64 * MIB, file_bytes=100 * MIB, since_s=1)
     assert not due(63 * MIB, file_bytes=100 * MIB, since_s=1)

@@ -1,4 +1,4 @@
-"""A log file driven by the rules alone: judged, staged and committed without a writer."""
+"""A log file driven by the rules alone: validated, staged and committed without a writer."""
 
 from __future__ import annotations
 
@@ -147,7 +147,7 @@ class LogFile:
     def delete(self, key: AggregateKey, *, recreate: bool = True, go_on: bool = False) -> None:
         self.commit(Delete(A, (DeletePart(key, ANY, recreate, go_on),)))
 
-    # --- looks
+    # --- queries
 
     def page(self, key: AggregateKey, filters: ReadFilters | None = None, **more: int) -> Page:
         head = self.head(key)

@@ -45,7 +45,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def looks(log: LogFile) -> Iterator[Any]:
-    """Everything that can be asked of a log, one answer at a time."""
+    """Every query of a log, one result at a time."""
     for one in [*KEYS, key(50), key(99)]:
         yield lambda one=one: log.store.load([one], []).heads
         yield lambda one=one: read(log, one)
@@ -63,7 +63,7 @@ def read(log: LogFile, one: AggregateKey) -> object:
 
 
 def responses(path: Path) -> list[Any] | None:
-    """Every answer, or None in place of an error; None if it does not even open."""
+    """Return every result, with None for each error. Return None if the file does not open."""
     found: list[Any] = []
     try:
         with opened(path) as log:
@@ -78,7 +78,7 @@ def responses(path: Path) -> list[Any] | None:
 
 
 def disagreements(sound: list[Any], found: list[Any] | None) -> list[tuple[Any, Any]]:
-    """Answers that are neither right nor an error. A feed page may end before what is damaged."""
+    """Return the results that are neither right nor an error. A feed page may end before the damage."""
     return [
         (right, reported)
         for right, reported in zip(sound, found or [], strict=False)
@@ -364,7 +364,7 @@ def test_a_flipped_bit_in_the_write_ahead_log_loses_no_later_commit(path: Path) 
         killed.write_bytes(content)
         Path(f"{killed}-wal").write_bytes(flipped)
         if at < sizes[-2]:
-            for _ in range(2):  # what shows the damage is still there after a refusal
+            for _ in range(2):  # the evidence of the damage is still there after a rejection
                 with pytest.raises(StorageDamagedError, match="-wal is damaged"), opened(killed):
                     pass
             with pytest.raises(StorageDamagedError, match="-wal is damaged"):

@@ -231,7 +231,7 @@ def test_crash_recovery_does_not_raise_a_lowered_highest_sequence(
 def test_clearing_one_writers_highest_sequence_does_not_hide_anothers(
     path: Path,
 ) -> None:
-    """The head names nobody then; the others stand in the table."""
+    """The head then names no client, and the others are in the table."""
     with opened(path) as log:
         log.write(key(1), 7, client=B)
         log.write(key(1), 9, client=A)

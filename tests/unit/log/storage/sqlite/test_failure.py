@@ -1,4 +1,4 @@
-"""Disks that are full or fail: a clear no with nothing written, or an honest "nobody knows"."""
+"""Full or failing disks: either a rejection with nothing written, or an unknown outcome."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def fill_up(log: LogFile) -> int:
-    """Write until it is refused. Returns the highest sequence that landed."""
+    """Write until a write is rejected. Return the highest committed sequence."""
     seq = 0
     while True:
         before = log.position
@@ -68,7 +68,7 @@ def test_a_full_file_rejects_whole_groups_and_recovers(path: Path) -> None:
 
 
 def fill_up_again(log: LogFile, seq: int) -> int:
-    """A refusal is repeated for as long as there is no room."""
+    """Writes are rejected for as long as there is no room."""
     for _ in range(3):
         with pytest.raises(StorageError, match="the disk is full"):
             log.fill(key(1), key(2), seqs=[seq + 1], value=bytes(50_000))
@@ -139,7 +139,7 @@ except Exception as error:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="limits the size of a file")
 def test_an_error_at_commit_is_not_reported_as_a_rejection(path: Path) -> None:
-    """A write that the system refuses half-way, in a process of its own."""
+    """A write that the operating system fails halfway, in a separate process."""
     child = forked.run([sys.executable, "-c", WRITE_UNTIL_IT_FAILS, str(path)], timeout=120)
     seq, is_known, kind = child.stdout.split()
     assert (is_known, kind) == ("False", "StorageError")

@@ -31,7 +31,7 @@ def write(seq: int) -> Write:
 async def test_a_generation_that_begins_while_the_feed_is_read_is_in_the_feed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The commit is on the disk, and its heads are not in memory yet: the reader looks just then."""
+    """The reader polls when the commit is on the disk, and its heads are not in memory yet."""
     durable, seen, published = threading.Event(), threading.Event(), threading.Event()
 
     def on_event(fact: str, _: object) -> None:

@@ -84,7 +84,7 @@ async def test_a_log_whose_files_are_removed_stops_and_returns_unknown(
 
 @pytest.mark.real_loop
 async def test_a_write_ahead_log_created_by_another_process_is_left_alone(tmp_path: Path) -> None:
-    """Guards against removing or overwriting what is another program's at the same place."""
+    """Guards against removing or overwriting another application's file at the same path."""
     path = tmp_path / "log.db"
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))

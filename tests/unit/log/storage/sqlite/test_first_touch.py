@@ -55,7 +55,7 @@ async def test_a_new_client_costs_the_same_after_three_hundred_clients_as_after_
 async def test_an_aggregate_that_is_not_cached_is_looked_up_once_for_its_write(
     tmp_path, monkeypatch
 ):
-    """Guards against a commit that looks for the row again which the rules have just been given."""
+    """Guards against a commit that queries a row again that the validation has just read."""
     monkeypatch.delattr("landed.log.storage.sqlite.writes.find_head")
     for version in (1, 2):
         log = await open_sqlite(tmp_path / "log.db", limits=Limits(), clock=SystemClock())

@@ -1,4 +1,4 @@
-"""Every reason not to open a file is told plainly, and changes nothing."""
+"""Every reason not to open a file is reported clearly, and changes nothing."""
 
 import os
 import sqlite3
@@ -31,7 +31,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def rejection(path: Path, kind: type[LandedError], **settings: object) -> str:
-    """Open it, which must fail; return what is said. The lock is free again afterwards."""
+    """Open it, which must fail, and return the message. The lock is free again afterwards."""
     with pytest.raises(kind) as caught:
         SqliteStore(path, limits=Limits(**settings)).open()  # type: ignore[arg-type]
     return str(caught.value)

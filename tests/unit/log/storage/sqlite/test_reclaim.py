@@ -1,4 +1,4 @@
-"""Space of dead batches is given back, in bounded slices, and nothing but the size of the file tells."""
+"""The space of dead batches is reclaimed in bounded slices, and only the file's size changes."""
 
 from pathlib import Path
 from typing import Any

@@ -66,7 +66,7 @@ def restless() -> Iterator[None]:
 
 
 class Writers:
-    """Those who write, and the sequences that each of them was told had landed."""
+    """The writers, and the sequences that were acknowledged to each."""
 
     def __init__(self, writer: GroupCommitWriter, rng: random.Random) -> None:
         self._writer = writer
