@@ -376,7 +376,7 @@ def test_a_replay_retains_its_events_and_cannot_start_beyond_the_boundary(app_db
     assert gap.missing == tuple(manifest[1:])
 
 
-def test_a_sweep_passes_more_retained_rows_than_fit_in_a_batch(app_db, monkeypatch):
+def test_a_retention_sweep_continues_past_a_full_batch_of_retained_rows(app_db, monkeypatch):
     monkeypatch.setattr(retention, "BATCH", 2)
     for key in "abcdefg":
         handled_event(app_db, key, key)

@@ -317,7 +317,7 @@ async def test_a_consumer_that_another_inbox_has_redefined_is_not_read(broker, n
 
 
 @pytest.mark.only_on("nats")
-async def test_a_work_queue_stream_is_emptied(broker, name):
+async def test_messages_of_a_work_queue_stream_are_removed_once_read(broker, name):
     async with peer_of(broker) as peer:
         await peer.create(name + "other")
         js = peer.client.jetstream()

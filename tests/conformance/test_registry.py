@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.conformance.suite import EngineControl, all_requirements
 
 
-def test_a_requirement_reads_as_a_sentence() -> None:
+def test_a_conformance_requirements_name_reads_as_a_sentence() -> None:
     requirements = all_requirements()
     assert len({each.name for each in requirements}) == len(requirements) > 100
     for each in requirements:

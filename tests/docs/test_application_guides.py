@@ -38,7 +38,7 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
     return respond
 
 
-async def test_idempotent_routes(shop):
+async def test_the_idempotent_routes_example_runs(shop):
     page = Page("docs/guides/once.md", **shop.names, Placed=NewOrder)
     page.placeholders["    ...\n"] = (
         "    db.add(Order(id=new.id))\n    await db.commit()\n    return new\n"
@@ -52,7 +52,7 @@ async def test_idempotent_routes(shop):
         assert await shop.column(Order.id) == [7]
 
 
-async def test_webhooks(shop):
+async def test_the_webhooks_example_runs(shop):
     page = Page("docs/guides/webhooks.md", **shop.names, staff=lambda request: None)
     await page.run("async def paid", async_sessionmaker=lambda engine: shop.sessions)
     await page.run("class Refund")
@@ -72,7 +72,7 @@ async def test_webhooks(shop):
         assert running.sent(capture) == [{"order": 7, "payment": "pi_1"}]
 
 
-async def test_webhooks_in_order_and_on_your_own_route(shop):
+async def test_the_examples_of_ordered_webhooks_and_a_custom_route_run(shop):
     page = Page("docs/guides/webhooks.md", **shop.names, app=FastAPI())
     for alternative in page.source('order_by="{customer}"').splitlines():
         page.names["landed"] = landed = Landed("shop", shop.sessions)
@@ -86,7 +86,7 @@ async def test_webhooks_in_order_and_on_your_own_route(shop):
     assert (signed.status_code, forged.status_code) == (200, 401)
 
 
-async def test_providers(shop, monkeypatch):
+async def test_the_providers_example_runs(shop, monkeypatch):
     monkeypatch.setenv("SQUARE_URL", "https://shop.example/landed/square")
     page = Page("docs/guides/providers.md", **shop.names)
     page.placeholders[": ..."] = ": db.add(Order(id=event.object['id']))"
@@ -97,7 +97,7 @@ async def test_providers(shop, monkeypatch):
         assert await shop.column(Order.id) == [7]
 
 
-async def test_jobs(shop):
+async def test_the_jobs_example_runs(shop):
     page = Page("docs/guides/jobs.md", **shop.names)
     registration, _, calls = page.source("async def expire").partition("\n\njob = ")
     exec(registration, page.names)
@@ -111,7 +111,7 @@ async def test_jobs(shop):
         assert await shop.column(Order.expired) == [False, True]
 
 
-async def test_job_options():
+async def test_the_job_options_example_runs():
     engine = create_engine("sqlite:///shop.sqlite")
     landed = Landed("shop", sessions := sessionmaker(engine))
     page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed)
@@ -125,7 +125,7 @@ async def test_job_options():
     engine.dispose()
 
 
-async def test_debounce_and_later_many():
+async def test_the_debounce_and_later_many_examples_run():
     engine = create_engine("sqlite:///shop.sqlite")
     landed = Landed("shop", sessions := sessionmaker(engine))
     page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed)
@@ -142,7 +142,7 @@ async def test_debounce_and_later_many():
     engine.dispose()
 
 
-async def test_schedules(shop):
+async def test_the_schedules_example_runs(shop):
     @shop.landed.effect(on_unknown="incident")
     async def send_report(api, day: date): ...
 
@@ -153,7 +153,7 @@ async def test_schedules(shop):
         assert [str(sent["day"]) for sent in running.sent(send_report)] == ["2030-01-01"]
 
 
-async def test_effects(shop):
+async def test_the_effects_example_runs(shop):
     page = Page("docs/guides/effects.md", **shop.names)
     source = page.source("async def refunded")
     registration = source.partition("await refund.later")[0]
@@ -170,7 +170,7 @@ async def test_effects(shop):
     ]
 
 
-async def test_effects_with_a_token_request(shop):
+async def test_the_example_of_an_effect_with_a_token_request_runs(shop):
     page = Page("docs/guides/effects.md", **shop.names, BANK="https://bank.example", LOGIN={})
     await page.run("async def pay_out")
     async with shop.harness() as running:
@@ -181,7 +181,7 @@ async def test_effects_with_a_token_request(shop):
     assert [one.url.path for one in sent] == ["/oauth/token", "/payouts"]
 
 
-async def test_vendor_sdks(shop):
+async def test_the_vendor_sdk_examples_run(shop):
     page = Page("docs/guides/vendor-sdks.md", **shop.names)
     await page.run("api.stripe.v1.refunds.create(")
     async with shop.harness() as running:
@@ -191,7 +191,7 @@ async def test_vendor_sdks(shop):
     assert [one.url.path for one in sent if one.headers["idempotency-key"]] == ["/v1/refunds"]
 
 
-async def test_vendor_sdks_with_their_own_connections(shop):
+async def test_the_examples_of_sdks_with_their_own_connections_run(shop):
     """The SDKs are replaced here. The tests of effects run the real ones."""
     sdks = Mock(**{"capture.return_value": {}, "mail.return_value": 1})
     stripe = Mock(PaymentIntent=sdks, CardError=LookupError)
@@ -219,14 +219,14 @@ async def change_plan(shop, set_plan, *outcomes):
         return sent, [(await set_plan.get(f"7/{revision}")).state for revision in (1, 2)]
 
 
-async def test_ordering(shop):
+async def test_the_ordering_example_runs(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
     await page.run("idempotency_ttl=")
     sent, _ = await change_plan(shop, page["set_plan"], httpx.ConnectError("refused"))
     assert [json.loads(one.content)["plan"] for one in sent] == ["pro", "pro", "free"]
 
 
-async def test_ordering_with_a_fence(shop):
+async def test_the_example_of_ordering_with_a_fence_runs(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
     await page.run("fence=Fence()")
     sent, _ = await change_plan(shop, page["set_plan"])
@@ -241,7 +241,7 @@ def register_set_plan(shop, **options):
     return set_plan
 
 
-async def test_ordering_with_a_tombstone(shop):
+async def test_the_example_of_ordering_with_a_tombstone_runs(shop):
     set_plan = register_set_plan(shop, order_by="{user}", version="{revision}")
     page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
     await page.run("@set_plan.tombstone")
@@ -249,7 +249,7 @@ async def test_ordering_with_a_tombstone(shop):
     assert states == ["fenced", "confirmed"]
 
 
-async def test_a_lookup(shop):
+async def test_the_lookup_example_resolves_a_lost_response(shop):
     set_plan = register_set_plan(shop)
     page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
     await page.run("@set_plan.lookup")
@@ -257,7 +257,7 @@ async def test_a_lookup(shop):
     assert ([one.method for one in sent], states) == (["PUT", "GET", "PUT"], ["confirmed"] * 2)
 
 
-async def test_a_retention_boundary(shop):
+async def test_the_retention_boundary_example_rejects_an_old_event(shop):
     page = Page("docs/guides/retention.md", **shop.names)
     await page.run("max_event_age=")
     body = b'{"id": "evt_1", "type": "paid", "created": 1000, "data": {"object": {}}}'
@@ -267,7 +267,7 @@ async def test_a_retention_boundary(shop):
     assert json.loads(response.body)["code"] == "beyond_retention"
 
 
-async def test_the_outbox(shop):
+async def test_the_outbox_example_runs(shop):
     page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
     shop.landed.install(page["app"])
     await page.run("async def place")
@@ -286,7 +286,7 @@ class Line(BaseModel):
     count: int
 
 
-async def test_brokers(shop):
+async def test_the_broker_examples_run(shop):
     page = Page("docs/guides/brokers.md", **shop.names, Line=Line)
     await page.run("async def reserve")
     async with shop.harness(Item(sku="tea")) as running:
@@ -309,7 +309,7 @@ async def test_broker_options_are_accepted_at_startup(shop, monkeypatch):
             await landed.close()
 
 
-async def test_a_pool_for_the_worker(shop):
+async def test_the_worker_pool_example_runs(shop):
     page = Page("docs/guides/database.md", **shop.names, url=shop.engine.url)
     await page.run("worker_engine=")
     async with shop.database():
@@ -318,7 +318,7 @@ async def test_a_pool_for_the_worker(shop):
         await page["landed"].close()
 
 
-async def test_a_connection_pooler(postgres_cluster, postgres_url):
+async def test_the_connection_pooler_example_runs(postgres_cluster, postgres_url):
     page = Page(
         "docs/guides/database.md", **IMPORTS, create_engine=create_engine, sessionmaker=sessionmaker
     )
@@ -333,7 +333,7 @@ async def test_a_connection_pooler(postgres_cluster, postgres_url):
     page["engine"].dispose()
 
 
-def test_keys_in_your_own_transaction():
+def test_the_example_of_keys_in_your_own_transaction_runs():
     engine = create_engine("sqlite://")
     with engine.begin() as conn:
         Base.metadata.create_all(conn)
@@ -351,7 +351,7 @@ def test_keys_in_your_own_transaction():
     engine.dispose()
 
 
-def test_a_faulty_api():
+def test_the_faulty_api_example_runs():
     def call_bank(bank):
         with pytest.raises(httpx.TransportError):
             httpx.post(bank.url, json={}, headers={"Idempotency-Key": "1"}, timeout=0.2)
@@ -362,7 +362,7 @@ def test_a_faulty_api():
 
 
 @pytest.mark.slow
-async def test_a_crash_test(tmp_path):
+async def test_the_crash_test_example_runs(tmp_path):
     engines = []
 
     def create_app(url):

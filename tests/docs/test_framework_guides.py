@@ -47,7 +47,7 @@ class CheckoutTests(TestCase):
 
 
 @pytest.mark.slow
-def test_django(tmp_path):
+def test_the_django_guide_examples_run(tmp_path):
     page = Page("docs/guides/django.md")
     shutil.copytree(ROOT / "examples/django_shop", tmp_path, dirs_exist_ok=True)
     apps, urls = page.source("INSTALLED_APPS +=").splitlines()
@@ -66,7 +66,7 @@ def test_django(tmp_path):
     assert (ran.returncode, "Ran 2 tests" in ran.stderr) == (0, True), ran.stderr
 
 
-def test_flask():
+def test_the_flask_guide_examples_run():
     user = SimpleNamespace(id=1, is_active=True, is_authenticated=True, is_admin=False)
 
     def configure(app):
@@ -123,7 +123,7 @@ class Shipment(Base):
     order_id: Mapped[int]
 
 
-def test_celery():
+def test_the_celery_example_runs():
     engine = create_engine("sqlite:///shop.sqlite")
     Base.metadata.create_all(engine)
     celery = Celery("shop", broker="memory://", set_as_current=False)

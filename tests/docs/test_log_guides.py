@@ -35,7 +35,7 @@ async def stored_values(log) -> list[bytes]:
     return [one.value for batch in (await log.read(Read(KEY))).batches for one in batch.events]
 
 
-async def test_aggregates():
+async def test_the_aggregates_example_runs():
     page = Page("docs/guides/aggregates.md", **IMPORTS, app=FastAPI(), Cents=int)
     page.placeholders["cents: int = 0 "] = "cents: int = 20"  # the guide omits issuing a card
     await page.run("class Card")
@@ -45,7 +45,7 @@ async def test_aggregates():
     await page["landed"].close()
 
 
-async def test_loading_and_creating_aggregates():
+async def test_the_examples_of_loading_and_creating_aggregates_run():
     import gift_cards
 
     cards = Landed("cards", "memory:", caller="anonymous")
@@ -62,7 +62,7 @@ async def test_loading_and_creating_aggregates():
     await page["test_redeeming"]()
 
 
-async def test_unique_values():
+async def test_the_unique_values_example_runs():
     accounts, app = Landed("accounts", "memory:", caller="anonymous"), FastAPI()
     accounts.install(app)
     names = IMPORTS | AGGREGATE_IMPORTS | {"landed": accounts, "app": app}
@@ -86,7 +86,7 @@ async def test_unique_values():
     await accounts.close()
 
 
-def test_exploring():
+def test_the_simulation_guide_matches_its_tested_source():
     from gift_cards import issue, move, redeem
 
     page = Page("docs/guides/aggregates.md", issue=issue, move=move, redeem=redeem)
@@ -110,7 +110,7 @@ def redeem(card: Card) -> None:
     card.redeemed(5)
 
 
-async def test_handlers_of_aggregate_events(shop):
+async def test_the_example_of_aggregate_event_handlers_runs(shop):
     @shop.landed.effect(on_unknown="incident")
     async def send_receipt(api, id: str, card: str): ...
 
@@ -125,7 +125,7 @@ async def test_handlers_of_aggregate_events(shop):
         await shop.landed.close()
 
 
-async def test_evolving_events():
+async def test_the_evolving_events_examples_run():
     old = Landed("cards", "sqlite:///log.sqlite", caller="anonymous")
     await old.run(redeem, key="1", card="gift-1")
     await old.close()
@@ -136,7 +136,7 @@ async def test_evolving_events():
     await new.close()
 
 
-async def test_an_aggregate_for_browsers():
+async def test_the_example_of_an_aggregate_for_browsers_runs():
     application = Landed("shop", "memory:", caller=lambda: "ann")
     page = Page("docs/guides/browser.md", **IMPORTS, landed=application)
     await page.run("class Shelf")
@@ -144,14 +144,14 @@ async def test_an_aggregate_for_browsers():
     await application.close()
 
 
-async def test_a_log_server_url():
+async def test_the_log_server_url_example_runs():
     """Nothing connects here. The server's own tests cover TLS and keys."""
     page = Page("docs/guides/network.md", **IMPORTS, current_user=lambda: "ann")
     await page.run("landed+tls://")
     await page["landed"].close()
 
 
-async def test_watching():
+async def test_the_watch_example_runs():
     page = Page("docs/guides/engines.md", key=KEY)
     page.placeholders["    ..."] = "    break"
     async with await landed.connect("memory:") as log:
@@ -181,13 +181,13 @@ async def stock_page(log) -> Page:
     return page
 
 
-async def test_commands_on_the_log():
+async def test_the_example_of_commands_on_the_log_runs():
     async with await landed.connect("memory:") as log:
         assert (await stock_page(log))["outcome"].result == 3
         assert await stored_values(log) == [b"3"]
 
 
-async def test_the_log_and_a_projection_on_postgres(postgres_url):
+async def test_the_example_of_a_log_and_a_projection_on_postgres_runs(postgres_url):
     page = Page("docs/guides/postgres.md")
     page.placeholders["postgresql://app@db1,db2/shop"] = postgres_url
     await page.run("await connect(")
@@ -200,7 +200,7 @@ async def test_the_log_and_a_projection_on_postgres(postgres_url):
     assert page["found"].state == 3
 
 
-def test_a_projection_into_your_tables():
+def test_the_example_of_a_projection_into_your_tables_runs():
     page = Page("docs/guides/projections.md")
     Path("cards.py").write_text(page.source("landed.projection("))
     rebuild = "-m landed projection rebuild balances --app cards:landed --yes"
@@ -214,7 +214,7 @@ def test_a_projection_into_your_tables():
 
 
 @pytest.mark.real_loop
-async def test_a_typed_aggregate_with_a_queue_a_watch_and_a_trim(capsys):
+async def test_the_example_of_a_typed_aggregate_with_a_queue_a_watch_and_a_trim_runs(capsys):
     page = Page("docs/guides/aggregate-streams.md")
     page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
     await page.run("class Meter(")
@@ -230,7 +230,7 @@ async def test_a_typed_aggregate_with_a_queue_a_watch_and_a_trim(capsys):
     await page["landed"].close()
 
 
-def test_an_offline_queue():
+def test_the_offline_queue_example_runs():
     page = Page("docs/guides/offline.md", landed=landed, key=KEY, text="a kingfisher")
     page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
     page.run_sync("DeviceQueue.open(")
@@ -242,7 +242,7 @@ def test_an_offline_queue():
         assert not queue.pending()
 
 
-async def test_syncing_continuously():
+async def test_the_continuous_sync_example_runs():
     page = Page("docs/guides/offline.md", asyncio=asyncio)
     async with (
         await landed.connect("memory:") as log,
@@ -256,7 +256,7 @@ async def test_syncing_continuously():
         await asyncio.wait([page["syncing"]])
 
 
-async def test_the_sources_of_sequences():
+async def test_the_sequence_source_examples_run():
     class Row(dict):
         id = 4
 

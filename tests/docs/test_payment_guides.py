@@ -22,7 +22,7 @@ def record(writes):
     return respond
 
 
-async def test_stripe_and_adyen_and_paypal(shop):
+async def test_the_stripe_adyen_and_paypal_examples_run(shop):
     page = Page(PAGE, **shop.names)
     await page.run("catch_up=")
     await page.run("Adyen()")
@@ -47,7 +47,7 @@ async def test_stripe_and_adyen_and_paypal(shop):
     ]
 
 
-async def test_mollie(shop, monkeypatch):
+async def test_the_mollie_example_runs(shop, monkeypatch):
     monkeypatch.setenv("MOLLIE_WEBHOOK_SECRET", "s" * 32)
     payment, writes = {"metadata": {"order_id": 7}}, []
     transport = httpx.MockTransport(lambda _: httpx.Response(200, json=payment))
@@ -64,7 +64,7 @@ async def test_mollie(shop, monkeypatch):
     assert "/landed/mollie?landed_token=" in json.loads(writes[0].content)["webhookUrl"]
 
 
-async def test_other_senders(shop):
+async def test_the_examples_for_other_senders_run(shop):
     page = Page("docs/guides/providers.md", **shop.names, json=json, Svix=Svix)
     await page.run("change_notices=True", has_token=lambda *_: True)
     await page.run("volatile=")
@@ -73,7 +73,7 @@ async def test_other_senders(shop):
     await shop.engine.dispose()
 
 
-async def test_tombstones(shop):
+async def test_the_broker_tombstone_example_runs(shop):
     orders = shop.landed.inbox("orders")
     page = Page("docs/guides/brokers.md", **shop.names, orders=orders)
     await page.run("async def removed")

@@ -47,7 +47,7 @@ def with_forgeries(sign, event=EVENT):
 
 
 @pytest.mark.parametrize("reference", ["", "a:b", "a\\b", "a/b", "ü \\:"])
-def test_adyen(reference):
+def test_adyen_verification_agrees_with_its_sdk(reference):
     util = sdk("Adyen.util")
     item = adyen_item(merchantReference=reference, originalReference="9")
     for delivery, is_authentic in with_forgeries(payments.adyen, item):
@@ -59,7 +59,7 @@ def test_adyen(reference):
         assert is_accepted(Adyen(SECRET), delivery) == expected == is_authentic
 
 
-def test_paddle(monkeypatch):
+def test_paddle_verification_agrees_with_its_sdk(monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path, str(Path(sys.prefix, "paddle"))])
     notifications = sdk("paddle_billing.Notifications")
     verifier, secret = notifications.Verifier(600), notifications.Secret(SECRET)
@@ -68,7 +68,7 @@ def test_paddle(monkeypatch):
         assert is_accepted(Paddle(SECRET), delivery) == expected == is_authentic
 
 
-def test_mollie():
+def test_mollie_verification_agrees_with_its_sdk():
     validator = sdk("mollie.utils.webhooks.signature_validator").SignatureValidator
     for delivery, is_authentic in with_forgeries(payments.mollie):
         signature = validator.create_signature(delivery.body.decode(), SECRET)
@@ -76,7 +76,7 @@ def test_mollie():
         assert is_accepted(Mollie(SECRET), delivery) == is_authentic
 
 
-def test_paypal(monkeypatch):
+def test_paypal_verification_agrees_with_its_sdk(monkeypatch):
     """The SDK builds the signed text. Its RSA check calls a function that pyOpenSSL has removed."""
     expected_text = sdk("paypalrestsdk").WebhookEvent._get_expected_sig
     certificates, pem = paypal.Certificates(), payments.paypal_certificate()
@@ -92,7 +92,7 @@ def test_paypal(monkeypatch):
         assert is_accepted(PayPal(SECRET), delivery) == (webhook_id == SECRET)
 
 
-def test_braintree_with_the_sdks_sample_of_every_kind():
+def test_braintrees_sample_notifications_of_every_kind_are_accepted():
     braintree = sdk("braintree")
     parse_xml = importlib.import_module("braintree.util.xml_util").XmlUtil.dict_from_xml
     gateway = braintree.BraintreeGateway(
@@ -142,7 +142,7 @@ async def receive_twice(shop, inbox, model, body):
 
 
 @pytest.mark.real_loop
-async def test_avro(shop):
+async def test_the_avro_example_handles_a_message_once(shop):
     fastavro = sdk("fastavro")
     fields = [{"name": name, "type": "string"} for name in ("event_id", "sku")]
     schema = fastavro.parse_schema({"type": "record", "name": "Order", "fields": fields})
@@ -156,7 +156,7 @@ async def test_avro(shop):
 
 
 @pytest.mark.real_loop
-async def test_protobuf(shop):
+async def test_the_protobuf_example_handles_a_message_once(shop):
     file = sdk("google.protobuf.descriptor_pb2").FileDescriptorProto(
         name="o.proto", syntax="proto3"
     )

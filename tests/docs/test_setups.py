@@ -58,7 +58,7 @@ def test_the_readme_aggregate_runs_with_only_its_own_imports():
     assert second.json()["code"] == "invalid_amount"
 
 
-def test_an_engine_from_the_lifespan_and_a_database_for_each_test(tmp_path, monkeypatch):
+def test_the_examples_of_a_lifespan_engine_and_a_test_database_run(tmp_path, monkeypatch):
     page = Page(SETUPS, **IMPORTS, **NAMES)
     page.run_sync("async def lifespan")
     page.placeholders["@pytest.fixture"] = "@contextmanager"
@@ -90,7 +90,7 @@ def create_app(shop) -> FastAPI:
     return app
 
 
-async def test_a_dependency_injection_container(shop):
+async def test_the_dependency_injection_example_runs(shop):
     page = Page(SETUPS, **shop.names | NAMES, app=create_app(shop))
     await page.run("setup_dishka(")
     async with shop.database():
@@ -123,7 +123,7 @@ async def test_guests_have_separate_keys_that_survive_a_login(shop):
 
 
 @pytest.mark.parametrize("has_lifespan", [False, True])
-def test_a_serverless_deployment(postgres_cluster, postgres_url, monkeypatch, has_lifespan):
+def test_the_serverless_example_runs(postgres_cluster, postgres_url, monkeypatch, has_lifespan):
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
     monkeypatch.setenv("DATABASE_URL", url)
     assert run(["migrate", "--database", url]) == 0

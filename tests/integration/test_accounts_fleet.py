@@ -191,7 +191,7 @@ def test_a_port_in_use_prints_one_line(capsys):
     assert output.count("\n") == 1
 
 
-def test_an_address_beyond_loopback_is_served_once_the_caller_is_known():
+def test_a_non_loopback_address_is_served_only_with_caller_authentication():
     with Process(
         *("accounts", "--listen", "0.0.0.0:0", "--log", "memory:", "--client-id", CLIENT_ID),
         *("--caller-header", "X-Caller"),

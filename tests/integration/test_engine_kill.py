@@ -127,13 +127,13 @@ def rounds(path: Path, count: int, acks: int, seed: int) -> None:
     assert sum(known.acknowledged.values()) >= count * acks // 2
 
 
-def test_whatever_was_acknowledged_survives_three_kills(tmp_path: Path) -> None:
+def test_acknowledged_writes_survive_three_kills(tmp_path: Path) -> None:
     rounds(tmp_path / "log.db", 3, 400, 1)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 4))
-def test_whatever_was_acknowledged_survives_twenty_kills(tmp_path: Path, seed: int) -> None:
+def test_acknowledged_writes_survive_twenty_kills(tmp_path: Path, seed: int) -> None:
     rounds(tmp_path / "log.db", 20, 3_000, seed)
 
 

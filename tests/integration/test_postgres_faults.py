@@ -418,7 +418,7 @@ async def test_a_group_commit_takes_two_round_trips_regardless_of_its_size(
         ("23514", "rejected the statement: made to fail"),
     ],
 )
-async def test_what_the_server_rejects_is_not_applied_and_the_next_write_commits(
+async def test_a_write_that_postgres_rejects_is_not_applied_and_the_next_commits(
     postgres_place: LogDatabase, state: str, reported: str | None, at_commit: bool
 ) -> None:
     """Serialization failure, deadlock, statement timeout: busy. Full disk, a constraint of the user's own:

@@ -52,7 +52,7 @@ def test_a_server_that_cannot_start_prints_a_one_line_error(postgres_place: LogD
     assert "Traceback" not in ended.stderr
 
 
-async def test_options_of_a_url_are_read_in_one_place(postgres_place: LogDatabase) -> None:
+async def test_postgres_url_options_are_validated_and_applied(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     for wrong in ("nonsense=1", "lock_wait_s=soon", "accept_data_loss=perhaps"):
         with pytest.raises(ConfigurationError):

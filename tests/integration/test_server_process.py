@@ -25,7 +25,7 @@ from tests.integration.process import Serving, run_to_end, slow
 from tests.unit.log.server.peer import dial, key, write
 
 
-async def test_a_duplicate_write_is_in_flight_until_the_original_is_durable(tmp_path):
+async def test_a_duplicate_write_is_reported_as_in_flight_until_the_original_is_durable(tmp_path):
     with slow(tmp_path / "log.db", 250) as (serving, _):
         async with dial(serving.port) as first, dial(serving.port) as second:
             await first.send(write(1, 5))
@@ -35,7 +35,7 @@ async def test_a_duplicate_write_is_in_flight_until_the_original_is_durable(tmp_
             assert SequenceTaken(None, 5, 5) == await second.ask(write(1, 5))
 
 
-async def test_three_sequences_in_flight_at_once_land_in_order(tmp_path):
+async def test_three_concurrent_sequences_commit_in_order(tmp_path):
     with slow(tmp_path / "log.db", 400) as (serving, _):
         async with (
             dial(serving.port) as a,

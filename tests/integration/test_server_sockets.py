@@ -50,7 +50,7 @@ async def at_once(port, requests):
     return await asyncio.gather(*(client(request) for request in requests))
 
 
-async def test_a_server_without_descriptors_tries_a_few_times_and_lets_the_rest_wait():
+async def test_a_server_out_of_file_descriptors_limits_retries_and_leaves_connections_queued():
     """Guards against a loop that stands still for seconds while no connection can be accepted."""
     loop = asyncio.get_running_loop()
     failed = loop.create_future()
@@ -192,7 +192,7 @@ async def test_a_port_in_use_prints_a_one_line_error():
 
 
 @pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
-async def test_half_close_reset_and_garbage_over_real_sockets(loop):
+async def test_the_server_survives_half_closes_resets_and_garbage_on_real_sockets(loop):
     with Serving("memory:", "--loop", loop) as serving:
         async with dial(serving.port) as peer:
             await peer.send(write(1), Read(key(1)), write(1))

@@ -89,7 +89,7 @@ def test_no_file_names_a_package_registry() -> None:
     assert [] == [path for path in tracked() if hosts.search(path.read_text(errors="replace"))]
 
 
-def test_the_rules_need_no_extra() -> None:
+def test_the_bare_install_opens_a_log_without_optional_libraries() -> None:
     """The bare install imports and opens a log with every optional library blocked."""
     blocked = [
         "fastapi",

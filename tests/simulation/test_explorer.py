@@ -103,7 +103,7 @@ def test_a_timeline_does_not_depend_on_the_hash_seed():
 
 
 @pytest.mark.real_loop
-def test_several_processes_see_the_same_runs_as_one(monkeypatch):
+def test_parallel_and_serial_simulations_give_the_same_results(monkeypatch):
     monkeypatch.setattr(parallel, "_SEEDS_AT_ONCE", 3)
     seeds = range(10)
     alone = list(explore(seeds))

@@ -113,7 +113,7 @@ async def test_a_scan_that_finds_a_newer_commit_does_not_respond_from_stale_stat
     await engine.close()
 
 
-async def test_a_replica_that_only_ever_wrote_still_scans_for_a_request():
+async def test_a_replica_that_has_only_written_still_scans_the_log_for_a_request():
     engine = await opened()
     own = replica(EmbeddedLog(engine), SCANNING)
     assert isinstance(await own.execute(deposit(50, ID)), Done)

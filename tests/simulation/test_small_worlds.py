@@ -55,7 +55,7 @@ def test_every_invariant_holds_in_every_state_of_the_full_model():
     assert searched.states > 100_000
 
 
-def test_a_state_search_reports_its_progress():
+def test_the_model_checker_reports_its_progress():
     shown = [searched.states for searched in searching(Size(calls=1, faults=0), every=50)]
     assert len(shown) > 2
 

@@ -69,9 +69,7 @@ async def test_a_request_under_an_unknown_client_id_is_not_executed_again() -> N
         assert await it.count(key("K1")) == 0
 
 
-async def test_requests_of_another_client_id_of_the_service_are_recognised_and_its_sequences_are_not() -> (
-    None
-):
+async def test_another_client_id_of_the_service_shares_requests_but_not_sequences() -> None:
     new = ServiceIdentity.from_config(
         "0d9e9cd1-0000-4000-8000-000000000002", other_client_ids=[SERVICE]
     )

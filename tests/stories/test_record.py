@@ -32,7 +32,7 @@ async def test_a_failed_projection_update_still_succeeds_and_catch_up_repairs_it
 
 
 @pytest.mark.parametrize("point", ["after applying", "after recording"])
-async def test_a_replica_that_dies_after_the_log_applied_loses_nothing(point: str) -> None:
+async def test_a_replica_that_dies_after_its_write_committed_loses_nothing(point: str) -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         if point == "after applying":
@@ -49,7 +49,7 @@ async def test_a_replica_that_dies_after_the_log_applied_loses_nothing(point: st
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_projection_update_with_a_lost_acknowledgement_is_not_duplicated() -> None:
+async def test_a_projection_update_whose_acknowledgement_is_lost_is_not_duplicated() -> None:
     class Deaf(StoryProjection):
         async def record(self, steps: Sequence[Advance[Any]], /) -> None:
             await super().record(steps)

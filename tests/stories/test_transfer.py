@@ -195,7 +195,7 @@ async def test_a_conflict_on_one_part_reloads_both_aggregates() -> None:
         assert outcome.states == (50, 0)
 
 
-async def test_a_closed_account_does_not_hide_that_the_transfer_landed() -> None:
+async def test_a_closed_account_does_not_hide_that_the_transfer_committed() -> None:
     async with fleet(2) as it:
         a, _ = it.replicas
         await a.transfer(X, Y, 30, key("K1"))

@@ -235,7 +235,7 @@ class Cargo(Aggregate):
         return self.legs
 
 
-def test_a_result_does_not_guess_private_attributes(landed):
+def test_a_command_result_does_not_expose_private_attributes(landed):
     def route(cargo: Cargo) -> Cargo:
         assert (cargo._status, cargo.routed()) == ("new", 1)
         return cargo
@@ -267,7 +267,7 @@ def get_upload(file: UploadFile):
 
 
 @pytest.mark.parametrize("framework", ["fastapi", "flask"])
-def test_a_second_run_reads_the_upload_again(landed, framework):
+def test_a_rerun_command_reads_the_upload_again(landed, framework):
     """A command that records no event runs twice, like one that loses a race."""
     runs, headers = [], {"Idempotency-Key": "1"}
     if framework == "fastapi":
@@ -482,7 +482,7 @@ class Enrolling(TestCase):
         with self.assertRaisesRegex(ConfigurationError, "projection"):
             async_to_sync(enroll)(post("2"), dog="writes")
 
-    def test_a_second_run_reads_the_body_again(self):
+    def test_a_rerun_command_reads_the_request_body_again(self):
         runs = []
 
         @landed.once

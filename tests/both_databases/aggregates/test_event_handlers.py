@@ -169,7 +169,7 @@ async def test_one_event_causes_one_effect(app_db):
     "app_db", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True
 )
 @pytest.mark.parametrize("point", [1, 7, 8, 13, 14, 15, 16, 18, 19, 20])
-async def test_one_effect_and_one_result_although_the_worker_dies(app_db, point):
+async def test_an_event_causes_one_effect_and_one_result_although_the_worker_dies(app_db, point):
     async with with_receipt_effect(app_db) as cards:
         await cards.do(redeem, "c", 5)
         cards.kill_at(f"crash-{point}")
@@ -361,7 +361,7 @@ async def test_events_written_after_a_restore_are_handled(app_db, tmp_path):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_recreated_aggregate_has_new_events(app_db):
+async def test_events_of_a_recreated_aggregate_are_handled_as_new(app_db):
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 1)
         await cards.work_until(1)

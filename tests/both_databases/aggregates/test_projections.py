@@ -185,7 +185,7 @@ async def test_the_events_of_subclasses_are_applied_once(app_db, is_listed):
 
 
 @on_all_drivers
-async def test_the_tables_equal_the_commands_after_failures_races_and_rebuilds(
+async def test_projected_tables_match_the_commands_after_failures_races_and_rebuilds(
     app_db, driver, monkeypatch
 ):
     rng, expected = random.Random(f"{app_db.dialect}{driver}"), []

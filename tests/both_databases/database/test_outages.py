@@ -284,7 +284,7 @@ async def test_a_lock_ends_if_its_holder_vanishes_within_a_statement(start):
         assert is_cut.is_set()
 
 
-async def test_a_long_lock_on_the_tables_does_not_use_up_connections(start, caplog):
+async def test_a_long_lock_on_the_tables_does_not_exhaust_the_connections(start, caplog):
     async with start("asyncpg") as shop:
         with psycopg.connect(shop.cluster.conninfo(shop.name)) as conn:
             conn.execute("LOCK TABLE landed.landed_tasks")

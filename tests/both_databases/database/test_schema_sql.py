@@ -150,7 +150,9 @@ def test_the_printed_sql_creates_the_database_that_migrate_creates(databases, ca
     assert [len(bytes.fromhex(value)) for value in secrets] == [32] * 4
 
 
-def test_printing_needs_no_connection_and_follows_the_application(tmp_path, capsys, monkeypatch):
+def test_printing_the_sql_needs_no_connection_and_follows_the_application(
+    tmp_path, capsys, monkeypatch
+):
     unreachable = "postgresql+psycopg://nobody@127.0.0.1:1/shop"
     (tmp_path / "printed_shop.py").write_text(
         f"from {Shop.__module__} import *\n"
@@ -228,7 +230,7 @@ def test_the_grants_are_enough_to_move_a_log_into_the_database(databases, tmp_pa
 
 
 @on_postgres
-def test_the_error_for_a_role_without_ddl_rights_says_who_must_migrate(databases, capsys):
+def test_the_error_for_a_role_without_ddl_rights_names_who_must_migrate(databases, capsys):
     role = databases.role()
     url = as_role(databases.create(), role)
     fix = f"may not create or alter them. .* `landed migrate --sql --role {role}`"

@@ -135,7 +135,7 @@ def test_one_version_under_two_keys_is_rejected_and_writes_nothing(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_version_that_a_concurrent_transaction_takes_leaves_the_second_usable(app_db):
+def test_losing_a_version_to_a_concurrent_transaction_leaves_the_transaction_usable(app_db):
     order = replace(ordered(7), is_numbered_at_commit=True)
 
     def enqueue_second(conn):

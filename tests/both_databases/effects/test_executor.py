@@ -186,7 +186,7 @@ async def test_only_one_of_two_workers_sends_an_effect(app_db):
             assert acme.see(effect_id).state is EffectState.CONFIRMED
 
 
-async def test_a_stop_lets_open_sends_finish_and_leaves_the_rest_open(app_db):
+async def test_shutdown_lets_running_sends_finish_and_leaves_other_effects_pending(app_db):
     with fake_apis(fault="wait") as far:
         contract = replace(worker_lives.REPLAYS, concurrency=20)
         async with workers.acme(app_db, far, contract=contract) as acme:

@@ -30,7 +30,7 @@ pytestmark = pytest.mark.usefixtures("digest_key")
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 
 
-async def test_every_later_creates_a_job_and_its_handle_identifies_it(app_db: AppDb):
+async def test_every_call_of_later_creates_a_job_that_its_handle_identifies(app_db: AppDb):
     app = SampleApp(app_db)
 
     @app.landed.job

@@ -177,7 +177,7 @@ async def test_an_operator_supplies_the_result_that_done_receives(app_db):
 
 
 @sqlite_only
-async def test_latest_wins_leaves_the_same_value_of_another_field_alone(app_db):
+async def test_latest_wins_does_not_affect_effects_ordered_by_another_field(app_db):
     shop = Shop(app_db, contract=Contract(fence=Fence()))
     ship = shop.effect("ship", order_by="{order}", backoff=3600)
     plan = shop.effect("plan", order_by="{revision}", latest_wins=True, has_done=True)

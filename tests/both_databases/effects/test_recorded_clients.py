@@ -179,7 +179,7 @@ async def test_an_async_sdk_that_does_not_write_must_be_marked_read_only(app, re
     assert (states, "POST" in sent) == (["unknown", "unknown", "confirmed"], False)
 
 
-def test_a_function_that_uses_api_only_to_read_must_choose(app):
+def test_a_function_that_uses_api_only_to_read_must_set_on_unknown(app):
     def log_in_and_read(api, order):
         api.post("/token", json={})
         requests.post(order, timeout=60)

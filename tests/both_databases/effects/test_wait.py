@@ -96,7 +96,7 @@ async def test_waiters_are_woken_and_share_their_queries(shop, monkeypatch, is_r
 
 
 @ON_SQLITE
-async def test_wait_is_rejected_until_each_message_is_followed(shop):
+async def test_each_misuse_of_wait_is_rejected_with_a_fix_that_works(shop):
     @shop.route("/once")
     @shop.once
     def decorated(db: shop.Db):

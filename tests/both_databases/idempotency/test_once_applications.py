@@ -79,7 +79,7 @@ async def test_the_session_that_the_function_receives_holds_the_transaction(shop
 
 
 @ON_POSTGRES
-async def test_a_function_that_opens_its_own_session_is_not_mistaken_for_the_logins(shop):
+async def test_a_functions_own_session_is_not_mistaken_for_the_login_dependencys(shop):
     @shop.route("/")
     @shop.once
     def place(user: Annotated[str, Depends(login_with_own_session(shop))], writes: bool = False):

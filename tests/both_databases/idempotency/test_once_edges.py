@@ -385,7 +385,7 @@ async def test_openapi_describes_the_key_and_its_errors(shop):
         assert (await shop.post(path, None)).status_code == (400 if header["required"] else 200)
 
 
-def test_a_clients_key_needs_a_caller_also_as_part_of_a_key():
+def test_a_client_supplied_key_needs_a_caller_even_inside_a_composite_key():
     def pay(db: Session) -> None: ...
 
     landed, key = Landed("shop", sessionmaker(create_engine("sqlite://"))), ClientKey("k")

@@ -102,7 +102,7 @@ async def test_a_schedule_recovers_from_a_restore_by_itself(database, stripe, st
     assert await start(minutes_ahead=6, catch_up=every) == [lost["id"]]
 
 
-async def test_a_start_before_the_list_is_rejected(stripe, start):
+async def test_a_catch_up_from_before_the_providers_event_list_is_rejected(stripe, start):
     event = stripe.create(now() - 86_400)
     await start()
     since = {

@@ -261,7 +261,7 @@ async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(databa
 
 
 @ON_SQLITE
-async def test_suspect_for_covers_the_work_of_a_repeated_request(database, provider):
+async def test_the_suspect_for_option_covers_the_work_of_a_repeated_request(database, provider):
     async with Shop(database.url, provider) as shop:
         backup = database.back_up()
         await shop.order("a")

@@ -133,7 +133,7 @@ def test_a_crash_is_raised_at_the_requested_point():
         crash_at("16")
 
 
-def test_crash_at_kills_the_process():
+def test_the_crash_at_helper_kills_the_process():
     code = "from landed.testing import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
     assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
 
@@ -149,7 +149,7 @@ def test_broken_invariants_are_described(app_db, monkeypatch):
     landed.runtime.close()
 
 
-def test_no_sockets_detects_a_connection(far, client):
+def test_the_no_sockets_helper_detects_a_connection(far, client):
     with socket.socket() as opened:
         with no_sockets(), pytest.raises(AssertionError, match="inside no_sockets"):
             opened.connect(("127.0.0.1", far.port))

@@ -246,7 +246,9 @@ async def test_an_effect_that_has_not_started_can_be_cancelled(app_db: AppDb) ->
 
 
 @on_each_driver
-async def test_now_executes_an_effect_outside_a_transaction(app_db: AppDb, driver: str) -> None:
+async def test_calling_now_executes_an_effect_outside_a_transaction(
+    app_db: AppDb, driver: str
+) -> None:
     """Guards against a browser that waits for a URL that never comes, and locks that are held meanwhile."""
     sample_app = SampleApp(app_db, driver)
     sample_app.responses = lambda request: httpx.Response(200, json={"url": str(request.url)})

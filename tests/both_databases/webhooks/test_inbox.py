@@ -676,7 +676,7 @@ async def test_an_erasure_finds_binary_strings_and_reports_what_it_cannot_search
 
 
 @on_sqlite
-async def test_a_tombstone_is_handled_once_in_the_order_of_its_key(app_db):
+async def test_a_broker_tombstone_is_handled_once_in_the_order_of_its_key(app_db):
     def tombstone(position):
         return Message(b"", type="tombstone", key="tea", position=position)
 

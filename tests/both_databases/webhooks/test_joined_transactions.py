@@ -237,7 +237,7 @@ def wait_for_lock(db: AppDb) -> None:
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_a_deferred_transaction_that_read_first_must_begin_again(app_db: AppDb):
+def test_a_deferred_sqlite_transaction_that_read_first_must_be_retried(app_db: AppDb):
     with shop(app_db) as made:
         deferred = create_engine(app_db.url)
 
@@ -263,7 +263,7 @@ def test_a_deferred_transaction_that_read_first_must_begin_again(app_db: AppDb):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_an_immediate_transaction_waits_and_succeeds(app_db: AppDb):
+def test_an_immediate_sqlite_transaction_waits_for_the_lock_and_succeeds(app_db: AppDb):
     with shop(app_db) as made:
         mine = create_engine(app_db.url)
         configure_sqlite(mine)

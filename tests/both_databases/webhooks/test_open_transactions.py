@@ -59,7 +59,7 @@ async def test_open_transaction_blocks_only_its_own_event(app: SampleApp):
         assert again.headers["landed-disposition"] == "duplicate"
 
 
-async def test_a_transaction_that_would_wait_for_another_one_can_continue(app: SampleApp):
+async def test_a_transaction_stays_usable_after_a_503_for_a_locked_event(app: SampleApp):
     """Guards against an application's transaction that hangs, or is lost, on an event that another has locked."""
     receive = app.stripe.receive_sync
     async with app:

@@ -130,7 +130,7 @@ async def test_an_event_is_handled_once_and_a_forgery_is_rejected(app_db, name):
 
 
 @on_sqlite
-async def test_adyen_reports_another_result_and_nothing_unsigned_is_an_event(app_db):
+async def test_a_changed_adyen_result_is_a_new_event_and_forgeries_are_rejected(app_db):
     genuine = payments.adyen(adyen_item())
     (member,) = (document := json.loads(genuine.body))["notificationItems"]
     item = member["NotificationRequestItem"]
@@ -324,7 +324,7 @@ async def test_every_change_notice_is_handled_in_the_order_of_its_object(app_db,
 
 
 @on_sqlite
-async def test_mollies_token_admits_only_notices_and_is_not_stored(app_db):
+async def test_mollies_url_token_is_required_and_is_not_stored(app_db):
     genuine = notice("tr_a")
     token = genuine.query.rpartition("=")[2]
     forgeries = [

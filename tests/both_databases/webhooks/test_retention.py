@@ -254,7 +254,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(app_db):
     assert [type(t) for t in again] == [DuplicateReceipt, DuplicateReceipt]
 
 
-async def test_retention_starts_within_an_hour_for_more_events_than_one_batch(app_db, monkeypatch):
+async def test_retention_keeps_up_with_more_events_than_one_batch(app_db, monkeypatch):
     """Guards against a busy application whose payloads outlive their retention, with one batch per hour."""
     monkeypatch.setattr(retention, "BATCH", 2)
     with app_db.engine.begin() as conn:

@@ -247,7 +247,9 @@ async def test_a_renamed_handler_runs_once_while_both_releases_run(app_db):
 
 
 @sync_and_async
-async def test_a_handler_gets_its_model_in_its_versions_when_its_condition_holds(app_db, driver):
+async def test_a_handler_receives_only_events_that_match_its_model_versions_and_condition(
+    app_db, driver
+):
     shop = Shop(app_db, CloudEvents(KEY), driver)
     shop.on("charged", model=Charge, versions=["v1", "v2"], when=lambda event: event.data.cents > 0)
     async with shop:

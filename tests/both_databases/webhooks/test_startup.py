@@ -72,7 +72,7 @@ async def test_a_capability_in_a_contract_requires_its_function(
 
 
 @ON_SQLITE
-async def test_a_name_is_registered_once(app_db: AppDb):
+async def test_a_name_can_be_registered_only_once(app_db: AppDb):
     landed = create_app(app_db.url)
     create_app(app_db.url)  # another application may use the same names
     for register in (

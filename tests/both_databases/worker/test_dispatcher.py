@@ -171,7 +171,9 @@ _LISTENERS = (
 
 
 @on_postgres
-async def test_statement_counts_of_a_checkout_a_job_and_an_enqueue(app_db: AppDb):
+async def test_a_checkout_a_job_and_an_enqueue_run_the_documented_number_of_statements(
+    app_db: AppDb,
+):
     counts: dict[str, list[int]] = {"checkout": [], "job": []}
     with CountingProxy(app_db.url) as proxy:
         async with Shop(proxy.url).started() as shop:
@@ -388,7 +390,7 @@ async def test_jobs_that_finish_together_reuse_connections(app_db: AppDb):
     assert len(set(backends)) == 8
 
 
-async def test_only_quick_functions_are_claimed_far_ahead(monkeypatch):
+async def test_only_quick_functions_are_prefetched(monkeypatch):
     handler: Any = SimpleNamespace(limits=SimpleNamespace(concurrency=None), names=["job"])
     limiter = slots.Slots([handler], 8, is_serial=False)
     assert limiter.request({}).limit_of("job") == 16

@@ -110,7 +110,7 @@ async def test_a_pause_is_audited_and_listed_and_a_deadline_still_applies(app_db
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize(("catch_up", "hours"), [(False, [3]), (True, [1, 2, 3])])
-async def test_ticks_during_a_pause_count_as_missed(app_db: AppDb, catch_up, hours):
+async def test_cron_ticks_during_a_pause_count_as_missed(app_db: AppDb, catch_up, hours):
     app, ticks = App(app_db.url), []
 
     @app.landed.job(cron="0 * * * *", catch_up=catch_up)

@@ -78,7 +78,7 @@ def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_ste
     assert 150 / (times[-1] - times[0]) >= 0.8 * 50
 
 
-def test_a_resend_goes_ahead_of_a_backlog():
+def test_a_resend_takes_priority_over_a_backlog():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("drop")
         await deployment.flow(8)

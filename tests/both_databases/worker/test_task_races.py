@@ -67,7 +67,7 @@ async def shop_with_job(db: AppDb, isolation: str, **options: Any) -> AsyncItera
 
 @pytest.mark.parametrize("fails", [False, True])
 @pytest.mark.parametrize("method", ["reschedule", "cancel"])
-async def test_a_change_waits_for_a_running_job_and_a_renewal_does_not(
+async def test_changing_a_job_waits_while_it_runs_and_renewing_its_lease_does_not(
     app_db: AppDb, method: str, fails: bool
 ):
     options = {"after": timedelta(days=1)} if method == "reschedule" else {}

@@ -57,7 +57,7 @@ def test_the_example_opens_and_saves_without_a_network_and_without_a_server(
     context.close()
 
 
-def test_the_guide_shows_the_example_as_it_is() -> None:
+def test_the_guide_matches_the_offline_example() -> None:
     """Guards against a guide and an example that drift apart."""
     guide = (ROOT / "docs/guides/browser.md").read_text()
     for name in ("shopping_list.py", "shopping_list.html"):

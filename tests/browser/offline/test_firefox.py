@@ -108,7 +108,7 @@ def firefox(tmp_path: Path, shop: Shop) -> Iterator[Any]:
 
 
 @pytest.mark.long
-def test_firefox_keeps_what_it_called_saved_and_sends_it_once(shop, firefox, name):
+def test_firefox_keeps_saved_events_and_sends_them_once(shop, firefox, name):
     """Guards against a queue that rests on what only Chromium does."""
     page = firefox()
     page.run(OPEN)

@@ -10,7 +10,7 @@ from playwright.sync_api import Route
 from tests.browser.offline.devices import until
 
 
-def test_two_devices_see_the_same_in_the_end(shop, device, name):
+def test_two_devices_converge_on_the_same_events(shop, device, name):
     """Guards against a view that permanently shows its own events in its own order."""
     ann, ben = device("ann"), device("ben")
     a, b = ann.tab(name), ben.tab(name)
@@ -28,7 +28,7 @@ def test_two_devices_see_the_same_in_the_end(shop, device, name):
     assert [event["isMine"] for event in b.page.evaluate("events")] == [False, True, False]
 
 
-def test_a_stream_goes_on_where_the_copy_is_when_the_server_was_stopped_or_killed(
+def test_a_stream_resumes_from_the_local_copy_after_the_server_stops_or_is_killed(
     shop, device, name
 ):
     """Guards against a copy with gaps, and against a server that waits indefinitely for its streams."""
@@ -51,7 +51,7 @@ def test_a_stream_goes_on_where_the_copy_is_when_the_server_was_stopped_or_kille
     assert shop.has(name) == ["milk", "bread", "eggs"]
 
 
-def test_trimmed_and_deleted_history_leaves_the_copy(shop, device, name):
+def test_trimmed_and_deleted_events_are_removed_from_the_local_copy(shop, device, name):
     """Guards against a device that shows what no longer exists."""
     ben = device("ben")
     a, b = device("ann").tab(name), ben.tab(name)
@@ -74,7 +74,7 @@ def test_trimmed_and_deleted_history_leaves_the_copy(shop, device, name):
     b.shows("anew")
 
 
-def test_an_own_event_that_was_trimmed_before_it_came_back_does_not_linger(shop, device, name):
+def test_an_own_event_that_was_trimmed_before_it_was_read_back_is_removed(shop, device, name):
     """Guards against an event that landed and is shown as if it were still there."""
     ann = device()
     ann.context.route("**/offline/events?*", lambda route: route.abort())
@@ -91,7 +91,7 @@ def test_an_own_event_that_was_trimmed_before_it_came_back_does_not_linger(shop,
     ann.tab(name).shows("new")
 
 
-def test_what_a_user_may_no_longer_read_leaves_his_device(shop, device, name):
+def test_events_that_a_user_may_no_longer_read_are_removed_from_the_device(shop, device, name):
     """Guards against a copy that outlives the permission, and against one barred name that stops the others."""
     ann = device()
     tab = ann.tab(name)
@@ -109,7 +109,7 @@ def test_what_a_user_may_no_longer_read_leaves_his_device(shop, device, name):
     tab.page.wait_for_function("window.others === 1", polling=30)
 
 
-def test_at_most_32_names_are_copied_and_the_longest_unseen_is_let_go(device, name):
+def test_the_local_copy_holds_32_aggregates_and_evicts_the_least_recently_used(device, name):
     """Guards against a device that fills with lists that were opened once."""
     tab = device().tab(name)
     tab.save("milk")
@@ -132,7 +132,7 @@ def test_at_most_32_names_are_copied_and_the_longest_unseen_is_let_go(device, na
     assert seen == [32, 0]
 
 
-def test_another_log_begins_the_copy_anew(shop, device, name):
+def test_a_different_log_resets_the_local_copy(shop, device, name):
     """Guards against a view that joins the history of one log to that of another."""
     a, b = device("ann").tab(name), device("ben").tab(name)
     a.save("milk", "bread")
@@ -152,7 +152,7 @@ def test_another_log_begins_the_copy_anew(shop, device, name):
     b.shows("w", "x", "y", "z", "e")
 
 
-def test_a_log_restored_from_a_backup_is_shown_as_it_is_now_and_takes_what_waits(
+def test_a_restored_log_replaces_the_local_copy_and_accepts_pending_events(
     shop, device, name, tmp_path
 ):
     """Guards against a copy that joins what the log has lost to what came after it."""
@@ -186,7 +186,7 @@ def test_a_log_restored_from_a_backup_is_shown_as_it_is_now_and_takes_what_waits
     ben.tab(name).shows(*now)
 
 
-def test_an_aggregate_that_was_deleted_and_begun_anew_is_another_one(shop, device, name):
+def test_a_recreated_aggregate_is_treated_as_a_new_one(shop, device, name):
     """Guards against a copy of the old one that goes on with the new one, where that has as many versions."""
     ann = device("ann")
     a, b = ann.tab(name), device("ben").tab(name)
@@ -207,7 +207,9 @@ def test_an_aggregate_that_was_deleted_and_begun_anew_is_another_one(shop, devic
     b.shows(*now)
 
 
-def test_of_an_event_that_may_have_been_deleted_with_its_aggregate_nobody_knows(shop, device, name):
+def test_an_event_that_may_have_been_deleted_with_its_aggregate_has_an_unknown_outcome(
+    shop, device, name
+):
     """Guards against an event that landed, was deleted, and comes back; and against one that is dropped in silence."""
     ann, lost = device("ann", is_own=True), []
     ann.context.route("**/offline/events?*", lambda route: route.abort())

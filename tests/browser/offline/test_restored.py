@@ -37,7 +37,7 @@ def open_profile(playwright: Playwright, shop: Shop, name: str) -> Iterator[Open
             device.context.close()
 
 
-def test_what_was_called_saved_survives_a_killed_browser(shop, open_profile, name, tmp_path):
+def test_saved_events_survive_a_killed_browser(shop, open_profile, name, tmp_path):
     """Guards against "saved" that the disk does not have yet."""
     profile = tmp_path / "profile"
     for n in range(2):
@@ -67,7 +67,7 @@ def command(pid: int | str) -> str:
         return ""
 
 
-def test_a_device_restored_from_a_backup_loses_and_doubles_nothing(
+def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing_in_the_browser(
     shop, open_profile, name, tmp_path
 ):
     """Guards against numbers that the log has seen and the restored storage has not."""
@@ -91,7 +91,7 @@ def test_a_device_restored_from_a_backup_loses_and_doubles_nothing(
     tab.shows("one", "two", "three", "four")
 
 
-def test_a_restored_device_knows_its_events_again_under_every_name(
+def test_a_restored_device_recognizes_its_events_in_every_aggregate(
     shop, open_profile, name, tmp_path
 ):
     """Guards against a new identity while events of the old one wait, which the log would take for new."""
@@ -108,7 +108,7 @@ def test_a_restored_device_knows_its_events_again_under_every_name(
     assert (shop.has(name), shop.has(f"{name}2")) == (["milk"], ["nails"])
 
 
-def test_a_copied_device_takes_an_identity_of_its_own_at_the_first_clash(
+def test_a_cloned_device_gets_a_new_identity_at_the_first_conflict(
     shop, open_profile, name, tmp_path
 ):
     """Guards against two devices that keep taking each other's sequence numbers."""

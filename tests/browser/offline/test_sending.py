@@ -8,7 +8,7 @@ from playwright.sync_api import Route
 from tests.browser.offline.devices import until
 
 
-def test_what_is_saved_without_a_network_outlives_its_tab_and_lands_once(shop, device, name):
+def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, name):
     """Guards against "saved" that is only in memory, and against a number given anew."""
     ann = device()
     tab = ann.tab(name)
@@ -27,7 +27,7 @@ def test_what_is_saved_without_a_network_outlives_its_tab_and_lands_once(shop, d
 
 
 @pytest.mark.parametrize("shows_what_landed", [True, False])
-def test_an_answer_that_is_lost_doubles_nothing(shop, device, name, shows_what_landed):
+def test_a_lost_response_causes_no_duplicate(shop, device, name, shows_what_landed):
     """Guards against a resend under a new number. An event is committed if a response or the log shows it."""
     ann, lost = device(), []
     if not shows_what_landed:
@@ -62,7 +62,7 @@ def test_an_answer_that_is_lost_doubles_nothing(shop, device, name, shows_what_l
     ],
     ids=lambda answer: str(answer["status"]) + answer.get("content_type", "")[-4:],
 )
-def test_the_answer_of_a_stranger_changes_nothing(shop, device, name, response):
+def test_a_response_from_another_server_changes_nothing(shop, device, name, response):
     """Guards against a hotel's portal, a proxy or a login form that is taken for the log's word."""
     ann = device()
     tab = ann.tab(name)
@@ -77,7 +77,7 @@ def test_the_answer_of_a_stranger_changes_nothing(shop, device, name, response):
     assert shop.has(name) == ["milk"]
 
 
-def test_a_refused_event_stops_its_name_alone_until_the_page_decides(shop, device, name):
+def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_decides(shop, device, name):
     """Guards against a rejection that blocks everything, and against one that is silently skipped."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     tab = device().tab(name)
@@ -96,7 +96,7 @@ def test_a_refused_event_stops_its_name_alone_until_the_page_decides(shop, devic
     assert shop.has(name) == ["milk", "bread"]
 
 
-def test_the_page_s_own_code_decides_what_is_refused(shop, device, name):
+def test_the_pages_callback_handles_rejected_events(shop, device, name):
     """Guards against a rejection that only the user can resolve."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     page = device().blank()
@@ -116,7 +116,7 @@ def test_the_page_s_own_code_decides_what_is_refused(shop, device, name):
     assert page.evaluate("asked") == [["not_sold", "wine"]]
 
 
-def test_an_event_that_landed_is_never_called_refused(shop, device, name):
+def test_a_committed_event_is_never_reported_as_rejected(shop, device, name):
     """Guards against a rule that changed between the first attempt, whose response was lost, and the second."""
     ann, lost = device(), []
     tab = ann.tab(name)
@@ -136,7 +136,7 @@ def test_an_event_that_landed_is_never_called_refused(shop, device, name):
     assert shop.has(name) == ["gin"]
 
 
-def test_a_name_that_is_not_for_the_user_is_refused_and_the_others_go_on(shop, device, name):
+def test_a_forbidden_aggregate_is_rejected_and_the_others_continue(shop, device, name):
     """Guards against a browser that writes wherever it likes."""
     shop.ask("/rules", {"barred": [f"{name}2"]})
     tab = device().tab(name)
@@ -146,7 +146,7 @@ def test_a_name_that_is_not_for_the_user_is_refused_and_the_others_go_on(shop, d
     until(lambda: shop.has(name) == ["milk"])
 
 
-def test_a_name_that_cannot_be_written_now_rests_and_the_others_go_on(shop, device, name):
+def test_a_temporarily_unwritable_aggregate_is_paused_and_the_others_continue(shop, device, name):
     """Guards against one busy thing that holds up a whole device."""
     shop.ask("/rules", {"busy": [f"{name}2"]})
     tab = device().tab(name)
@@ -161,7 +161,7 @@ def test_a_name_that_cannot_be_written_now_rests_and_the_others_go_on(shop, devi
     assert shop.has(f"{name}2") == ["x"]
 
 
-def test_what_one_user_saved_never_lands_as_another_s(shop, device, name):
+def test_one_users_events_are_never_committed_as_anothers(shop, device, name):
     """Guards against a device that several people use."""
     ann = device("ann")
     tab = ann.tab(name)
@@ -184,7 +184,7 @@ def test_what_one_user_saved_never_lands_as_another_s(shop, device, name):
     assert len({event["client"] for event in shop.log(name)}) == 2
 
 
-def test_the_same_id_again_changes_nothing(shop, device, name):
+def test_saving_the_same_event_id_again_changes_nothing(shop, device, name):
     """Guards against a button that is pressed twice."""
     tab = device().tab(name)
     tab.page.evaluate(
@@ -250,7 +250,7 @@ def test_a_page_of_another_origin_sends_with_its_token(shop, device, name):
     assert {request.headers.get("authorization") for request in sent} == {"Bearer t"}
 
 
-def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
+def test_a_page_saves_events_of_the_applications_aggregate_class(shop, device, name):
     """Guards against permanently storing an event that no server could read."""
     stock = f"stock{name}"
     tab = device().tab(name)
@@ -261,7 +261,7 @@ def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
     assert until(lambda: tab.status()["rejected"])[0]["code"] == "invalid_event"
 
 
-def test_what_no_server_would_take_is_refused_before_it_is_saved(device, name):
+def test_an_event_that_no_server_would_accept_is_rejected_before_it_is_saved(device, name):
     """Guards against an event that permanently blocks all later ones."""
     tab = device().tab(name)
     rejected = tab.page.evaluate(

@@ -10,7 +10,7 @@ from tests.browser.offline.devices import until
 CLEAR = {"storageTypes": "indexeddb"}
 
 
-def test_a_full_store_says_that_nothing_was_saved_and_still_sends(shop, device, name):
+def test_a_full_store_reports_that_nothing_was_saved_and_still_sends(shop, device, name):
     """Guards against "saved" without room, and against a queue that a full disk stops."""
     ann = device()
     session = ann.context.new_cdp_session(ann.blank())
@@ -37,7 +37,7 @@ def test_a_full_store_says_that_nothing_was_saved_and_still_sends(shop, device, 
     session.send("Storage.overrideQuotaForOrigin", {"origin": shop.url})
 
 
-def test_what_a_browser_cleared_is_counted_as_lost(shop, device, name):
+def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name):
     """Guards against an empty queue that looks as if all were sent."""
     ann = device()
     tab = ann.tab(name)
@@ -57,7 +57,7 @@ def test_what_a_browser_cleared_is_counted_as_lost(shop, device, name):
     assert tab.status()["lost"] == 0
 
 
-def test_storage_that_is_cleared_under_an_open_page_begins_anew_and_says_what_is_lost(
+def test_storage_cleared_under_an_open_page_is_recreated_and_reports_lost_events(
     shop, device, name
 ):
     """Guards against a page that can save nothing until it is loaded again."""
@@ -78,7 +78,7 @@ def test_storage_that_is_cleared_under_an_open_page_begins_anew_and_says_what_is
     tab.shows("milk", "bread")
 
 
-def test_storage_whose_opening_the_browser_aborts_is_opened_again(shop, device, name):
+def test_storage_is_reopened_after_the_browser_aborts_the_open(shop, device, name):
     """Guards against caching a failed open: clearing the storage aborts one that is in progress."""
     ann = device(is_own=True)
     ann.context.add_init_script(
@@ -101,7 +101,7 @@ def test_storage_whose_opening_the_browser_aborts_is_opened_again(shop, device, 
     assert shop.has(name) == ["milk"]
 
 
-def test_storage_that_is_lost_in_the_middle_of_a_save_keeps_one_event(shop, device, name):
+def test_losing_storage_during_a_save_stores_the_event_exactly_once(shop, device, name):
     """Guards against two events, or none, where a browser loses its storage and does not say what it kept."""
     tab = device().tab(name)
     tab.page.evaluate(
@@ -123,7 +123,7 @@ def test_storage_that_is_lost_in_the_middle_of_a_save_keeps_one_event(shop, devi
     assert shop.has(name) == ["milk", "bread"]
 
 
-def test_a_private_window_works_while_it_is_open_and_says_that_it_keeps_nothing(shop, device, name):
+def test_a_private_window_works_and_reports_that_storage_is_not_persistent(shop, device, name):
     """Guards against a promise that the browser did not give."""
     tab = device().tab(name)  # such a context is what a private window is
     tab.save("milk")
@@ -132,9 +132,7 @@ def test_a_private_window_works_while_it_is_open_and_says_that_it_keeps_nothing(
     assert shop.has(name) == ["milk"]
 
 
-def test_a_clock_that_is_a_year_off_or_set_back_changes_nothing_but_the_time_shown(
-    shop, device, name
-):
+def test_a_wrong_clock_affects_only_the_displayed_time(shop, device, name):
     """Guards against delays, ordering and rejections that depend on a clock that users can set."""
     ann = device(is_own=True)
     page = ann.context.new_page()
@@ -155,7 +153,7 @@ def test_a_clock_that_is_a_year_off_or_set_back_changes_nothing_but_the_time_sho
     assert first["ms"] > second["ms"]
 
 
-def test_a_logout_leaves_nothing_or_says_what_waits(device, name):
+def test_a_logout_clears_the_store_or_reports_pending_events(device, name):
     """Guards against what one user leaves behind for the next."""
     ann = device()
     tab = ann.tab(name)

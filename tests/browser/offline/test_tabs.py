@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.browser.offline.devices import until
 
 
-def test_what_two_tabs_save_is_one_queue_in_one_order(shop, device, name):
+def test_two_tabs_share_one_ordered_queue(shop, device, name):
     """Guards against a tab whose events are sent by itself or not at all."""
     ann = device()
     one, two = ann.tab(name), ann.tab(name)
@@ -21,7 +21,7 @@ def test_what_two_tabs_save_is_one_queue_in_one_order(shop, device, name):
     assert shop.has(name) == things
 
 
-def test_a_frozen_tab_holds_nothing_up(shop, device, name):
+def test_a_frozen_tab_does_not_block_sending(shop, device, name):
     """Guards against browsers that stop a tab which holds the lock."""
     ann = device()
     one, two = ann.tab(name), ann.tab(name)
@@ -30,7 +30,7 @@ def test_a_frozen_tab_holds_nothing_up(shop, device, name):
     until(lambda: shop.has(name) == ["milk"])
 
 
-def test_a_tab_that_was_cut_off_when_another_took_over_follows_again_after_it(shop, device, name):
+def test_a_tab_resumes_receiving_events_after_another_tab_took_over(shop, device, name):
     """Guards against a page that waits to send, has nothing to send, and never shows new events."""
     ann = device()
     one = ann.tab(name)
@@ -48,7 +48,7 @@ def test_a_tab_that_was_cut_off_when_another_took_over_follows_again_after_it(sh
     one.shows("milk", "bread")
 
 
-def test_nine_tabs_have_one_stream(shop, device, name):
+def test_nine_tabs_share_one_stream(shop, device, name):
     """Guards against a browser that has no connection left: it gives a host six."""
     ann = device()
     tabs = [ann.tab(name) for _ in range(9)]

@@ -94,7 +94,7 @@ async def test_a_request_that_the_server_read_is_never_resent(step, reasons):
         assert [frame.request for frame in hostile.frames] == [again, again]
 
 
-async def test_a_node_that_closes_without_reading_is_unknown_unless_nothing_was_sent():
+async def test_a_node_that_closes_without_reading_leaves_a_sent_write_unknown():
     for seed in range(30):
         delay_s = Random(seed).random() * 0.002
         hostile = node(greeting=after(delay_s, rst()))

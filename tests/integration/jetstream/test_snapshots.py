@@ -128,7 +128,7 @@ async def test_a_kill_at_any_step_of_a_snapshot_loses_nothing(
     await trial.close()
 
 
-async def test_a_damaged_file_makes_no_snapshot(
+async def test_no_snapshot_is_created_from_a_damaged_file(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against damage that spreads from one node's file to all."""

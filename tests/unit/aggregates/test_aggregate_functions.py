@@ -148,7 +148,7 @@ def test_asyncpg_connect_args_are_translated_to_libpq_for_the_log():
     assert (found["sslmode"], found["options"]) == ("verify-full", r"-c role=the\ shop")
 
 
-def test_a_command_cannot_read_what_does_not_commit_with_it(landed):
+def test_a_command_cannot_read_aggregates_outside_its_transaction(landed):
     """Guards against a function that waits for itself."""
 
     @landed.once
@@ -235,7 +235,7 @@ def test_the_log_moves_to_the_servers_event_loop(tmp_path):
     asyncio.run(shop.close())
 
 
-def test_a_function_without_the_decorator_is_read_once(landed, monkeypatch):
+def test_an_undecorated_function_is_inspected_only_once(landed, monkeypatch):
     """Guards against calls that take longer to be understood than to be carried out."""
     read = []
 

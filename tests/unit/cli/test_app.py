@@ -60,7 +60,7 @@ def test_a_usage_error_prints_one_line_and_sets_the_exit_code(capsys, scratch, r
         assert [f"landed: {' '.join(str(raised).split())}"] == err.splitlines()
 
 
-def test_the_list_of_commands_and_the_package_load_nothing_heavy():
+def test_importing_the_package_and_listing_commands_load_no_heavy_library():
     """A command loads what it needs when it is called: a list must not wait for a database driver."""
     heavy = (
         "asyncio fastapi httpx landed.log.server pydantic rich sqlalchemy sqlite3 starlette uvicorn"

@@ -45,7 +45,7 @@ def test_appended_events_are_read_listed_trimmed_and_deleted(tmp_path, capsys):
     assert run(capsys, "list", url) == (0, "", "")
 
 
-def test_changes_are_shown_as_they_come(tmp_path, capsys):
+def test_changes_are_printed_as_they_are_committed(tmp_path, capsys):
     url = f"sqlite:///{tmp_path}/log.db"
     run(capsys, "append", url, KEY, "first")
     command = [sys.executable, "-m", "landed", "log", "watch", url, "--json"]
@@ -69,7 +69,7 @@ def test_a_value_that_json_cannot_show_is_shown_as_text(tmp_path, capsys):
         assert json.loads(out)[-1]["events"][0]["value"] == value
 
 
-def test_application_key_may_write_as_another_of_its_clients(capsys):
+def test_keygen_allows_an_application_key_to_use_any_client_id(capsys):
     """Guards against an option that is taken and then forgotten."""
     assert door.run(["log", "keygen", "gateway", "--app-name", "shop", "--client-id", "any"]) == 0
     out, err = capsys.readouterr()

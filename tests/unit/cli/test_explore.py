@@ -54,7 +54,7 @@ def test_failure_prints_a_trace_and_the_replay_command(capsys, broken):
     assert whole.count("\n") > out.count("s  replica-")
 
 
-def test_a_failure_as_json_names_the_seed_and_the_command(capsys, broken):
+def test_a_failure_report_as_json_names_the_seed_and_the_command(capsys, broken):
     code, out, _ = run(capsys, "--seeds", "25", "--json")
     failure = json.loads(out)["failure"]
     assert code == 1

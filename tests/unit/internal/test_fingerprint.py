@@ -32,7 +32,7 @@ DOCUMENTS = st.recursive(
 
 
 @given(DOCUMENTS)
-def test_the_canonical_form_means_the_same_document_and_is_its_own_canonical_form(document) -> None:
+def test_canonicalizing_json_preserves_the_document_and_is_idempotent(document) -> None:
     canonical = canonical_json(document)
     assert document == json.loads(canonical)
     assert canonical == canonical_json(parse_json(canonical))
@@ -111,5 +111,5 @@ def test_different_lists_of_parts_never_join_to_the_same_bytes(
     assert (one == other) == (join_parts(one) == join_parts(other))
 
 
-def test_a_raw_fingerprint_is_over_the_bytes() -> None:
+def test_a_raw_fingerprint_covers_the_exact_bytes() -> None:
     assert hashlib.sha256(b" {}").digest() == fingerprint_raw(b" {}").digest

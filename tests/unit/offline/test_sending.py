@@ -24,7 +24,7 @@ from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Pass, Re
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
-async def test_three_events_queued_offline_commit_in_order_with_sequences_one_to_three():
+async def test_three_events_queued_offline_commit_in_order_with_consecutive_sequences():
     async with world() as (device, log):
         log.is_down = True
         assert await device.put("a", "b", "c") == [1, 2, 3]
@@ -48,7 +48,7 @@ async def test_no_expected_version_is_sent_and_the_sequence_is_enforced():
         assert write.parts[0].allow_create
 
 
-async def test_a_lost_acknowledgement_is_recognised_and_nothing_doubles():
+async def test_a_lost_acknowledgement_is_recognized_and_causes_no_duplicate():
     async with world() as (device, log):
         await device.put("a", "b")
         log.on_write(LoseResponse())

@@ -190,7 +190,7 @@ def test_a_sequence_and_its_data_commit_atomically():
         assert allocate_sequence(sql) == 3, "rolled back with its data, so never used"
 
 
-async def test_a_lost_response_is_resolved_and_another_events_sequence_is_an_error():
+async def test_a_lost_response_is_resolved_and_reusing_a_sequence_for_another_event_raises():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
 

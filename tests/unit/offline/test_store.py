@@ -61,7 +61,7 @@ def test_the_client_id_is_generated_once_and_persisted(tmp_path):
         assert queue.client_id == first
 
 
-def test_the_counter_cannot_go_back(tmp_path):
+def test_the_sequence_counter_never_decreases(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         for statement in ("UPDATE counter SET next_seq = 1", "DELETE FROM counter"):
@@ -70,7 +70,7 @@ def test_the_counter_cannot_go_back(tmp_path):
         assert queue.status().next_seq == 2
 
 
-async def test_after_pruning_everything_a_new_number_is_above_all_earlier_ones():
+async def test_a_sequence_after_pruning_is_above_all_earlier_ones():
     async with world() as (device, log):
         await device.put("a", "b", "c")
         await device.queue.sync(log)

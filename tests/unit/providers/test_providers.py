@@ -326,7 +326,7 @@ def test_slack_url_verification_echoes_the_challenge():
     assert (read.id, read.type) == ("Ev08", "app_mention")
 
 
-def test_two_functions_define_a_provider():
+def test_a_custom_provider_can_be_defined_by_two_functions():
     """Guards against a check whose result counts as true because it is not empty."""
     acme = Webhook(
         "acme",
@@ -422,7 +422,7 @@ def test_a_delivery_that_is_not_an_event_is_returned_with_its_bytes_and_an_error
     ],
     ids=["stripe", "github", "shopify", "square", "paystack", "zendesk", "sendgrid"],
 )
-def test_event_uses_its_providers_names(vendor, headers, body, event):
+def test_an_event_exposes_its_providers_field_names(vendor, headers, body, event):
     """Guards against an id that changes between deliveries, or that is no id of the event."""
     (read,) = vendor.read(lines(headers), body)
     assert read._replace(data=None) == event

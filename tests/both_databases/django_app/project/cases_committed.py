@@ -538,7 +538,7 @@ def test_using_puts_the_tables_and_the_transaction_on_another_database():
     assert (Order.objects.using("other").count(), failures) == (1, [])
 
 
-def test_djangos_connection_is_left_as_it_was():
+def test_djangos_connection_is_left_unchanged():
     order = new_order()
     handlers = len(getattr(connection.connection, "_notice_handlers", ()))
     expire.later(order)

@@ -28,20 +28,20 @@ from landed.testing import harness_sync
 
 
 class LaterInTestCase(TestCase):
-    def test_first(self):
+    def test_an_enqueued_effect_is_rolled_back_with_the_test(self):
         with self.captureOnCommitCallbacks() as callbacks:
             assert refund.later(1, payment="pi_1").created
             assert not refund.later(1, payment="pi_1").created
         assert (refund.get_sync(1).state, callbacks) == ("pending", [])
 
-    test_again_after_the_rollback = test_first
+    test_again_after_the_rollback = test_an_enqueued_effect_is_rolled_back_with_the_test
 
 
 class HarnessInTestCase(TestCase):
     def setUp(self):
         self.harness = self.enterContext(harness_sync(landed))
 
-    def test_first(self):
+    def test_an_enqueued_effect_is_rolled_back_with_the_test(self):
         order = Order.objects.create(pk=1, state="sold out")
         self.harness.receive(events, "checkout.session.completed", {"order": 1, "payment": "pi_1"})
         self.harness.settle()
@@ -50,7 +50,7 @@ class HarnessInTestCase(TestCase):
         assert self.harness.sent(refund) == [{"order": 1, "payment": "pi_1"}]
         assert b"reason=sold+out" in self.harness.requests[0].content
 
-    test_again_after_the_rollback = test_first
+    test_again_after_the_rollback = test_an_enqueued_effect_is_rolled_back_with_the_test
 
 
 def test_a_rendered_template_is_an_argument_and_a_result(db):

@@ -45,7 +45,7 @@ def follow(route):
     return check
 
 
-def test_a_caught_database_error(follow):
+def test_the_suggested_fix_for_a_caught_database_error_works(follow):
     def view(request, block):
         Row.objects.create(name="tea")
         with suppress(IntegrityError), block:
@@ -57,7 +57,7 @@ def test_a_caught_database_error(follow):
     follow(wrong, "Put the statement that may fail in `with transaction.atomic", fixed)
 
 
-def test_a_write_in_a_thread_pool(follow):
+def test_the_suggested_fix_for_a_write_in_a_thread_pool_works(follow):
     def work(request):
         with closing(connections["default"]), suppress(ConfigurationError):
             add(request)
@@ -73,7 +73,7 @@ def test_a_write_in_a_thread_pool(follow):
         follow(wrong, "start the work in transaction.on_commit", fixed)
 
 
-def test_a_write_through_sqlalchemy(follow):
+def test_the_suggested_fix_for_a_write_through_sqlalchemy_works(follow):
     def view(request, **options):
         engine = create_engine("sqlite://", poolclass=NullPool, **options)
         with engine.begin() as conn:
@@ -85,7 +85,7 @@ def test_a_write_through_sqlalchemy(follow):
     follow(landed.once(view), "create that engine with execution_options", fixed)
 
 
-def test_an_isolation_level(follow):
+def test_the_suggested_fix_for_setting_an_isolation_level_works(follow):
     def wrong(request):
         connection.cursor().execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
         return add(request)
@@ -102,13 +102,13 @@ def test_an_isolation_level(follow):
     follow(landed.once(wrong), "Remove that statement, and write", fixed)
 
 
-def test_an_isolation_level_in_an_atomic_request(follow):
+def test_the_suggested_fix_for_an_isolation_level_in_an_atomic_request_works(follow):
     connection.settings_dict["ATOMIC_REQUESTS"] = True
     wrong, fixed = (landed.once(isolation="serializable")(add) for _ in range(2))
     follow(wrong, "add @transaction.non_atomic_requests", transaction.non_atomic_requests(fixed))
 
 
-def test_a_dispatch_that_catches_the_handlers_exception(follow):
+def test_the_suggested_fix_for_a_dispatch_that_catches_the_handlers_exception_works(follow):
     class Checkout(View):
         def dispatch(self, request):
             try:
@@ -125,7 +125,9 @@ def test_a_dispatch_that_catches_the_handlers_exception(follow):
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-def test_a_decorator_above_that_catches_the_exception(follow, route, is_async):
+def test_the_suggested_fix_for_an_outer_decorator_that_catches_the_exception_works(
+    follow, route, is_async
+):
     def catch(view, status=302):
         def call(request):
             with suppress(KeyError):
@@ -168,7 +170,7 @@ def test_an_invalid_form_does_not_excuse_a_redirect_after_a_rollback(route):
 
 
 @pytest.mark.parametrize("mixins", [(), (UserPassesTestMixin,)])
-def test_an_override_of_a_protected_dispatch(follow, mixins):
+def test_the_suggested_fix_for_an_override_of_a_protected_dispatch_works(follow, mixins):
     class Prepaid(on_dispatch(Add)):
         def dispatch(self, request):
             return add(request) and super().dispatch(request)
@@ -178,7 +180,7 @@ def test_an_override_of_a_protected_dispatch(follow, mixins):
     follow(wrong.as_view(), message, on_dispatch(wrong).as_view(), rows=2)
 
 
-def test_a_dispatch_without_a_handler(follow):
+def test_the_suggested_fix_for_a_dispatch_without_a_handler_works(follow):
     class Wrong(View):
         def dispatch(self, request):
             return add(request)
@@ -186,7 +188,7 @@ def test_a_dispatch_without_a_handler(follow):
     follow(on_dispatch(Wrong).as_view(), "Move the work into post", on_dispatch(Add).as_view())
 
 
-def test_a_dispatch_that_serves_unauthenticated_users(follow):
+def test_the_suggested_fix_for_a_dispatch_that_serves_unauthenticated_users_works(follow):
     class Wrong(Add):
         def dispatch(self, request):
             return add(request)
@@ -251,7 +253,7 @@ def test_a_drf_view_that_writes_before_its_handler(follow, place, write):
 
 @pytest.mark.parametrize("name", ["post", "create"])
 @pytest.mark.parametrize("is_derived", [False, True])
-def test_an_override_of_a_protected_method(route, name, is_derived):
+def test_the_suggested_fix_for_an_override_of_a_protected_method_works(route, name, is_derived):
     once = landed.once(key=(lambda request: request.data["name"]) if is_derived else "required")
 
     class Base(generics.CreateAPIView):
@@ -290,7 +292,7 @@ def test_a_query_with_the_name_of_a_protected_method_is_not_reported(route):
 
 
 @pytest.mark.parametrize("kind", ["function", "async", "dispatch"])
-def test_a_write_in_a_get_request(route, kind):
+def test_the_suggested_fix_for_a_write_in_a_get_request_works(route, kind):
     def credit(payment):
         return Row.objects.create(name=uuid4().hex).pk
 
@@ -318,7 +320,7 @@ def test_a_write_in_a_get_request(route, kind):
     assert len(names()) == 2
 
 
-def test_a_job_in_a_get_request(route):
+def test_the_suggested_fix_for_a_job_in_a_get_request_works(route):
     def serve(enqueue):
         def view(request, payment):
             enqueue(payment)
@@ -343,7 +345,7 @@ def test_a_durable_block_raises_before_it_runs(route):
     assert names() == []
 
 
-def test_an_ordinary_view_reads_the_key_and_rejects(route, settings):
+def test_an_undecorated_view_can_read_the_key_and_reject_an_invalid_one(route, settings):
     def view(request):
         raise Rejected("seen", key=str(idempotency_key(request)))
 

@@ -277,7 +277,7 @@ def test_authentication_runs_outside_the_atomic_block(route, name):
     assert (summary(send(), send()), len(names())) == ([(409, "false"), (409, "true")], 2)
 
 
-def test_failed_attempts_are_counted(route):
+def test_failed_authentication_attempts_are_recorded_on_every_retry(route):
     class Counting:
         def authenticate(self, request):
             add(request)

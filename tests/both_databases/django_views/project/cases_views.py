@@ -132,7 +132,7 @@ def test_annotations_may_exist_only_for_the_type_checker(route):
     assert summary(send(), send()) == [(201, "false"), (201, "true")]
 
 
-def test_a_view_takes_an_aggregate(route):
+def test_a_django_view_accepts_an_aggregate_argument(route):
     if connection.Database.__name__ == "psycopg2":
         pytest.skip("the event log needs psycopg 3")
 
@@ -164,7 +164,7 @@ def test_a_view_takes_an_aggregate(route):
     asyncio.run(cards.close())
 
 
-def test_a_view_takes_a_sqlalchemy_session(route, tmp_path):
+def test_a_django_view_accepts_a_sqlalchemy_session_argument(route, tmp_path):
     engine = create_engine(f"sqlite:///{tmp_path}/own.sqlite")
 
     own = Landed("own", engine, caller="anonymous")
@@ -489,7 +489,7 @@ def test_an_unsafe_decorator_order_fails_at_startup(decorate, fix):
         decorate()
 
 
-def test_a_stream_is_rolled_back(route):
+def test_a_view_that_returns_a_streaming_response_is_rolled_back(route):
     send = route(landed.once(lambda request: add(request) and StreamingHttpResponse([b"x"])))
     with pytest.raises(ConfigurationError, match="stream"):
         send()
@@ -562,7 +562,7 @@ def test_a_function_without_a_request_or_a_key_is_rejected(route):
 
 
 @pytest.mark.parametrize("is_atomic", [False, True])
-def test_a_request_needs_three_more_statements_and_a_retry_two(route, is_atomic):
+def test_a_request_adds_three_statements_and_a_retry_two(route, is_atomic):
     def view(request):
         Row.objects.exists()
         return add(request)

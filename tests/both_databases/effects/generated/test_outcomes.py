@@ -217,7 +217,7 @@ async def test_a_broken_row_of_the_outcome_table_is_detected(
     assert bool(violations) == (mutation != CONTROL), "\n".join(violations)
 
 
-def test_every_row_has_a_mutation_that_still_applies() -> None:
+def test_every_outcome_row_has_a_mutation_that_still_applies() -> None:
     for name in MUTATIONS:
         compile(mutate_source(name), name, "exec")
     assert {name.partition(":")[0] for name in MUTATIONS} >= {f"row {n}" for n in range(1, 7)}

@@ -27,7 +27,7 @@ def test_a_client_identity_must_be_a_valid_uuid(text: str) -> None:
         ServiceIdentity.from_config(SERVICE, other_client_ids=[text])
 
 
-def test_other_ids_of_the_service_count_as_own_work() -> None:
+def test_other_client_ids_of_the_service_count_as_its_own() -> None:
     identity = ServiceIdentity.from_config(SERVICE, other_client_ids=[OLD, SERVICE])
     assert identity.own == {UUID(SERVICE), UUID(OLD)}
     assert identity.other_client_ids == {UUID(OLD)}

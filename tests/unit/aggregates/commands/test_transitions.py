@@ -159,7 +159,7 @@ def test_an_unknown_attempt_is_classified_by_its_version_and_sequence(
     assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
 
 
-def test_any_part_can_disprove_or_question_an_attempt() -> None:
+def test_one_part_can_prove_that_an_attempt_failed_or_require_an_ownership_check() -> None:
     attempt = Attempt(client_seqs=(5, 1), guards=(3, 0))
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)
@@ -168,7 +168,7 @@ def test_any_part_can_disprove_or_question_an_attempt() -> None:
     assert classify_attempt(attempt, [untouched, requested]) == (AttemptStatus.CONTESTED, (1,))
 
 
-def test_a_derived_sequence_is_above_what_was_folded_and_what_is_known_to_be_taken() -> None:
+def test_a_derived_sequence_is_above_all_folded_and_known_taken_sequences() -> None:
     assert next_seq(_view(version=0, client_seq=0)) == 1
     assert next_seq(_view(version=9, client_seq=6)) == 7
     assert next_seq(_view(version=9, client_seq=6, floor=40)) == 41

@@ -122,7 +122,7 @@ def test_the_result_of_several_events_is_the_state_after_the_last() -> None:
 
 
 @given(st.lists(st.integers(0, 300_000), min_size=1, max_size=30), st.data())
-def test_a_fold_in_two_parts_is_the_fold_of_the_whole(
+def test_folding_in_two_steps_equals_folding_at_once(
     stamps: list[int], data: st.DataObject
 ) -> None:
     batches = [_batch(n, ms=ms, cents=n) for n, ms in enumerate(stamps, 1)]

@@ -125,7 +125,7 @@ async def test_record_stores_its_result_even_if_the_cursor_has_passed(projection
     assert view.recorded == RecordedResult(30, 3, b"f")
 
 
-async def test_a_record_moves_the_cursor_by_one_version_and_from_its_own_base_only(
+async def test_recording_a_write_advances_the_cursor_only_from_the_preceding_version(
     projection,
 ) -> None:
     await (await met(projection)).record([step(base=0, version=1)])

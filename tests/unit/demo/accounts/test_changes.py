@@ -101,7 +101,7 @@ async def test_a_slow_listener_loses_intermediate_changes_but_not_the_last_of_an
         assert any('"aggregateVersion":29}' in line and str(X) in line for line in reported)
 
 
-async def test_other_aggregate_types_are_not_treated_as_accounts():
+async def test_the_stream_ignores_aggregates_that_are_not_accounts():
     async with replicas() as fleet, listening(fleet.services[0]) as stream:
         await stream.next(), await stream.next()
         other = AggregateKey(uuid4(), uuid4(), X)
@@ -150,7 +150,7 @@ async def test_a_listener_far_behind_gets_one_resync():
     assert changes == [Change(X, "write", 2)]
 
 
-async def test_two_readers_of_one_page_report_each_change_once():
+async def test_two_readers_of_one_feed_page_report_each_change_once():
     async with replicas() as fleet:
         for cents in (1, 2, 3):
             await fleet.deposit(X, cents)
@@ -162,7 +162,7 @@ async def test_two_readers_of_one_page_report_each_change_once():
         assert [change.version for change in reported] == [1, 2, 3]
 
 
-async def test_history_shows_nothing_newer_than_the_balance_beside_it():
+async def test_history_is_never_newer_than_the_returned_balance():
     async with replicas() as fleet:
         for cents in (1, 2, 3):
             await fleet.deposit(X, cents)

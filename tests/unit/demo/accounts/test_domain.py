@@ -101,7 +101,7 @@ def test_a_fingerprint_covers_exactly_the_specified_bytes():
 
 
 @given(orders, st.integers(0, BALANCE_CENTS_MAX))
-def test_every_event_of_an_order_gives_its_fingerprint_back(order, balance):
+def test_an_orders_fingerprint_can_be_recomputed_from_each_of_its_events(order, balance):
     command = command_of(order, KEY)
     decision = command.decide(tuple(balance for _ in command.targets))
     if isinstance(decision, Reject):

@@ -224,7 +224,7 @@ async def test_an_ambiguous_path_or_query_returns_400(path):
         assert (response.status_code, response.json()["code"]) == (400, "BAD_REQUEST")
 
 
-async def test_a_version_not_reached_is_412_and_one_already_folded_needs_no_read():
+async def test_an_unreached_version_returns_412_and_a_cached_one_needs_no_read():
     async with replicas(2) as fleet:
         never = await fleet.get(f"/api/accounts/{X}/balance")
         assert never.json() == {"accountId": str(X), "balanceCents": 0, "aggregateVersion": 0}
@@ -311,7 +311,7 @@ async def test_concurrent_use_of_one_key_with_two_amounts_commits_one_and_reject
         assert len(await fleet.events(X)) == 1
 
 
-async def test_one_key_names_one_request_on_an_account():
+async def test_a_key_identifies_one_request_per_account():
     async with replicas() as fleet:
         await fleet.deposit(X, 500, key="abc")
         assert (await fleet.deposit(Y, 700, key="abc")).status_code == 200
@@ -397,7 +397,7 @@ async def test_a_client_disconnect_does_not_cancel_its_request():
         assert there.json()["balanceCents"] == 50
 
 
-async def test_a_deposit_on_a_warm_replica_costs_one_write_of_the_log():
+async def test_a_deposit_on_a_warm_replica_costs_one_log_write():
     async with replicas() as fleet:
         await fleet.deposit(X, 5)
         requested: list[str] = []

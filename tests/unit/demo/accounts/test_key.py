@@ -120,7 +120,7 @@ def test_every_printable_string_can_be_a_quoted_key(text):
 
 
 @given(st.text(max_size=300))
-def test_any_header_value_is_a_key_or_refused_and_nothing_else(value):
+def test_any_header_value_is_accepted_as_a_key_or_rejected(value):
     try:
         text = key_text(value)
     except BadKeyError:

@@ -101,13 +101,15 @@ def test_cancelling_during_statements_never_crashes_the_process(tmp_path: Path):
     assert int(child.stdout) > 5
 
 
-def test_an_idle_connection_is_rolled_back_at_once(conn: CancellableConnection, path: Path):
+def test_cancelling_rolls_back_an_idle_connection_at_once(conn: CancellableConnection, path: Path):
     assert not can_be_written(path)
     conn.cancel()
     assert can_be_written(path)
 
 
-def test_a_connection_with_unfetched_rows_is_rolled_back(conn: CancellableConnection, path: Path):
+def test_cancelling_rolls_back_a_connection_with_unfetched_rows(
+    conn: CancellableConnection, path: Path
+):
     cursor = conn.execute("SELECT a FROM t")
     assert cursor.fetchone() == (1,)
     conn.cancel()
@@ -115,7 +117,7 @@ def test_a_connection_with_unfetched_rows_is_rolled_back(conn: CancellableConnec
     cursor.close()
 
 
-def test_a_statement_that_runs_is_interrupted(conn: CancellableConnection, path: Path):
+def test_cancelling_interrupts_a_running_statement(conn: CancellableConnection, path: Path):
     begun, failed = threading.Event(), []
     conn.create_function("begun", 0, begun.set)
 
@@ -140,7 +142,7 @@ def test_a_statement_that_runs_is_interrupted(conn: CancellableConnection, path:
     assert can_be_written(path)
 
 
-def test_a_statement_that_does_not_end_is_left_to_its_own_thread(
+def test_an_uninterruptible_statement_is_left_to_its_own_thread(
     conn: CancellableConnection, path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     """A function of the user's within a statement can hang, and no interrupt reaches it."""

@@ -52,7 +52,7 @@ def test_no_package_sets_an_effect_state_directly():
     assert named == {(CREATES[0], CREATES[1].name)}
 
 
-def test_the_state_change_search_finds_a_planted_example():
+def test_the_search_for_direct_state_changes_detects_a_planted_example():
     tree = ast.parse(
         "moved(c, e, EffectState.CONFIRMED, {}); q.values(state=EffectState.PARKED.value); "
         "{'state': EffectState.RETRY}; q.insert(e, state=literal(EffectState.SENDING.value, TEXT))"

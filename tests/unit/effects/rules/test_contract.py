@@ -45,7 +45,7 @@ def check(contract):
     return check_contract(contract, api="acme")
 
 
-def test_a_contract_without_weakness_has_no_warning():
+def test_a_contract_with_strong_guarantees_has_no_warning():
     assert check(FINE) == ()
 
 

@@ -41,7 +41,9 @@ EVIDENCE = {
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_every_cell_has_a_transition(happening: Trigger, situation: EffectSituation) -> None:
+def test_every_cell_of_the_state_table_has_a_transition(
+    happening: Trigger, situation: EffectSituation
+) -> None:
     verdict = decide(happening, situation)
     assert (verdict.kind is TransitionKind.MOVE) or verdict.to is situation.state
 
@@ -66,7 +68,9 @@ def test_an_unknown_effect_becomes_terminal_only_by_evidence(
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_only_a_begin_opens_an_attempt(happening: Trigger, situation: EffectSituation) -> None:
+def test_only_the_begin_trigger_starts_an_attempt(
+    happening: Trigger, situation: EffectSituation
+) -> None:
     if (
         decide(happening, situation).to is EffectState.SENDING
         and situation.state is not EffectState.SENDING

@@ -159,7 +159,7 @@ def test_unknown_key_retention_is_limited_to_the_retry_window():
 
 
 @given(st.lists(st.none() | st.sampled_from(Certainty), max_size=4))
-def test_certainty_is_that_of_the_weakest_step(steps):
+def test_certainty_is_that_of_the_weakest_evidence(steps):
     order = list(Certainty)
     known = [order.index(step) for step in steps if step is not None]
     assert weakest(*steps) is order[max(known, default=0)]
@@ -210,7 +210,7 @@ def test_the_lookup_lag_is_added_after_the_last_possible_execution():
     assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) is Finality.QUIESCENCE
 
 
-def test_quiescence_is_only_contractual():
+def test_absence_by_quiescence_has_only_contractual_certainty():
     assert certainty_of(Finality.QUIESCENCE, so_far=None) is Certainty.CONTRACTUAL
     assert certainty_of(Finality.EXPIRY, so_far=None) is Certainty.PROVEN
     assert certainty_of(Finality.EXPIRY, so_far=Certainty.CONTRACTUAL) is Certainty.CONTRACTUAL

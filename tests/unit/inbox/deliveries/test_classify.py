@@ -105,7 +105,7 @@ JSON = st.recursive(
 
 
 @given(JSON)
-def test_spelling_never_changes_a_fingerprint(document):
+def test_json_formatting_never_changes_an_events_fingerprint(document):
     plain = json.dumps(document).encode()
     spread = json.dumps(document, indent=2, ensure_ascii=False, sort_keys=True)
     try:

@@ -77,7 +77,7 @@ def test_a_body_without_any_sign_of_a_cloudevent_is_bad_syntax():
     assert rejected(read(headers, b"123"))
 
 
-def test_ambiguous_data_keeps_its_envelope_and_the_whole_document():
+def test_a_cloudevent_with_ambiguous_data_is_stored_with_its_whole_document():
     body = b'{"id":"e","source":"s","type":"t","specversion":"1.0","data":{"a":1,"a":2}}'
     (event,) = structured(body)
     assert (event.id, event.data) == ("e", body)

@@ -122,7 +122,7 @@ def test_a_body_is_read_once_for_a_key_however_many_signatures_are_sent(monkeypa
 
 
 @given(st.text(max_size=200), st.text(max_size=40), st.text(max_size=20), st.binary(max_size=80))
-def test_nothing_that_is_sent_verifies_by_chance_or_raises(signature, id, time, body):
+def test_random_input_never_verifies_and_never_raises(signature, id, time, body):
     assert isinstance(standard(signature, body, id=id, time=time), RejectedDelivery)
     assert isinstance(vendor(signature, body), RejectedDelivery)
 

@@ -139,7 +139,7 @@ def test_assignment_respects_slots_connection_attempts_and_the_breaker(world):
 
 
 @explored
-def test_no_request_overtakes_its_own_kind_or_one_without_hope(world):
+def test_connection_assignment_keeps_the_order_of_waiting_requests(world):
     plan = planned(world)
     waiting = world["waiting"]
     sent = {id(waiter) for waiter, _connection in plan.sends}
@@ -176,7 +176,7 @@ def test_the_idle_connection_used_last_is_taken_and_stale_ones_are_closed(world)
 
 
 @explored
-def test_what_is_left_waiting_waits_for_something_or_is_rejected(world):
+def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(world):
     plan = planned(world)
     left = len(world["waiting"]) - len(plan.sends)
     is_beyond = left > plan.covered
@@ -197,7 +197,7 @@ def test_what_is_left_waiting_waits_for_something_or_is_rejected(world):
 
 
 @explored
-def test_a_pass_changes_nothing_by_itself(world):
+def test_planning_the_assignment_is_deterministic_and_has_no_side_effects(world):
     before = [tuple(vars(connection).values()) for connection in world["connections"]]
     first, second = planned(world), planned(world)
     assert first == second

@@ -321,7 +321,7 @@ async def test_the_pool_status_is_one_line():
         await asyncio.gather(*tasks)
 
 
-async def test_one_timeout_renews_the_idle_connections():
+async def test_one_timeout_replaces_all_idle_connections():
     """A firewall that silently drops one idle connection has dropped the others too."""
     node = HostileNode(script=[[after(0.05, reply()), silence()]] * 3)
     async with scene(node, max_connections=3, pipeline_depth=1, request_timeout_s=0.5) as pool:

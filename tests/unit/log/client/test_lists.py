@@ -47,7 +47,7 @@ async def test_organisations_and_types_are_listed_for_clients_of_the_protocol() 
         assert (await peer.ask(ListTypes(1, ORG))).is_nothing
 
 
-async def test_an_aggregate_is_on_one_page_only() -> None:
+async def test_an_aggregate_appears_on_only_one_page_of_a_listing() -> None:
     """Guards against a client that adds up what several pages say of one aggregate."""
     async with running(SMALL_PAGES) as scene, dial(scene.port) as peer:
         for seq in range(1, 4):

@@ -207,7 +207,9 @@ async def test_a_refused_connection_means_that_nothing_was_sent():
 
 
 @pytest.mark.parametrize("step", [fin(), rst()])
-async def test_a_connection_that_ends_at_once_is_reported_as_the_node_saw_it(step):
+async def test_an_immediately_closed_connection_reports_not_sent_only_if_the_node_saw_no_write(
+    step,
+):
     outcomes = set()
     for delay_ms in range(40):
         node = HostileNode(greeting=after(delay_ms / 20_000, step))

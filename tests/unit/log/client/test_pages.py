@@ -46,7 +46,7 @@ async def versions(batches):
     return [batch.version async for batch in batches]
 
 
-async def test_a_pool_of_one_connection_writes_while_it_reads_on():
+async def test_a_pool_of_one_connection_can_write_during_a_paged_read():
     node = HostileNode(default=paged)
     async with scene(node, max_connections=1, pipeline_depth=1) as pool:
         seen = []
@@ -100,7 +100,7 @@ async def test_a_cursor_that_does_not_advance_is_a_protocol_error(cursor):
         assert len(node.frames) == 1
 
 
-async def test_batches_seen_before_are_dropped():
+async def test_duplicate_batches_in_later_pages_are_dropped():
     pages = [
         Page((batch(1, b"x"), batch(2, b"x")), 2),
         Page((batch(2, b"x"), batch(3, b"x")), None),
@@ -141,7 +141,7 @@ async def test_leaving_a_paged_read_early_releases_its_resources():
         assert (stats(pool).busy, stats(pool).waiting) == (0, 0)
 
 
-async def test_version_zero_means_the_first_one():
+async def test_reading_from_version_zero_starts_at_the_first_version():
     node = HostileNode(default=paged)
     async with scene(node) as pool:
         assert await versions(pool.read_all(read(1, from_version=0))) == list(range(1, LAST + 1))

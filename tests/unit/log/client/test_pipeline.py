@@ -80,7 +80,7 @@ async def test_reads_do_not_wait_behind_flushes():
         await asyncio.gather(*tasks)
 
 
-async def test_with_one_connection_everything_shares_it():
+async def test_a_pool_of_one_connection_pipelines_all_requests_on_it():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=1) as pool:
         tasks = started([pool.write(write(1)), pool.read(read(2)), pool.write(write(3))])
@@ -91,7 +91,7 @@ async def test_with_one_connection_everything_shares_it():
         assert (landed, value_of(page), landed_too) == (Appended((1,)), b"2", Appended((1,)))
 
 
-async def test_a_connection_with_many_pending_bytes_takes_nothing_more():
+async def test_a_connection_with_many_pending_bytes_accepts_no_more_requests():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=2, pipeline_bytes=10_000) as pool:
         tasks = started(pool.write(write(n, value=b"x" * 6_000)) for n in range(5))

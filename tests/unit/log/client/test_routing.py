@@ -84,7 +84,7 @@ async def test_every_not_leader_code_redirects(code):
         assert await pool.write(write()) == Appended((1,))
 
 
-async def test_without_an_address_the_next_known_node_is_asked():
+async def test_a_redirect_without_an_address_tries_the_next_known_node():
     a, c = HostileNode("a", default=error(2011)), HostileNode("c")
     async with running(a, c), pool_of(a, "b:10000", c) as pool:
         assert await pool.write(write()) == Appended((1,))
@@ -477,7 +477,7 @@ async def test_a_feed_wait_is_not_cut_short_and_blocks_no_other_request():
 # --- home -----------------------------------------------------------------------------------------
 
 
-async def test_errors_say_which_node_responded_and_after_how_many_tries():
+async def test_errors_name_the_node_that_responded_and_the_number_of_tries():
     b = HostileNode("b", default=error(2005))
     a = HostileNode("a", default=redirect(b))
     async with scene(a, b) as pool:

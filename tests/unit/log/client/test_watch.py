@@ -186,7 +186,7 @@ async def test_a_watch_resumes_after_reaching_a_lagging_node(
         await batches.aclose()
 
 
-async def test_a_watch_yields_nothing_of_another_history() -> None:
+async def test_a_watch_raises_if_its_aggregate_was_replaced() -> None:
     """Guards against a state made of two lives of one aggregate."""
     async with log_in("in process") as (log, _scene):
         await log.write(write(1, 1))

@@ -22,7 +22,7 @@ def test_a_url_with_several_hosts_selects_the_writable_one() -> None:
     assert (params["target_session_attrs"], params["connect_timeout"]) == ("any", "1")
 
 
-def test_settings_of_a_session_join_those_of_the_url() -> None:
+def test_session_settings_are_merged_with_the_urls_options() -> None:
     dsn = parse_dsn("postgresql:///x?options=-csearch_path%3Da,b")
     reported = conninfo_to_dict(dsn.with_settings({"lock_timeout": "5", "jit": "off"}).conninfo)
     assert reported["options"] == "-csearch_path=a,b -c lock_timeout=5 -c jit=off"

@@ -80,7 +80,7 @@ def test_a_terminated_session_is_unknown_only_during_a_commit(
     assert classify_error(after, WORKING).kind is FailureKind.NOT_SENT
 
 
-def test_a_session_ended_for_being_idle_had_not_begun_to_commit(connection) -> None:
+def test_an_idle_session_timeout_during_commit_counts_as_not_committed(connection) -> None:
     connection.execute("SET idle_in_transaction_session_timeout = 30")
     connection.execute("BEGIN")
     with psycopg.connect(connection.info.dsn, autocommit=True) as other:

@@ -108,7 +108,7 @@ def test_both_decoders_read_the_same_response(sent, correlation):
 
 @relaxed
 @given(st.sampled_from(BODIES), st.data())
-def test_every_form_that_must_or_should_be_accepted_means_the_same(known, data):
+def test_every_accepted_encoding_decodes_to_the_same_value(known, data):
     is_request, operation, body = known
     tree = loose.parse(body)
     written = loose.write(tree, lambda forms: data.draw(st.sampled_from(forms)))
@@ -233,7 +233,7 @@ EXPECTED = (3, 1, 2)
         ((), Node("map", [])),
     ],
 )  # fmt: skip
-def test_a_write_with_something_else_in_a_field_is_rejected(path, new):
+def test_a_write_with_a_wrong_type_in_a_field_is_rejected(path, new):
     tree = loose.parse(codec.encode_request(FULL, b"c" * 16))
     with pytest.raises(MalformedBodyError):
         codec.decode_request(Operation.WRITE, loose.write(spoil(tree, path, new)))
@@ -302,7 +302,7 @@ def test_an_aggregate_named_twice_is_rejected(operation):
             codec.decode_request(operation, spoiled)
 
 
-def test_an_aggregate_named_in_two_forms_is_named_twice():
+def test_an_aggregate_named_twice_in_different_encodings_is_rejected():
     tree = loose.parse(codec.encode_request(write(EVENT), None))
     ((key, part),) = tree.value[3].value
     as_number = Node("array", [Node("int", 1), Node("int", 2), Node("int", 3)])

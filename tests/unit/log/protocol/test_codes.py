@@ -340,7 +340,7 @@ def test_a_busy_error_carries_the_nodes_retry_delay(value, seconds):
 # --- the text of an error frame -------------------------------------------------------------------
 
 
-def test_the_text_is_compact_json_in_which_the_rust_client_finds_the_leader():
+def test_error_text_is_compact_json_that_the_rust_client_can_parse():
     text = text_for(failure_of(WRITE, NotLeader("h:1")), body_max=1007, has_correlation=True)
     assert text == '{"leader_address":"h:1"}'
     text = text_for(failure_of(WRITE, Misrouted(False, 3, "")), body_max=1007, has_correlation=True)

@@ -103,7 +103,7 @@ def received(operation: Operation, correlation: bytes | None = CORRELATION) -> R
 
 
 @pytest.mark.parametrize("vector", requests("canonical"), ids=repr)
-def test_a_request_cut_anywhere_is_the_same_request(vector):
+def test_a_request_split_at_any_byte_decodes_identically(vector):
     whole = server_after(vector.frame).next_request()
     for cut in range(len(vector.frame) + 1):
         server = server_after(vector.frame[:cut])
@@ -116,7 +116,7 @@ def test_a_request_cut_anywhere_is_the_same_request(vector):
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_a_response_cut_anywhere_is_the_same_response(vector):
+def test_a_response_split_at_any_byte_decodes_identically(vector):
     whole = client_after(vector.frame).next_response(vector.operation)
     for cut in range(len(vector.frame) + 1):
         client = client_after(vector.frame[:cut])
@@ -128,7 +128,7 @@ def test_a_response_cut_anywhere_is_the_same_response(vector):
         assert not client.has_unread
 
 
-def test_two_frames_glued_and_cut_anywhere_are_two_requests_in_order():
+def test_two_frames_split_at_any_byte_decode_as_two_requests_in_order():
     first, second = frame_of(write()), frame_of(Read(KEY))
     glued = first + second
     wanted = [server_after(frame).next_request() for frame in (first, second)]
@@ -145,7 +145,7 @@ def test_two_frames_glued_and_cut_anywhere_are_two_requests_in_order():
 
 @settings(deadline=None)
 @given(st.lists(st.sampled_from(FRAMES), max_size=8), st.lists(st.integers(1, 400), min_size=1))
-def test_any_number_of_frames_in_any_pieces_are_the_same_requests(frames, sizes):
+def test_frames_split_into_any_pieces_decode_as_the_same_requests(frames, sizes):
     stream = b"".join(frames)
     server, taken, at, turn = ServerConnection(LIMITS), [], 0, 0
     while at < len(stream):
@@ -321,7 +321,7 @@ def test_a_request_that_is_only_too_large_is_reported_as_not_applied(type, lengt
     assert "the limit is" in violation.reason
 
 
-def test_checks_come_in_the_order_of_the_protocol():
+def test_header_checks_run_in_the_specified_order():
     everything = header(version=9, type=99, length=2**32 - 1, plain=1, compression=9)
     assert "version 9" in server_after(everything).next_request().reason
     less = header(type=99, length=2**32 - 1, plain=1, compression=9)
@@ -338,7 +338,7 @@ def test_an_unknown_message_type_is_reported_before_its_body_is_read(type):
     assert whole.still_to_come == 0
 
 
-def test_version_2_is_reported_in_version_2():
+def test_a_version_2_error_is_sent_in_version_2_format():
     violation = server_after(header(version=2, type=99, length=50), b"x" * 20).next_request()
     assert violation.farewell == bytes.fromhex("0200000006000000000000000000000000")
     assert violation.still_to_come == 30
@@ -373,7 +373,7 @@ def test_requests_before_a_violation_are_still_processed():
     assert isinstance(server.next_request(), ProtocolViolation)
 
 
-def test_unread_counts_the_unconsumed_bytes():
+def test_the_unread_property_counts_unconsumed_bytes():
     frame = frame_of(write())
     server = server_after(frame + frame[:20])
     assert server.unread == len(frame) + 20
@@ -383,7 +383,7 @@ def test_unread_counts_the_unconsumed_bytes():
 
 @settings(deadline=None, max_examples=200)
 @given(st.binary(max_size=400))
-def test_random_bytes_are_a_request_or_a_violation_or_not_enough(data):
+def test_random_bytes_never_crash_the_request_parser(data):
     server = server_after(data)
     for _ in range(len(data) // HEADER_SIZE + 2):
         if not isinstance(server.next_request(), Received):
@@ -395,7 +395,7 @@ def test_random_bytes_are_a_request_or_a_violation_or_not_enough(data):
 
 @settings(deadline=None, max_examples=300)
 @given(st.sampled_from(FRAMES), st.data())
-def test_a_corrupted_frame_is_never_more_than_a_violation(frame, data):
+def test_a_corrupted_frame_never_crashes_the_request_parser(frame, data):
     spoiled = bytearray(frame)
     for _ in range(data.draw(st.integers(1, 3))):
         spoiled[data.draw(st.integers(0, len(frame) - 1))] = data.draw(st.integers(0, 255))
@@ -530,13 +530,13 @@ def delete_of(count: int, expected: int | None = None) -> Delete:
     return Delete(UUID(int=7), tuple(DeletePart(key, expected, False, False) for key in keys))
 
 
-def test_a_delete_of_sixteen_fits_and_of_seventeen_does_not():
+def test_a_delete_of_sixteen_aggregates_fits_the_size_limit_and_seventeen_do_not():
     assert len(ClientConnection(LIMITS).request(delete_of(16), None)) <= HEADER_SIZE + 1007
     with pytest.raises(RequestTooLargeError, match="the limit is 1007"):
         ClientConnection(LIMITS).request(delete_of(17), None)
 
 
-def test_a_fixed_request_of_1007_bytes_goes_out_and_one_byte_more_does_not():
+def test_a_fixed_size_request_is_limited_to_exactly_1007_bytes():
     def read_with(types: int, last: int) -> Read:
         return Read(KEY, ReadFilters(1, None, (2**64 - 1,) * types + (last,)))
 

@@ -71,7 +71,7 @@ def test_an_error_frame_is_read_with_its_code_and_written_byte_for_byte(vector: 
         assert ServerConnection(LIMITS).response(received, failure) == vector.frame
 
 
-def test_the_protocol_error_frame_says_that_the_request_was_not_understood():
+def test_the_protocol_error_frame_reports_that_the_request_was_not_understood():
     vector = named("res_protocol_error")
     assert taken_by_a_client(vector.frame, Operation.WRITE) == (NotUnderstood(), None)
     # An unassigned type gets exactly this frame in response.

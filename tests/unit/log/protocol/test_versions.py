@@ -61,7 +61,7 @@ def test_a_fixed_width_request_equals_its_messagepack_equivalent(vector: Vector)
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=True), ids=repr)
-def test_a_fixed_width_request_that_is_cut_anywhere_is_a_violation(vector: Vector):
+def test_a_truncated_fixed_width_request_is_a_protocol_violation(vector: Vector):
     for end in range(len(vector.body)):
         size = end.to_bytes(4, "little")
         (message,) = taken(vector.frame[:8] + size + size + b"\0" + vector.body[:end])

@@ -62,7 +62,7 @@ def test_ranges_of_events_include_both_ends(name: str) -> None:
         assert has_event_conditions(filters) is True
 
 
-def test_types_are_major_types_and_an_empty_list_is_no_filter() -> None:
+def test_type_filters_match_major_types_and_an_empty_list_matches_all() -> None:
     assert selects_event(ReadFilters(include_types=(5, 9)), EVENT) is True
     assert selects_event(ReadFilters(include_types=(6,)), EVENT) is False
     assert selects_event(ReadFilters(include_types=()), EVENT) is True

@@ -84,7 +84,7 @@ def head_of(result: AdmittedChanges | Rejection) -> Head:
 # --- the shape of parts: W2
 
 
-def test_a_part_without_events_is_rejected_before_its_state_is_looked_at() -> None:
+def test_a_part_without_events_is_rejected_before_its_state_is_read() -> None:
     assert validate(part(at=99, create=False), uncommitted=Uncommitted()) == NoEvents(KEY)
 
 
@@ -219,7 +219,7 @@ def test_a_sequence_jump_is_measured_from_the_highest_sequence_seen() -> None:
 # --- what a write makes of a head (W10, W11, D8 to D11)
 
 
-def test_a_first_write_begins_at_one() -> None:
+def test_the_first_write_gets_version_one() -> None:
     head = head_of(validate(part(1, 2), uncommitted=Uncommitted()))
     assert head == Head(Lifecycle.LIVE, 1, 1, 2, 1, False, False, 500, CLIENT, USER)
 
@@ -241,7 +241,7 @@ def test_a_resetting_recreate_starts_at_version_one() -> None:
     assert head == Head(Lifecycle.LIVE, 2, 1, 2, 1, False, False, 500, CLIENT, USER)
 
 
-def test_the_first_failing_part_is_the_response_and_good_parts_change_nothing() -> None:
+def test_the_first_failing_part_determines_the_response_and_other_parts_change_nothing() -> None:
     good = part(6)
     taken, stale = part(5)._replace(key=OTHER), part(6, at=0)
     uncommitted = Uncommitted(LIVE, highest_seq=5)
@@ -249,7 +249,7 @@ def test_the_first_failing_part_is_the_response_and_good_parts_change_nothing() 
     assert validate(good, stale, taken, uncommitted=uncommitted) == VersionConflict(KEY, 0, 5)
 
 
-def test_every_part_gets_its_own_step_in_request_order() -> None:
+def test_each_part_of_a_write_is_validated_separately_in_request_order() -> None:
     result = validate(
         part(6), part(8, 7)._replace(key=OTHER), uncommitted=Uncommitted(LIVE, highest_seq=5)
     )

@@ -431,7 +431,7 @@ async def test_a_malformed_key_is_rejected_before_connecting(key):
         await landed.connect("landed+tls://127.0.0.1:1", api_key=key)
 
 
-async def test_with_a_key_and_a_key_pair_the_key_gives_the_rights_and_the_pair_the_id(tmp_path):
+async def test_an_api_key_grants_the_rights_and_a_key_pair_the_client_id(tmp_path):
     pem = new_key_pair(tmp_path / "mine.pem")
     pair = KeyPair(pem.read_bytes())
     access = Access(callers(tmp_path, client_id="any", organisation=str(key(1).org)))

@@ -285,7 +285,7 @@ async def test_a_full_server_closes_a_connection_that_sent_no_request():
             await requesting.ask(Probe())
 
 
-async def test_a_storm_of_connections_gets_a_response():
+async def test_every_connection_in_a_storm_gets_a_response():
     async with running() as scene:
 
         async def client(number: int):

@@ -43,7 +43,7 @@ async def test_a_write_in_flight_commits_although_its_connection_is_lost(lose):
 
 
 @either_way
-async def test_requests_that_wait_behind_others_are_executed_too(lose):
+async def test_queued_requests_of_a_lost_connection_are_still_executed(lose):
     async with running() as scene, dial(scene.port) as other, dial(scene.port) as peer:
         scene.engine.gate.hold()
         await peer.send(write(1), Read(key(1)), write(1), Trim(key(1), 2, CLIENT), write(1))
@@ -57,7 +57,7 @@ async def test_requests_that_wait_behind_others_are_executed_too(lose):
         assert scene.server.admission.held == 0
 
 
-async def test_a_lost_connection_waits_for_no_feed():
+async def test_a_lost_connection_does_not_keep_waiting_for_the_feed():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(FeedRead(after=0, wait_ms=20_000), write(1))
         await until(lambda: scene.server.admission.held > 0)
@@ -69,7 +69,7 @@ async def test_a_lost_connection_waits_for_no_feed():
         assert 1 == scene.engine.position
 
 
-async def test_a_half_closed_client_gets_every_response_and_then_the_end():
+async def test_a_half_closed_client_gets_every_response_before_the_connection_closes():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), Read(key(1)), write())
         await peer.send_bytes(peer.frames([write()])[:-1])  # never complete

@@ -62,7 +62,7 @@ async def test_a_write_behind_a_read_waits_for_its_response():
         assert 2 == rejected.first_version
 
 
-async def test_writes_of_one_connection_share_a_flush_and_their_responses_a_write():
+async def test_writes_of_one_connection_share_a_flush_and_one_socket_write():
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write(99))
         flushes, writes = scene.count("writer.committed"), scene.server.counters.writes
@@ -101,7 +101,7 @@ async def test_a_request_split_at_every_byte_is_one_request():
         assert Appended((1,)) == await peer.response()
 
 
-async def test_identify_gets_a_response_first_and_a_violation_later():
+async def test_identify_is_accepted_only_as_the_first_request():
     async with running() as scene, dial(scene.port) as peer:
         assert Identified() == await peer.ask(Identify())
         await peer.send(write())

@@ -35,7 +35,7 @@ def frame(*changes: Change) -> bytes:
     return ServerConnection(Limits()).response(watched, Changes(changes))
 
 
-def test_changes_are_written_byte_for_byte() -> None:
+def test_watch_notifications_match_their_expected_bytes() -> None:
     assert frame().hex() == "03000000080000000200000002000000009190"
     ids = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in (3, 4, 5)]
     reported = frame(
@@ -79,7 +79,7 @@ async def test_a_watcher_receives_changes_and_keep_alives() -> None:
         assert await heard(peer) == frame(*created)
 
 
-async def test_changes_within_the_latency_come_together() -> None:
+async def test_changes_within_the_latency_are_sent_in_one_notification() -> None:
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await peer.send(WatchChanges(latency_ms=1_000, kinds=frozenset({ChangeKind.WRITTEN})))
         assert await heard(peer) == frame()

@@ -46,7 +46,7 @@ def test_memory_is_bounded_for_any_number_of_writers():
         assert len(writers._known) <= WRITERS_MAX + 1
 
 
-def test_caches_keep_what_was_used_last_and_stay_within_a_sixteenth_of_their_bounds():
+def test_caches_evict_the_least_recently_used_and_stay_near_their_bounds():
     uncommitted = UncommittedState(heads_max=128, sequences_max=128)
     clients = [ClientId(UUID(int=number)) for number in (7, 8, 9)]
     for number in range(1000):
@@ -62,7 +62,7 @@ def test_caches_keep_what_was_used_last_and_stay_within_a_sixteenth_of_their_bou
         uncommitted.visible(key(1))
 
 
-def test_the_highest_sequence_in_flight_is_known_when_sequences_fall_and_a_group_has_landed():
+def test_in_flight_sequences_are_tracked_when_later_writes_have_lower_ones():
     uncommitted = UncommittedState(heads_max=8, sequences_max=8)
     uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     client = ClientId(UUID(int=7))

@@ -26,7 +26,7 @@ def test_the_environment_is_not_read_unless_fault_injection_is_enabled(tmp_path:
     assert file.exists()
 
 
-def test_the_next_flush_fails_while_the_file_exists_and_removes_it(tmp_path: Path) -> None:
+def test_the_flush_fault_file_fails_one_flush_and_is_then_removed(tmp_path: Path) -> None:
     file = tmp_path / "fail"
     gate = FlushGate({"LANDED_TEST": "1", "LANDED_TEST_FAIL_FLUSH_FILE": str(file)})
     gate.raise_if_failing()

@@ -115,7 +115,7 @@ async def test_reclaiming_runs_in_bounded_slices() -> None:
     await writer.close()
 
 
-async def test_what_is_not_stored_was_never_written() -> None:
+async def test_loading_an_unknown_aggregate_returns_no_head_and_no_sequence() -> None:
     store = await filled(1)
     stored = store.load([key(1), key(2)], [(key(1), A), (key(1), B)])
     assert stored.heads.get(key(2), NEVER) == NEVER

@@ -91,7 +91,7 @@ async def write_many(writer: GroupCommitWriter, first: int, count: int) -> None:
         assert isinstance(await write(writer, seq), Appended)
 
 
-async def test_a_commit_runs_on_the_loops_thread_once_it_is_known_to_be_fast() -> None:
+async def test_a_commit_runs_on_the_loops_thread_once_commits_are_known_to_be_fast() -> None:
     disk, mine = Disk(), threading.get_ident()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
@@ -136,7 +136,7 @@ async def test_the_loop_writes_rows_inline_only_while_fast_and_never_waits_for_a
 
 
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_rows_that_failed_are_not_flushed(
+async def test_a_group_whose_rows_failed_to_write_is_not_flushed(
     commit_ms: float,
 ) -> None:
     disk = Disk()
@@ -161,7 +161,7 @@ async def test_large_groups_are_never_written_on_the_event_loop(
     assert disk.preparers[-1] != threading.get_ident()
 
 
-async def test_a_write_that_joins_a_waiting_group_has_the_time_of_its_own_arrival() -> None:
+async def test_a_write_that_joins_a_waiting_group_keeps_its_own_timestamp() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write(writer, 1)
@@ -314,7 +314,7 @@ async def test_a_single_write_waits_at_most_one_loop_iteration() -> None:
         assert isinstance(await result, Appended)
 
 
-def test_a_group_waits_only_while_it_grows_and_up_to_the_previous_size() -> None:
+def test_a_commit_group_waits_only_while_it_grows_up_to_the_previous_size() -> None:
     company = CommitDelay()
     company.begin()
     assert not company.is_arriving(1)  # no flush was shared before

@@ -161,7 +161,7 @@ async def test_a_highest_sequence_published_while_it_is_looked_up_is_not_lost() 
     await writer.close()
 
 
-async def test_caches_are_bounded_and_what_is_in_flight_stays() -> None:
+async def test_caches_are_bounded_and_keep_in_flight_changes() -> None:
     writer, store = await open_scripted(
         replace(Limits(), cached_heads_max=5, cached_sequences_max=3)
     )
@@ -217,7 +217,7 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
     await writer.close()
 
 
-async def test_what_a_waiting_change_needs_is_not_evicted() -> None:
+async def test_state_that_a_waiting_change_needs_is_not_evicted() -> None:
     """Otherwise its parts could keep evicting each other."""
     limits = Limits(cached_heads_max=0, cached_sequences_max=0, inline_lookup_ms=0)
     writer, store = await open_scripted(limits)
@@ -431,7 +431,7 @@ def test_invalid_sharding_is_a_configuration_error(setting: str) -> None:
         with_settings(Limits(), [setting])
 
 
-async def test_after_close_everything_is_rejected_and_waiting_feeds_have_ended() -> None:
+async def test_after_close_requests_are_rejected_and_waiting_feed_reads_end() -> None:
     writer, _ = await open_scripted()
     waiting = submit_request(writer, FeedRead(0, wait_ms=30_000))
     pending = submit_request(writer, write(key(1), 1))

@@ -107,7 +107,7 @@ def test_some_lost_requests_end_in_silence_instead_of_a_reset():
     assert {seen.client_end for seen in silent} == {"TimeoutError"}
 
 
-def test_a_reset_comes_after_any_number_of_bytes_of_either_side():
+def test_a_reset_can_occur_after_any_number_of_bytes_in_either_direction():
     every = outcomes(testing.FaultSettings(reset=0.5), seeds=400)
     cut = {len(seen.arrived) for seen in every}
     assert len(cut) > 50
@@ -223,7 +223,7 @@ async def test_a_server_serves_until_it_is_closed():
     assert not server.is_serving()
 
 
-async def test_a_server_that_waits_for_its_connections_to_end_sees_them_end():
+async def test_a_server_that_waits_for_its_connections_is_woken_when_they_close():
     loop = asyncio.get_running_loop()
     async with await loop.create_server(asyncio.Protocol, "127.0.0.1", 7) as server:
         transport, _ = await loop.create_connection(asyncio.Protocol, "127.0.0.1", 7)

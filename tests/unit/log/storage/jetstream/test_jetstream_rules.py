@@ -39,7 +39,7 @@ def test_a_node_claims_leadership_after_a_lease_without_messages() -> None:
     assert rules.may_claim(newest_since_s=10.0, now_s=13.0, lease_s=3.0)
 
 
-def test_only_commit_results_are_sent_after_the_lease() -> None:
+def test_a_node_whose_lease_expired_returns_only_commit_results() -> None:
     """Guards against a deposed writer that returns an old version, or rejects a write because of one."""
     late = {"committed_s": 10.0, "now_s": 12.75, "lease_s": 3.0}
     for proven in (Appended((1,)), Unknown("")):

@@ -49,26 +49,26 @@ def test_an_intact_log_has_no_findings_and_is_counted(path: Path) -> None:
     assert verify(path).is_sound
 
 
-def test_a_missing_batch_is_found(path: Path) -> None:
+def test_the_check_finds_a_missing_batch(path: Path) -> None:
     assert "the batch before the one at position 61 is missing" in findings(
         path, dropped=lambda _: 59
     )
 
 
-def test_a_missing_newest_batch_is_found(path: Path) -> None:
+def test_the_check_finds_a_missing_newest_batch(path: Path) -> None:
     def newest(connection: sqlite3.Connection) -> int:
         return find_head_by_number(connection, 1).last_position
 
     assert "does not match its latest batch" in findings(path, dropped=newest)
 
 
-def test_a_missing_highest_sequence_is_found(path: Path) -> None:
+def test_the_check_finds_a_missing_highest_sequence(path: Path) -> None:
     assert "above its client's highest sequence 0" in findings(
         path, "DELETE FROM sequences WHERE pair < x'0000000000000002'"
     )
 
 
-def test_a_missing_head_is_found(path: Path) -> None:
+def test_the_check_finds_a_missing_head(path: Path) -> None:
     assert "version record of aggregate number 3 is missing" in findings(
         path, "DELETE FROM aggregates WHERE number = 3"
     )
@@ -80,7 +80,7 @@ def test_a_wrong_anchor_is_detected_and_does_not_affect_reads(path: Path) -> Non
     )
 
 
-def test_an_undecodable_payload_is_found(path: Path) -> None:
+def test_the_check_finds_an_undecodable_payload(path: Path) -> None:
     assert "the payload at position 20" in findings(
         path, "UPDATE packs SET bodies = zeroblob(length(bodies)) WHERE position < 20"
     )

@@ -90,7 +90,7 @@ def test_a_reading_connection_cannot_begin_to_write(path: Path) -> None:
         assert [1] == log.versions(key(1))
 
 
-def test_a_writer_waits_for_another_process_and_then_writes(
+def test_a_writer_waits_for_another_processs_lock_and_then_writes(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log, raw(path) as foreign:

@@ -395,7 +395,7 @@ def test_a_damaged_payload_ends_the_feed_page_before_it(path: Path) -> None:
             log.store.feed(FeedRead(6), BUDGET)
 
 
-def test_circular_links_raise_an_error(path: Path) -> None:
+def test_a_cycle_of_entry_links_raises_an_error(path: Path) -> None:
     """Rows with right checksums but wrong links, as only a bug could write them."""
     with raw(path) as connection:
         entries = [one for row in whole_packs(connection, 0) for one in DecodedPack(row).entries()]

@@ -28,7 +28,7 @@ def write(seq: int) -> Write:
 
 
 @pytest.mark.real_loop
-async def test_a_generation_that_begins_while_the_feed_is_read_is_in_the_feed(
+async def test_an_aggregate_recreated_during_a_feed_read_appears_in_the_feed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The reader polls when the commit is on the disk, and its heads are not in memory yet."""

@@ -75,7 +75,7 @@ def test_reclaiming_changes_no_response_and_shrinks_the_file(path: Path) -> None
     assert verify(path).is_sound
 
 
-def test_a_slice_is_bounded_in_batches_and_in_bytes(
+def test_a_reclaim_slice_is_bounded_in_batches_and_in_bytes(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 10)

@@ -259,7 +259,7 @@ def test_a_point_lookup_reads_no_other_payload(path: Path) -> None:
         assert (batch.version, batch.client_id, batch.events[0].value) == (150, A, b"mine")
 
 
-def test_what_is_filtered_by_metadata_is_what_is_filtered_by_events(path: Path) -> None:
+def test_filtering_by_metadata_equals_filtering_by_events(path: Path) -> None:
     with opened(path) as log:
         for at in range(1, 31):
             log.write(key(1), 2 * at, 2 * at + 1, client=(A, B)[at % 2])
@@ -304,7 +304,7 @@ def test_a_page_contains_nothing_above_the_requested_head(path: Path) -> None:
         assert [1] == [batch.version for batch in result.batches]
 
 
-def test_a_read_that_a_trim_or_delete_overtook_is_rejected_not_shortened(path: Path) -> None:
+def test_a_read_that_races_with_a_trim_or_delete_is_rejected_and_not_truncated(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), key(2), key(3), seqs=range(1, 11))
         heads = {number: log.head(key(number)) for number in (1, 2, 3)}
