@@ -241,7 +241,7 @@ async def test_the_generated_history_detects_an_injected_bug(
 # --- Jobs and effects that have only a marker
 
 
-async def test_a_deleted_job_can_be_inspected_and_stays_cancelled(app_db):
+async def test_a_job_deleted_by_retention_can_be_inspected_and_stays_cancelled(app_db):
     async with opened(app_db) as shop:
         later, week = shop.export.later, timedelta(days=7)
         shop.enqueue(later, "done")
@@ -262,7 +262,7 @@ async def test_a_deleted_job_can_be_inspected_and_stays_cancelled(app_db):
         assert not shop.enqueue(shop.export.reschedule, "done", after=week)
 
 
-async def test_a_deleted_effect_is_replaced_at_most_once(app_db):
+async def test_an_effect_deleted_by_retention_is_replaced_at_most_once(app_db):
     async with opened(app_db) as shop:
         later = shop.pay.later
         for key in ("bad", "ok1"):
@@ -292,7 +292,7 @@ def request(db, key, **options):
     return records.request(db, worker_lives.intent(key, **options))
 
 
-def test_a_deleted_version_still_supersedes_older_ones_and_cannot_be_reused(app_db):
+def test_a_version_deleted_by_retention_still_supersedes_older_ones_and_cannot_be_reused(app_db):
     def enqueue(conn, key, version):
         order = records.Ordered(domain="d", key="k", version=version, policy=OrderPolicy.STRICT)
         return request(app_db.on(conn), key, order=order).effect_id

@@ -304,7 +304,9 @@ def test_copying_never_overwrites_a_log_or_another_logs_copy(new_log, capsys):
     assert "only an incomplete copy" in err
 
 
-def test_a_file_in_use_is_not_copied_and_database_writers_get_busy(new_log, capsys, monkeypatch):
+def test_a_log_file_in_use_is_not_copied_and_database_writers_get_a_busy_error(
+    new_log, capsys, monkeypatch
+):
     source = new_log("sqlite")
 
     async def held() -> None:

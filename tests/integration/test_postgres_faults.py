@@ -450,7 +450,7 @@ async def test_a_roles_own_timeouts_and_isolation_are_not_used(
             assert await submit_request(engine, write(key(), 1)) == Appended((1,))
 
 
-async def test_a_stuck_lock_makes_only_its_own_aggregate_busy(postgres_place: LogDatabase) -> None:
+async def test_a_stuck_lock_blocks_only_its_own_aggregate(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url, lock_wait_s=0.3) as engine:
         await submit_request(engine, write(key(), 1))

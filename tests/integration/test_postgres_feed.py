@@ -187,7 +187,7 @@ def dump(source: Cluster, url: str, target: Cluster) -> str:
     return url.replace(str(source.sockets), str(target.sockets))
 
 
-async def test_a_log_restored_into_a_younger_cluster_keeps_its_order_and_reports_the_restore(
+async def test_a_log_restored_into_a_newer_cluster_keeps_its_order_and_reports_the_restore(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()

@@ -163,7 +163,7 @@ def test_an_excerpt_may_omit_only_what_it_marks_as_omitted(block: str, expected:
 
 
 @pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_every_python_block_is_tested(page: Path) -> None:
+def test_every_python_block_in_the_docs_is_tested(page: Path) -> None:
     untested = []
     for line, block in python_blocks(page).items():
         if (page, line) in blocks_run_by_tests():

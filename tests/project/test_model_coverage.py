@@ -109,13 +109,13 @@ def options_of(kind: str) -> set[str]:
 
 
 @pytest.mark.parametrize("kind", REGISTRATIONS)
-def test_every_option_is_generated_or_has_a_reason(kind: str) -> None:
+def test_the_model_test_generates_every_option_or_lists_a_reason(kind: str) -> None:
     missing = options_of(kind) - generated()[kind] - ALWAYS_PASSED.get(kind, set())
     excused = {name.partition(".")[2] for name in NOT_GENERATED if name.startswith(f"{kind}.")}
     assert missing == excused
 
 
-def test_every_option_of_later_is_generated() -> None:
+def test_the_model_test_generates_every_option_of_later() -> None:
     overloads = [inspect.signature(one) for one in get_overloads(Effect.later)]
     options = {
         p.name for one in overloads for p in one.parameters.values() if p.kind == p.KEYWORD_ONLY
@@ -124,7 +124,7 @@ def test_every_option_of_later_is_generated() -> None:
     assert options <= generated()["later"]
 
 
-def test_every_kind_of_step_is_generated() -> None:
+def test_the_model_test_generates_every_kind_of_step() -> None:
     steps = {kind.__name__ for kind in Data.__subclasses__()} - {"App", "Function", "Scenario"}
     assert steps == generated()["steps"]
 
@@ -133,7 +133,7 @@ def test_the_model_covers_every_operator_action() -> None:
     assert set(ACTIONS) == {*PAST_TENSE, *get_args(Verb)}
 
 
-def test_every_operator_command_is_run_or_has_a_reason() -> None:
+def test_the_model_test_runs_every_operator_command_or_lists_a_reason() -> None:
     source = (ROOT / "tests/simulation/shop/run.py").read_text()
     missing = {name for name in COMMANDS["Operate"] if f'command("{name}"' not in source}
     assert missing == set(COMMANDS_NOT_RUN) & set(COMMANDS["Operate"])

@@ -70,7 +70,7 @@ def test_every_private_name_of_another_library_is_listed() -> None:
     assert find_foreign_names() - read_listed_names() == set()
 
 
-def test_every_listed_name_is_still_used() -> None:
+def test_every_listed_private_api_is_still_used() -> None:
     assert [] == [
         (file, name)
         for file, name in read_listed_names()
@@ -79,7 +79,7 @@ def test_every_listed_name_is_still_used() -> None:
 
 
 @pytest.mark.parametrize("name", ["sqlalchemy", "fastapi"])
-def test_the_upper_bound_is_the_release_line_after_the_tested_version(name: str) -> None:
+def test_each_dependencys_upper_bound_is_the_release_after_the_tested_version(name: str) -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     texts = [*project["dependencies"], *project["optional-dependencies"]["fastapi"]]
     [requirement] = [each for each in map(Requirement, texts) if each.name == name]

@@ -32,7 +32,7 @@ def python_files(*folders: str) -> list[Path]:
     return [path for folder in folders for path in sorted((ROOT / folder).rglob("*.py"))]
 
 
-def test_every_rule_that_the_code_cites_has_a_sentence() -> None:
+def test_every_rule_that_the_code_cites_is_documented() -> None:
     known = {number for number, _, _ in rows()}
     missing = [
         f"{path.relative_to(ROOT)}: {number}"

@@ -55,7 +55,7 @@ def read_strings(path: Path) -> Iterator[tuple[int, str]]:
     ("text", "count"),
     [("Nobody\nknows the answer.", 2), ("See `answer` in [it](lost-answer.png); recommend it.", 0)],
 )
-def test_the_check_finds_terms_only_in_prose(text: str, count: int) -> None:
+def test_the_terminology_check_finds_terms_only_in_prose(text: str, count: int) -> None:
     assert len(find_nonstandard_terms(text)) == count
 
 

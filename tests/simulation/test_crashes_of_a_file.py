@@ -145,7 +145,7 @@ def test_a_power_cut_within_a_recovery_loses_nothing(
         assert position_of(torn, tmp_path / str(number) / "log.db") == position
 
 
-def test_torn_writes_tear_at_sector_boundaries() -> None:
+def test_simulated_torn_writes_tear_at_sector_boundaries() -> None:
     rng = Random(1)
     before, after = b"a" * 10 * SECTOR_BYTES, b"b" * 12 * SECTOR_BYTES
     mixes = {tear(before, after, rng) for _ in range(200)}
@@ -157,5 +157,5 @@ def test_torn_writes_tear_at_sector_boundaries() -> None:
             assert mix[at : at + SECTOR_BYTES].count(mix[at]) == SECTOR_BYTES
 
 
-def test_unwritten_data_is_never_torn() -> None:
+def test_the_simulated_disk_never_tears_unwritten_data() -> None:
     assert {tear(b"same", b"same", Random(seed)) for seed in range(50)} == {b"same"}

@@ -66,7 +66,7 @@ def timeline(seed: int, engine: str = "memory") -> list[str]:
     return exact + tell(finding.history) + record_log(finding.history)
 
 
-def test_a_reused_key_is_guaranteed_no_longer_than_its_first_use():
+def test_a_reused_key_is_protected_only_within_the_window_of_its_first_use():
     """In this run it was drawn again behind the window, where it rightly executes again."""
     finding = simulate(draw(276, replicas=3, engine="sqlite"))
     assert len({request.event_id for request in finding.plan.callers[1]}) == 1

@@ -70,7 +70,7 @@ async def versions(engine):
     return len(page.batches)
 
 
-async def test_a_call_that_waited_for_the_log_id_searches_for_its_request_again():
+async def test_a_call_that_waited_for_the_log_id_searches_the_log_for_its_request_again():
     engine = await opened()
     log = Wrapped(engine)
     own, theirs = replica(log), replica(EmbeddedLog(engine))

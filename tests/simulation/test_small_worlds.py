@@ -60,7 +60,7 @@ def test_the_model_checker_reports_its_progress():
     assert len(shown) > 2
 
 
-def test_without_faults_every_request_commits_or_gives_up():
+def test_without_faults_every_modeled_request_commits_or_gives_up():
     searched = search(Size(calls=1, faults=0))
     assert searched.broken is None
     assert searched.states < 500
@@ -114,7 +114,7 @@ def neither_is_validated(swap: Swap) -> None:
 
 
 @pytest.mark.parametrize("breaks", [version_not_validated, sequence_not_validated])
-def test_expected_version_and_sequence_each_protect_one_service_on_their_own(breaks: Break):
+def test_either_the_expected_version_or_the_sequence_alone_prevents_duplicates(breaks: Break):
     """With one client id for all replicas, either of them alone prevents a doubled event."""
     with ExitStack() as stack:
         breaks(Swap(stack))

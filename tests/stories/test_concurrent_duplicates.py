@@ -11,7 +11,7 @@ from tests.simulation.fleet.bank.domain import Deposit
 from tests.stories.fleet import X, done, fleet, key
 
 
-async def test_one_key_on_two_replicas_at_the_same_instant_is_one_event() -> None:
+async def test_one_key_on_two_replicas_at_the_same_instant_creates_one_event() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         both = await asyncio.gather(a.deposit(X, 50, key("K1")), b.deposit(X, 50, key("K1")))
@@ -19,7 +19,7 @@ async def test_one_key_on_two_replicas_at_the_same_instant_is_one_event() -> Non
         assert await it.count(key("K1")) == 1
 
 
-async def test_one_key_five_times_on_one_replica_at_once_is_one_event() -> None:
+async def test_five_concurrent_requests_with_one_key_on_one_replica_create_one_event() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         five = await asyncio.gather(*[a.deposit(X, 50, key("K1")) for _ in range(5)])

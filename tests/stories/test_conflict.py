@@ -166,7 +166,7 @@ async def test_an_aggregate_whose_version_decreased_fails_the_command() -> None:
 
 
 @pytest.mark.parametrize("is_visible", [True, False])
-async def test_a_delete_reported_as_version_0_is_a_closed_account(
+async def test_a_delete_that_is_reported_as_version_0_closes_the_account(
     is_visible: bool,
 ) -> None:
     """An expected race must not be reported as a fault of the log. Some servers return "version 0"."""
@@ -188,7 +188,7 @@ async def test_a_delete_reported_as_version_0_is_a_closed_account(
         assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
 
 
-async def test_a_conflict_is_not_applied_once_a_read_shows_the_winner() -> None:
+async def test_a_conflict_is_reported_as_not_applied_once_a_read_shows_the_winner() -> None:
     async with fleet(1, policy=RetryPolicy(attempts_max=1)) as it:
         (a,) = it.replicas
         pause = a.log.pause("before_send")

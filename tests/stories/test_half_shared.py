@@ -70,7 +70,7 @@ async def _story_on_half_shared_projections() -> None:
         assert await it.count(key("K1")) == 2
 
 
-async def test_a_half_shared_projection_deposits_twice_and_the_audit_detects_it() -> None:
+async def test_sharing_cursors_without_responses_deposits_twice_and_the_audit_detects_it() -> None:
     with pytest.raises(AssertionError, match="is written twice"):
         await _story_on_half_shared_projections()
 

@@ -51,7 +51,7 @@ async def test_a_request_found_by_a_scan_has_its_fingerprint_checked() -> None:
         assert isinstance(await a.deposit(X, 51, key("K1")), KeyReused)
 
 
-async def test_one_part_found_by_a_scan_proves_a_whole_transfer() -> None:
+async def test_finding_one_part_of_a_transfer_in_the_log_proves_that_it_committed() -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.transfer(X, Y, 30, key("K1"))

@@ -51,7 +51,7 @@ async def test_a_transfer_whose_response_is_lost_is_not_sent_again() -> None:
         assert len(a.log.writes) == 1
 
 
-async def test_a_transfer_part_with_an_expired_response_is_rebuilt_and_not_rewritten() -> None:
+async def test_an_expired_response_of_a_transfer_part_is_rebuilt_without_writing_again() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         await it.give(Y, 500)
@@ -82,7 +82,7 @@ async def test_a_transfer_part_that_was_read_before_the_commit_is_read_again() -
         assert a.log.writes == []
 
 
-async def test_one_committed_part_proves_the_whole_transfer() -> None:
+async def test_one_committed_part_proves_that_the_whole_transfer_committed() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(TAKEN))
@@ -101,7 +101,7 @@ async def test_one_committed_part_proves_the_whole_transfer() -> None:
         assert len(a.log.writes) == 1
 
 
-async def test_one_part_written_by_another_replica_disproves_the_transfer() -> None:
+async def test_another_replicas_write_to_one_part_proves_that_the_transfer_failed() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(TAKEN))

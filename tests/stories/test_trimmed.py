@@ -37,7 +37,7 @@ async def test_the_ownership_check_on_a_trimmed_account_rereads_the_remaining_ev
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_a_contested_sequence_that_was_trimmed_away_is_unknown_and_a_retry_continues() -> (
+async def test_a_trimmed_contested_sequence_gives_an_unknown_outcome_and_a_retry_continues() -> (
     None
 ):
     async with fleet(1, domain=SnapshotAccounts()) as it:
@@ -56,7 +56,7 @@ async def test_a_contested_sequence_that_was_trimmed_away_is_unknown_and_a_retry
         assert (again.source, again.result.balance_cents) == (ResponseSource.FRESH, 155)
 
 
-async def test_a_cold_replica_on_a_trimmed_account_invents_no_balance() -> None:
+async def test_a_replica_without_cache_reports_no_balance_for_a_trimmed_account() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         await _six_versions(it, a)
@@ -70,7 +70,7 @@ async def test_a_cold_replica_on_a_trimmed_account_invents_no_balance() -> None:
         assert done(await a.deposit(X, 50, key("K1"))).result.balance_cents == 155
 
 
-async def test_a_cold_replica_folds_a_trimmed_account_from_its_snapshot() -> None:
+async def test_a_replica_without_cache_loads_a_trimmed_account_from_its_snapshot() -> None:
     async with fleet(2, domain=SnapshotAccounts()) as it:
         a, b = it.replicas
         await _six_versions(it, a)
@@ -171,7 +171,7 @@ async def test_a_write_that_commits_to_a_recreated_account_raises() -> None:
         assert view.recorded is not None, "the response is still stored"
 
 
-async def test_an_unknown_event_type_stops_the_fold() -> None:
+async def test_an_unknown_event_type_stops_the_projection() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         await take_snapshot(it, X, 100)

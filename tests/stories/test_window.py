@@ -12,7 +12,7 @@ LIFE_S = 100.0
 """Window and margin of the default policy."""
 
 
-async def test_a_retry_within_the_window_gets_its_response_and_one_after_it_writes_again() -> None:
+async def test_a_retry_is_replayed_within_the_idempotency_window_and_executed_after_it() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         first = done(await a.deposit(X, 50, key("K1")))

@@ -359,7 +359,7 @@ class Repository:
     ],
     ids=["add", "delete", "change", "only reads"],
 )
-def test_a_change_that_a_dependency_would_commit_raises(landed, tmp_path, write):
+def test_an_aggregate_change_that_a_dependency_would_commit_raises(landed, tmp_path, write):
     engine = create_engine(f"sqlite:///{tmp_path}/rows")
     Base.metadata.create_all(engine)
     sessions, app = sessionmaker(engine), FastAPI()
@@ -393,7 +393,7 @@ def test_a_change_that_a_dependency_would_commit_raises(landed, tmp_path, write)
     engine.dispose()
 
 
-async def test_a_write_through_an_async_session_raises(landed, tmp_path):
+async def test_a_sql_write_in_a_command_through_an_async_session_raises(landed, tmp_path):
     engine = create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/rows")
 
     async def buy(stock: Stock) -> None:

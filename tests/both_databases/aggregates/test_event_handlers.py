@@ -235,7 +235,9 @@ async def test_crash_test_crashes_the_feed_and_the_handler(request, tmp_path: Pa
             assert any(what.startswith(moment) and table in what for what in survived), survived
 
 
-async def test_the_cursor_commits_with_the_receipts_and_losing_it_is_harmless(app_db, monkeypatch):
+async def test_the_feed_cursor_commits_with_the_receipts_and_losing_it_is_harmless(
+    app_db, monkeypatch
+):
     monkeypatch.setattr(aggregate_events, "PAGE", 3)
     is_cursor = meta.c.name.startswith(FEED_CURSOR)
 

@@ -265,7 +265,9 @@ def sqlite_url(tmp_path) -> str:
 
 
 @pytest.mark.parametrize("name", FEATURES)
-async def test_each_kind_of_attribute_equals_a_replay(sqlite_url, snapshots_used, name):
+async def test_each_kind_of_aggregate_attribute_equals_its_replayed_value(
+    sqlite_url, snapshots_used, name
+):
     await check_application(sqlite_url, 1, [name])
     is_lost_in_json = name in ("unannotated", "integer_keys", "nested_defaultdict", "shared_object")
     assert bool(snapshots_used[True]) != is_lost_in_json
@@ -273,7 +275,7 @@ async def test_each_kind_of_attribute_equals_a_replay(sqlite_url, snapshots_used
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 @pytest.mark.parametrize("seeds", [2, pytest.param(150, marks=pytest.mark.long)])
-async def test_each_response_equals_a_replay(request, database, seeds):
+async def test_each_command_response_equals_the_replayed_state(request, database, seeds):
     url = request.getfixturevalue(f"{database}_url")
     for seed in range(seeds):
         await check_application(url, seed)

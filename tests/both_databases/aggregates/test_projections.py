@@ -294,7 +294,7 @@ async def test_a_projection_function_cannot_run_a_command(app_db):
         assert "cannot run a command" in release.incidents()[0]
 
 
-async def test_a_commands_events_arrive_as_they_were_recorded(app_db):
+async def test_a_commands_events_reach_the_projection_as_they_were_recorded(app_db):
     expected = list(zip(random.Random(0).choices("abc", k=12), range(12), strict=True))
 
     def shuffle(a: Purse, b: Purse) -> None:

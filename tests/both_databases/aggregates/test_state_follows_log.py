@@ -312,7 +312,7 @@ async def test_a_browsers_event_whose_method_raises_is_rejected(url):
         assert (await landed.aggregates.get(Shopping, "ours")).items == []
 
 
-async def test_only_one_of_many_browsers_removes_an_item(postgres_url):
+async def test_concurrent_browsers_remove_an_item_only_once(postgres_url):
     async with started(postgres_url) as one, started(postgres_url) as other:
         for landed in (one, other):
             landed.browser_sync(key=lambda _user, name: Shopping(name))

@@ -105,7 +105,7 @@ async def test_replicas_agree_with_a_model_after_devices_and_trims(
     assert first > 1
 
 
-async def test_an_aggregate_that_was_trimmed_without_the_check_does_not_load(url):
+async def test_an_aggregate_that_was_trimmed_without_the_safety_check_does_not_load(url):
     async with started(url) as landed:
         for key in range(2):
             await landed.run(use, key=key, meter="m", kwh=1)

@@ -249,7 +249,9 @@ async def test_a_certificate_that_the_application_does_not_trust_stops_the_start
         await shop.landed.start()
 
 
-async def test_worker_engine_provides_the_settings_and_the_size_of_the_pool(hosted: Hosted) -> None:
+async def test_the_worker_engine_option_sets_the_settings_and_size_of_the_pool(
+    hosted: Hosted,
+) -> None:
     settings = {**hosted.settings("psycopg"), "application_name": "worker"}
     worker_engine = engine_for("psycopg", hosted.address, connect_args=settings, **ONE_CONNECTION)
     engine = engine_for("asyncpg", f"{hosted.address}?ssl=disable", **ONE_CONNECTION)

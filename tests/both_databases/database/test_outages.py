@@ -196,7 +196,7 @@ async def test_work_resumes_after_a_silent_failover(start, driver, caplog):
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
 @pytest.mark.parametrize("is_applied", [False, True])
-async def test_a_request_whose_commit_hangs_is_executed_once(start, driver, is_applied):
+async def test_a_request_whose_commit_hangs_is_executed_only_once(start, driver, is_applied):
     async with start(driver) as shop:
         for send, table in ((shop.order, "notes"), (shop.deliver, "landed_receipts")):
             is_cut = shop.cut_next_commit(table, is_applied=is_applied)

@@ -319,7 +319,7 @@ def test_the_error_under_django_names_its_migrate_command(tmp_path, command):
 
 
 @pytest.mark.parametrize("program", ["manage.py landed", "flask landed"])
-def test_a_hint_names_the_command_that_was_used(app_db, digest_key, program, capsys):
+def test_an_error_hint_names_the_cli_command_that_was_used(app_db, digest_key, program, capsys):
     arguments = ["incidents", "resolve", str(uuid4()), "retry", "--database", app_db.url]
     assert run(arguments, name=program) == 2
     assert f"`{program} incidents list`" in capsys.readouterr().err

@@ -407,13 +407,13 @@ def walks(db, rows, *, level="2"):
     }
 
 
-def test_timed_queries_never_scan_terminal_rows(app_db):
+def test_periodic_queries_never_scan_finished_rows(app_db):
     assert walks(app_db, 20_000) == {name: [] for name in _TIMED}
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("has_statistics", [False, True])
-def test_timed_queries_do_not_visit_every_row_of_an_index(app_db, has_statistics):
+def test_periodic_queries_do_not_visit_every_row_of_an_index(app_db, has_statistics):
     """Guards against a worker that holds SQLite's one writer's place longer with every event there was."""
     rows, steps = 5_000, Counter()
     walks(app_db, rows, level="n % 2")  # not erased yet
@@ -450,7 +450,7 @@ def test_effects_are_found_by_index_despite_stale_statistics(app_db):
     ] == []
 
 
-def test_the_messages_of_an_event_are_found_among_many_without_a_cause(app_db):
+def test_finding_an_events_messages_does_not_scan_unrelated_ones(app_db):
     """Guards against a housekeeper that holds SQLite's one writer's place while it walks through them."""
     fill(app_db, 5_000)
     with app_db.engine.begin() as conn:
@@ -461,7 +461,7 @@ def test_the_messages_of_an_event_are_found_among_many_without_a_cause(app_db):
 
 
 @pytest.mark.long
-def test_timed_queries_never_scan_a_million_terminal_rows(app_db):
+def test_periodic_queries_never_scan_a_million_finished_rows(app_db):
     assert walks(app_db, 1_000_000) == {name: [] for name in _TIMED}
 
 

@@ -271,7 +271,7 @@ def test_two_application_transactions_enqueue_one_key_concurrently(app_db, level
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_the_superseded_check_waits_for_a_newer_version_that_is_starting(app_db):
+def test_the_check_for_a_newer_version_waits_for_one_that_is_starting(app_db):
     """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
 
     On SQLite there is one writer, so no concurrent request is possible.

@@ -330,7 +330,7 @@ async def test_no_connection_is_held_while_a_send_waits(app_db):
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("off_s", [600.0, -600.0])
-async def test_a_workers_own_clock_moves_neither_leases_nor_due_times(app_db, off_s):
+async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_s):
     """On PostgreSQL; on SQLite every worker is on one machine and shares its clock."""
 
     wrong = workers.Turned(int(SystemClock().wall_ms() + off_s * 1000))

@@ -73,7 +73,7 @@ class Shop(SampleApp):
         self.db.transact(lambda c: c.execute(update(effects).where(has_one).values(not_after=1)))
 
 
-async def test_a_group_keeps_its_retry_when_its_oldest_effect_has_expired(app_db):
+async def test_an_incident_group_stays_retryable_when_its_oldest_effect_has_expired(app_db):
     shop = Shop(app_db)
     charge = shop.effect()
     shop.statuses = {"/charge/1/0": 402, "/charge/2/0": 402}
@@ -93,7 +93,9 @@ async def test_a_group_keeps_its_retry_when_its_oldest_effect_has_expired(app_db
 
 
 @sqlite_only
-async def test_a_lookup_from_a_later_release_does_not_break_the_promise_of_an_incident(app_db):
+async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release_adds_a_lookup(
+    app_db,
+):
     old, new = Shop(app_db), Shop(app_db)
     old.statuses["/charge/7/0"] = 503
     charge = old.effect()
@@ -115,7 +117,7 @@ async def test_a_lookup_from_a_later_release_does_not_break_the_promise_of_an_in
 @sqlite_only
 @pytest.mark.parametrize("caller", ["returns it", "times out", "is cancelled"])
 @pytest.mark.real_loop
-async def test_a_rejection_that_now_did_not_return_opens_an_incident(app_db, caller):
+async def test_a_rejection_that_no_waiting_caller_received_opens_an_incident(app_db, caller):
     shop = Shop(app_db)
     charge = shop.effect()
     shop.statuses["/charge/7/0"] = 402

@@ -201,7 +201,7 @@ def test_a_modified_payload_is_detected(app_db):
     }
 
 
-def test_an_effects_bytes_and_key_cannot_be_changed(app_db):
+def test_an_effects_payload_and_key_cannot_be_changed(app_db):
     from sqlalchemy.exc import DBAPIError
 
     app_db.transact(lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")))

@@ -12,7 +12,7 @@ from tests.both_databases.sample_app import SampleApp
 pytestmark = pytest.mark.usefixtures("digest_key")
 
 
-async def test_a_waiting_outcome_keeps_its_slot_and_is_stored_at_shutdown(app_db, monkeypatch):
+async def test_an_unstored_outcome_keeps_its_slot_and_is_stored_at_shutdown(app_db, monkeypatch):
     monkeypatch.setattr(loops, "GROUP_WAIT_WRITES", 10**9)
     monkeypatch.setattr(loops, "GROUP_WAIT_MAX_S", 3600)
     app, started, responses = SampleApp(app_db), asyncio.Queue(), defaultdict(asyncio.Event)

@@ -284,7 +284,7 @@ async def test_secrets_in_a_url_are_not_logged_or_stored(app: SampleApp, message
         ({"public_only": True}, 0, "retry"),
     ],
 )
-async def test_connections_are_reused_only_with_deduplication_and_private_ones_can_be_blocked(
+async def test_connections_are_reused_only_with_deduplication_and_private_addresses_can_be_blocked(
     app: SampleApp, is_async: bool, options: dict[str, Any], connections: int, state: str
 ) -> None:
     peers = set()

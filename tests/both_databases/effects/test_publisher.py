@@ -188,7 +188,7 @@ def test_a_message_is_resent_unchanged_after_a_crash_before_its_result_is_stored
         assert states(made) == {"a": "done"}
 
 
-def test_a_message_is_a_cloudevent_that_lets_gaps_be_measured(app_db: AppDb):
+def test_a_message_is_a_cloudevent_with_a_sequence_number_for_detecting_gaps(app_db: AppDb):
     with shop(app_db) as made:
         publish(made, ("a", "k"), ("b", "k"), ("c", None))
         bus = Bus()
@@ -248,7 +248,7 @@ def test_a_message_claimed_by_a_stalled_publisher_is_sent_with_the_same_id(
         assert states(made) == {"r1": "done", "r2": "done"}
 
 
-def test_a_destination_that_skips_records_the_skip_and_continues(app_db: AppDb):
+def test_a_destination_configured_to_skip_records_the_skip_and_continues(app_db: AppDb):
     bus = Bus(lambda message: NotDelivered("too large") if message.type == "r1" else None)
     with shop(app_db) as made:
         publish(made, ("r1", "k"), ("r2", "k"))

@@ -323,7 +323,7 @@ async def test_an_unknown_outcome_is_retried_if_duplicates_are_tolerated(app_db)
             assert far.effects == 2
 
 
-async def test_a_rejection_after_quiescence_is_contractual_and_a_success_is_proven(
+async def test_a_rejection_after_quiescence_has_contractual_certainty_and_a_success_is_proven(
     app_db,
 ):
     """Guards against a certainty that hides what the API only declared."""

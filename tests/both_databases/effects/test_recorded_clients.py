@@ -54,7 +54,7 @@ def test_invalid_declarations_fail_at_registration(app):
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_a_client_is_evidence_only_in_the_effects_that_name_it(app, kind):
+async def test_an_sdk_client_is_recorded_only_in_effects_that_name_it_with_via(app, kind):
     with serve(lambda _: 400) as (url, received):
         api = Api("sms", url)
         client, write = CLIENTS[kind](api, url)
@@ -72,7 +72,7 @@ async def test_a_client_is_evidence_only_in_the_effects_that_name_it(app, kind):
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_the_fake_replaces_the_clients_transport_and_strict_blocks_other_writes(app, kind):
+async def test_the_fake_transport_replaces_the_sdks_and_strict_mode_blocks_other_writes(app, kind):
     sent = []
     contract = Contract(key=Key(format='"{key}"'))
     api = fake_api(
@@ -245,7 +245,7 @@ async def test_an_unrecorded_write_is_not_repeated_in_at_most_once_mode(app):
 
 
 @pytest.mark.parametrize("kind", ["requests", "httpx"])
-async def test_a_function_stops_at_a_read_that_outlasts_its_attempt(app, kind):
+async def test_an_effect_function_stops_at_a_read_that_outlasts_its_attempt(app, kind):
     has_ended, has_stopped, went_on = threading.Event(), threading.Event(), []
     with serve(lambda _: has_ended.wait(60) and 200) as (url, _):
         api = Api("bank", url)
@@ -335,7 +335,7 @@ async def test_a_second_sdk_write_is_sent_only_in_at_least_once_mode(
     assert sum("idempotency-key" in one.headers for one in received) == 1
 
 
-async def test_a_lost_response_behind_the_last_error_overrules_retry_on(app):
+async def test_a_lost_response_in_the_exception_chain_overrules_retry_on(app):
     with serve() as (closed, _):
         pass
 

@@ -182,7 +182,7 @@ def test_a_wtforms_form_with_a_derived_key_is_corrected(small_shop):
         ("/basket", {"key": lambda: 7}, False),
     ],
 )
-def test_a_redirect_before_the_view_is_replaced_unless_it_may_deny_access(
+def test_a_retry_is_replayed_instead_of_redirected_unless_the_redirect_may_deny_access(
     new_shop, target, options, is_replaced
 ):
     shop = new_shop("sqlite://", caller=lambda: "ada")
@@ -228,7 +228,7 @@ def test_a_form_gets_errors_that_a_browser_can_show(small_shop):
     assert small_shop.rows() == ["1"]
 
 
-def test_a_token_that_the_caller_does_not_know_logs_the_fix(new_shop, caplog):
+def test_a_token_that_the_caller_function_does_not_recognize_logs_the_fix(new_shop, caplog):
     shop = new_shop("sqlite://", caller=lambda: None)
     shop.add_route_with_job()
     client = shop.create_app().test_client()

@@ -84,7 +84,7 @@ def fence(version, key="i1"):
     return {"fence": ("invoice", key, version)}
 
 
-def test_fifty_guards_with_one_key_make_one_change_and_return_equal_responses(db):
+def test_fifty_concurrent_requests_with_one_key_make_one_change_and_get_equal_responses(db):
     engine = db.open(pool_size=10)
     ops = worker_lives.together(*[lambda: charged(engine, "k", wait=60)] * 50)
     assert count(db) == 1
@@ -108,7 +108,7 @@ def test_a_failed_change_stores_no_key_or_fence_and_the_retry_executes(db):
     assert [count(db, table) for table in (charges, keys, fences)] == [1, 1, 1]
 
 
-def test_a_guard_without_a_response_stores_nothing(db):
+def test_a_guarded_request_without_a_response_stores_nothing(db):
     with (
         pytest.raises(ConfigurationError, match=r"op\.response"),
         db.engine.begin() as conn,
@@ -160,7 +160,7 @@ def test_the_highest_of_concurrent_versions_wins(db):
 
 
 @pytest.mark.parametrize("races", [100, pytest.param(1000, marks=pytest.mark.long)])
-def test_either_a_guard_or_a_concurrent_tombstone_wins(db, races):
+def test_either_a_request_or_its_concurrent_tombstone_wins(db, races):
     engine = db.open(pool_size=2)
 
     def tombstoned(key):
@@ -198,7 +198,7 @@ def test_a_tombstoned_key_never_executes_and_tombstoning_is_idempotent(db):
         )
 
 
-def test_a_lookup_never_reports_an_open_guard_as_absent(db):
+def test_a_lookup_never_reports_a_request_in_progress_as_absent(db):
     asker = db.open(pool_size=1)
     if not db.is_postgres:
         event.listen(asker, "connect", lambda c, _: c.execute("PRAGMA busy_timeout = 30"))
@@ -253,7 +253,7 @@ def test_a_lock_wait_is_bounded_and_leaves_the_transaction_usable(db):
     assert count(db) == 2
 
 
-def test_a_guard_runs_three_statements_regardless_of_the_number_of_keys(db):
+def test_the_idempotency_guard_runs_three_statements_regardless_of_the_number_of_keys(db):
     """Guards against safety that costs more than the change itself, or more with each key."""
     charged(db.engine, "before")
     requested = []

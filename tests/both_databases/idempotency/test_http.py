@@ -260,7 +260,7 @@ async def test_a_caller_is_stored_only_as_a_digest(app_db):
     assert "s3cr3t" not in repr(kept)
 
 
-async def test_work_cannot_commit_its_rows_without_their_key(app_db):
+async def test_a_functions_rows_cannot_commit_without_their_idempotency_key(app_db):
     async with api(app_db) as it:
         assert (await it.charge("k", b'"commits, then is broken"')).status_code == 500
         assert it.count() == 0

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.usefixtures("digest_key")
 
 @pytest.mark.parametrize("kind", ["sqlite", "postgres"])
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_later_works_in_a_tests_own_database(shop, request, monkeypatch, kind):
+async def test_enqueuing_works_in_a_tests_own_database(shop, request, monkeypatch, kind):
     @shop.landed.job
     def remind(db: Session): ...
 

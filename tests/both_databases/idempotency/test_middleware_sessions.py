@@ -99,7 +99,7 @@ async def test_wait_rejects_the_open_transaction_of_middleware(shop):
             await client.post("/")
 
 
-def test_run_compares_secrets_but_not_generated_defaults(shop):
+def test_secret_arguments_are_fingerprinted_but_generated_defaults_are_not(shop):
     class Card(BaseModel):
         token: SecretStr
         reference: UUID = Field(default_factory=uuid4)

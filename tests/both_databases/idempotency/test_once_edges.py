@@ -45,7 +45,7 @@ async def replays(shop, path="/", **options):
 
 @ON_SQLITE
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_a_job_is_stored_or_rolled_back_or_reported(shop, caplog, is_async):
+async def test_a_job_in_an_idempotent_function_is_never_silently_lost(shop, caplog, is_async):
     """The oracle is the job table: a job that is missing without an explicit rollback must be logged."""
 
     @shop.landed.job(key="{number}")
@@ -105,7 +105,9 @@ async def test_a_job_in_an_outer_transaction_needs_no_commit(shop):
 
 @ON_POSTGRES
 @pytest.mark.parametrize("changes_user", [False, True])
-async def test_a_login_may_flush_its_own_changes_but_not_the_functions(shop, changes_user):
+async def test_a_login_dependency_may_flush_its_own_changes_but_not_the_functions(
+    shop, changes_user
+):
     shop.sql("INSERT INTO notes VALUES ('ann')")
 
     def login():
@@ -285,7 +287,7 @@ async def test_a_container_may_inject_the_session(shop):
 # --- Decorators and middleware --------------------------------------------------------------------
 
 
-async def test_a_decorator_may_call_again_before_a_commit(shop):
+async def test_an_outer_decorator_may_call_the_function_again_before_a_commit(shop):
     failures = [ConnectionError]
 
     def retried(function):

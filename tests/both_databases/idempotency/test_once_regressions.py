@@ -183,7 +183,7 @@ async def test_a_swallowed_error_does_not_undo_an_earlier_commit(shop, key, comm
     assert ((await shop.post(key=key)).status_code, shop.notes()) == (200, ["order"])
 
 
-async def test_middleware_decides_about_the_writes_and_the_stored_response_together(shop):
+async def test_a_middlewares_commit_covers_the_writes_and_the_stored_response_together(shop):
     @shop.route("/{status}")
     @shop.once
     def transfer(status: int, db: shop.own_session_in_middleware()):
@@ -272,7 +272,7 @@ async def test_a_dependency_that_writes_does_not_block_the_tables_of_a_job(shop,
 # --- Sessions ------------------------------------------------------------------------------------
 
 
-async def test_a_bare_session_comes_from_the_sessionmaker_of_landed(make_shop):
+async def test_a_session_parameter_without_a_dependency_comes_from_landeds_sessionmaker(make_shop):
     def login():
         with logins() as db:
             yield db.scalar(text("SELECT 'ann'"))
@@ -452,7 +452,7 @@ async def test_a_derived_key_does_not_get_past_a_permission_check(make_shop, cal
 
 
 @ON_SQLITE
-async def test_callers_differ_by_class_and_tenant_and_requests_by_host(make_shop):
+async def test_callers_are_distinguished_by_class_and_tenant_and_requests_by_host(make_shop):
     staff, customer = [type(name, (), {"id": 1})() for name in ("Staff", "Customer")]
     callers = [staff, customer, "Staff:1", 1, ("a", staff), ("b", staff), "a,Staff:1"]
     shop = make_shop(lambda x_n=Header(): callers[int(x_n)])  # noqa: B008
@@ -488,7 +488,7 @@ async def test_two_callers_with_one_key_do_not_wait_for_each_other(make_shop):
 
 
 @ON_SQLITE
-async def test_a_caller_that_adds_authentication_is_reported(make_shop, caplog):
+async def test_a_caller_function_that_adds_authentication_is_reported(make_shop, caplog):
     shop = make_shop(user)
 
     def public(db: Session): ...
@@ -622,7 +622,7 @@ async def test_a_call_without_http_returns_what_the_first_call_returned(shop):
 
 
 @ON_SQLITE
-async def test_an_aggregate_route_that_runs_again_gets_fresh_arguments_and_one_task(shop):
+async def test_a_rerun_aggregate_route_gets_fresh_arguments_and_one_background_task(shop):
     statuses, ran = [200, 503, 503], []
 
     @shop.route("/{card}")

@@ -34,7 +34,7 @@ def run(app_db: AppDb, work):
     return app_db.transact(lambda conn: work(app_db.on(conn)))
 
 
-def test_activity_equals_a_count_of_the_attempts(app_db):
+def test_activity_statistics_equal_a_count_of_the_attempts(app_db):
     rng = random.Random(1)
     attempts = [
         (

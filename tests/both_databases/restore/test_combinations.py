@@ -100,7 +100,9 @@ async def test_a_job_that_may_have_sent_effects_is_not_cancelled(database, provi
 
 
 @ON_SQLITE
-async def test_a_newer_version_does_not_prove_that_a_suspect_one_never_ran(database, provider):
+async def test_a_newer_version_does_not_prove_that_an_effect_from_before_a_restore_never_ran(
+    database, provider
+):
     def create(hours_ago):
         shop = Shop(database.url, provider, hours_ago=hours_ago)
         crm = provider.api("crm", contract=Contract(fence=Fence()))

@@ -87,7 +87,9 @@ async def check(shop, provider):
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 16))]
 )
-async def test_no_effect_is_repeated_or_gets_the_result_of_another(database, provider, seed):
+async def test_after_restores_no_effect_is_repeated_or_gets_anothers_result(
+    database, provider, seed
+):
     await run_history(database, provider, seed)
 
 

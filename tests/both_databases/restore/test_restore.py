@@ -40,7 +40,7 @@ async def lose(database, provider, enqueue=lambda shop: shop.order("a"), **optio
     return backup
 
 
-async def test_the_command_previews_marks_and_audits_and_can_be_repeated(
+async def test_the_restore_command_previews_marks_and_audits_and_can_be_repeated(
     database, provider, monkeypatch, capsys
 ):
     async def enqueue(shop):
@@ -70,7 +70,7 @@ async def test_the_command_previews_marks_and_audits_and_can_be_repeated(
 
 
 @ON_SQLITE
-async def test_the_command_finishes_although_a_worker_conflicts_with_every_batch(
+async def test_the_restore_command_finishes_although_a_worker_conflicts_with_every_batch(
     database, provider, monkeypatch
 ):
     def mark(db, effect_ids, *arguments, **options):
@@ -304,7 +304,7 @@ async def test_a_sweep_that_catches_up_on_lost_ticks_is_suspect(database, provid
         assert shop.incidents() == {"unknown_outcome": 1}
 
 
-async def test_assigned_versions_continue_above_the_lost_ones(database, provider):
+async def test_after_a_restore_assigned_versions_continue_above_the_lost_ones(database, provider):
     versions = []
 
     def respond(request):
@@ -336,7 +336,9 @@ async def test_assigned_versions_continue_above_the_lost_ones(database, provider
 
 @ON_SQLITE
 @pytest.mark.parametrize("has_open_work", [False, True])
-async def test_a_copied_file_is_paused_only_if_it_has_open_work(database, provider, has_open_work):
+async def test_a_copied_sqlite_file_is_paused_only_if_it_has_unfinished_work(
+    database, provider, has_open_work
+):
     async with Shop(database.url, provider) as shop:
         await shop.order("a")
         await shop.work(*["handle"] * has_open_work)
@@ -383,7 +385,7 @@ async def test_invalid_options_are_rejected(database, provider, capsys, argument
 
 
 @ON_SQLITE
-async def test_the_guide_declares_an_effect_that_keeps_its_key(database, provider):
+async def test_the_restore_guides_example_declares_a_stable_key(database, provider):
     bank = provider.api("payments", idempotency_ttl=timedelta(days=1))
     keys = []
     bank.transport = httpx.MockTransport(

@@ -162,7 +162,7 @@ async def test_a_full_disk_acknowledges_nothing_and_leaves_no_partial_rows(
         service.check()
 
 
-def test_every_crash_point_is_in_the_table_with_a_test_that_exists():
+def test_every_crash_point_is_documented_with_a_test_that_exists():
     table = (ROOT / "docs/development/crash-points.md").read_text()
     rows = re.findall(r"^\| (crash-\d+) \|.*\| (.+?) \|$", table, re.MULTILINE)
     assert [point for point, _ in rows] == [f"crash-{n}" for n in range(1, 34)]

@@ -76,7 +76,7 @@ class Shop(SampleApp):
             }
 
 
-async def test_erasure_with_names_leaves_the_subject_in_no_column(app_db: AppDb, capsys):
+async def test_erasure_with_the_names_option_leaves_the_subject_in_no_column(app_db: AppDb, capsys):
     async def erase(*options: str) -> tuple[int, Any]:
         words = ["erase", ANN, "--yes", "--json", "--reason", f"asked by {ANN}", *options]
         code = await asyncio.to_thread(run, [*words, "--database", app_db.url])

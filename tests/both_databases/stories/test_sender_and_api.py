@@ -175,7 +175,9 @@ async def test_a_delayed_old_request_is_rejected_by_a_tombstone(shop: Shop, crm:
 
 
 @pytest.mark.parametrize("control", ["lookup", "tombstone"])
-async def test_a_lost_response_is_recovered_from_the_key_router(shop: Shop, crm: Crm, control: str):
+async def test_a_lost_response_is_recovered_through_the_apis_lookup_endpoint(
+    shop: Shop, crm: Crm, control: str
+):
     async with shop.running(control):
         crm.first_write = "loses its response"
         await shop.change_plan(1, "pro")

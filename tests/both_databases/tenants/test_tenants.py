@@ -242,7 +242,7 @@ async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
 
 
 @on_sqlite
-def test_a_manifest_finds_the_events_of_tenants(app, app_db):
+def test_a_replay_manifest_finds_the_events_of_tenants(app, app_db):
     app.source("{tenant}")
     app.deliver({"tenant": "acme"})
     with app_db.engine.begin() as conn:
@@ -353,7 +353,7 @@ async def test_nothing_runs_unless_its_tenant_is_active(app, mistake):
 
 
 @on_sqlite
-async def test_a_subject_of_several_tenants_must_name_one(app, cli):
+async def test_a_subject_that_exists_in_several_tenants_requires_a_tenant(app, cli):
     charge, app.is_losing = app.effect(), True
     await app.enqueue(charge, *PAIR)
     resolve = ("mark-succeeded", "--reason", "seen at the bank", "--no-approver")
@@ -468,7 +468,7 @@ async def test_the_guides_tenant_schedule_source_and_credentials_examples_run(
 
 
 @pytest.mark.slow
-async def test_flask_carries_the_tenant_in_g(empty_postgres):
+async def test_flask_carries_the_tenant_in_its_g_object(empty_postgres):
     create_tables(empty_postgres)
     app, db, select_tenant = flask.Flask(__name__), SQLAlchemy(), selector("rls")
     app.config["SQLALCHEMY_DATABASE_URI"] = empty_postgres

@@ -290,7 +290,7 @@ def test_the_first_failing_crash_point_is_reported_in_five_lines(
     assert "Traceback" not in "\n".join(result.outlines)
 
 
-def test_the_plugin_is_installed_and_costs_an_unused_run_nothing(pytester: pytest.Pytester):
+def test_the_pytest_plugin_is_installed_and_adds_no_cost_when_unused(pytester: pytest.Pytester):
     pytester.makepyfile(
         """
         import sys

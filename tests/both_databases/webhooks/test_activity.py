@@ -457,7 +457,7 @@ async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
 
 
 @pytest.mark.slow
-async def test_chart_and_schedules_show_what_ran(app_db: AppDb) -> None:
+async def test_the_dashboards_chart_and_schedules_show_what_ran(app_db: AppDb) -> None:
     async with busy_shop(app_db) as shop:
         with shop.sessions.begin() as db:
             shop.nightly.later(db, datetime(2026, 1, 1, tzinfo=UTC))

@@ -132,7 +132,9 @@ async def test_missed_events_are_handled_oldest_first_and_only_one_worker_polls(
 
 @on_sqlite
 @pytest.mark.parametrize("versions", [None, ["2020-08-27", "2025-01-27"]])
-async def test_another_api_version_is_a_duplicate_or_needs_a_decision(app_db, stripe, versions):
+async def test_an_event_in_another_api_version_is_a_duplicate_or_needs_a_decision(
+    app_db, stripe, versions
+):
     async with Shop(app_db, versions=versions) as shop:
         await shop.read_list(after_s=0)
         delivered, missed = (stripe.create(shop.clock.now_s()) for _ in range(2))

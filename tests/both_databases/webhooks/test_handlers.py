@@ -80,7 +80,7 @@ def request_and_bill(made: Shop, event: Any, db: Session) -> None:
 # --- Once, together ------------------------------------------------------------------------------
 
 
-def test_handler_writes_effects_and_done_mark_commit_together(app_db: AppDb):
+def test_a_handlers_writes_effects_and_completion_commit_together(app_db: AppDb):
     with shop(app_db, lambda event, db: request_and_bill(made, event, db)) as made:
         receipt = made.receive("i1")
         assert work(made) == 1

@@ -173,7 +173,7 @@ async def test_a_message_is_identified_by_its_id_in_every_mode_and_never_by_its_
 
 
 @on_sqlite
-async def test_the_options_take_precedence_over_the_senders_id_and_type(app_db):
+async def test_inbox_options_take_precedence_over_the_senders_id_and_type(app_db):
     broker = Memory(
         *(Message(b'{"meta": {"id": 7}, "sku": "a"}', id=id, type="other") for id in "xy"),
         Message(b"", type="tombstone", key="a"),
@@ -292,7 +292,7 @@ async def test_generated_messages_all_become_receipts(app_db):
 @pytest.mark.parametrize(("action", "handled"), [("release", ["1", "2"]), ("reject", ["2"])])
 @pytest.mark.parametrize("cause", ["no id", "too large", "model"])
 @on_sqlite
-async def test_a_quarantined_message_holds_its_key_and_keeps_its_place(
+async def test_a_quarantined_message_blocks_its_order_key_and_keeps_its_position(
     app_db, cause, action, handled
 ):
     first, strict, fixed = {
@@ -586,7 +586,7 @@ class Opaque:
 
 @on_sqlite
 @pytest.mark.parametrize(("decode", "model"), [(unpack, Line), (Opaque, Opaque)])
-async def test_decode_runs_before_the_other_options(app_db, decode, model):
+async def test_the_decode_function_runs_before_the_other_inbox_options(app_db, decode, model):
     def type_of(message):
         return message.type or (message.data and "placed")
 

@@ -218,7 +218,7 @@ async def test_a_resolution_copies_no_error_to_an_unencrypted_column(app_db: App
         assert PERSON not in str(stored(app_db))
 
 
-async def test_a_replay_needs_two_operators_and_a_command_is_not_one(
+async def test_a_replay_needs_two_operators_and_the_cli_cannot_approve_it(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shop = Shop(app_db.url, second_operator=True)
@@ -366,7 +366,7 @@ async def test_tracebacks_are_encrypted_erased_and_deleted(app_db: AppDb) -> Non
         assert "landed_attempts.traceback" not in stored(app_db)
 
 
-def test_titles_and_buttons_have_no_inserted_names() -> None:
+def test_incident_titles_and_buttons_contain_no_placeholders() -> None:
     for text in incident_text.KINDS.values():
         labels = [
             label for one in text.actions for label in (one.label, one.many.replace("{count}", ""))

@@ -196,7 +196,9 @@ async def test_a_tenant_selected_by_one_handler_does_not_apply_to_others(app_db,
 
 @ON_POSTGRES
 @pytest.mark.parametrize("scope", ["LOCAL", "SESSION"])
-async def test_a_role_applies_until_the_commit_but_not_to_landed(app_db, way, scope):
+async def test_a_role_set_by_a_handler_applies_until_the_commit_but_not_to_landeds_statements(
+    app_db, way, scope
+):
     """The role has no rights on Landed's tables. The deferred trigger runs during the commit."""
     app, role = Reminding(app_db, way, is_pooled=True), f"tenant_{uuid4().hex}"
     with app_db.engine.begin() as conn:

@@ -84,7 +84,7 @@ def test_an_ignored_event_is_stored_and_leaves_no_work(app_db):
     assert (rows["landed_receipts"], rows["landed_tasks"]) == (1, 0)
 
 
-def test_conflicting_payload_is_stored_once(app_db):
+def test_a_conflicting_duplicate_payload_is_stored_once(app_db):
     first = keep(app_db, worker_lives.arrival("e", b'{"a":1}'))[0]
     for _ in range(100):
         again = keep(app_db, worker_lives.arrival("e", b'{"a":2}'))[0]

@@ -246,7 +246,7 @@ async def test_conflicting_delivery_is_stored_once(app_db: AppDb):
         assert kinds == ["alert", "handler"], "nothing is handled from the second payload"
 
 
-async def test_volatile_member_causes_no_conflict(app_db: AppDb):
+async def test_a_volatile_payload_field_causes_no_conflict(app_db: AppDb):
     class Counting(StandardWebhooks):
         volatile_paths = (("delivery", "attempt"),)
 
@@ -260,7 +260,7 @@ async def test_volatile_member_causes_no_conflict(app_db: AppDb):
         assert response.headers["landed-disposition"] == "duplicate"
 
 
-async def test_source_cannot_deliver_under_another_name(app_db: AppDb):
+async def test_a_webhook_source_cannot_deliver_under_another_sources_name(app_db: AppDb):
     landed = application(app_db, cloudevents())
     landed.webhooks(cloudevents(NEXT_KEY.secret), name="rival").on(TYPE)(ignore)
     async with door(app_db, landed=landed) as at:
@@ -299,7 +299,9 @@ async def test_similar_identities_are_distinct(app_db: AppDb):
         assert at.counts()["receipts"] == len(pairs) + 1
 
 
-async def test_every_mode_of_one_event_has_one_identity_and_one_fingerprint(app_db: AppDb):
+async def test_every_cloudevents_mode_of_one_event_has_one_identity_and_one_fingerprint(
+    app_db: AppDb,
+):
     async with door(app_db, cloudevents()) as at:
         first = await at.post(at.cloudevent(data=b'{ "cents": 1.2e3, "currency": "EUR" }'))
         event = {
@@ -459,7 +461,7 @@ async def test_an_id_in_the_body_is_used_verbatim(app_db: AppDb):
         assert await deliver(b'"id":"a","id":"b"') == "quarantined"
 
 
-async def test_other_endpoints_and_too_many_deliveries_are_rejected(app_db: AppDb):
+async def test_unknown_endpoints_and_too_many_deliveries_are_rejected(app_db: AppDb):
     async with door(app_db, rate_limit=2.0) as at:
         rejected = [
             await at.post(at.webhook(INVOICE), "nobody"),

@@ -89,7 +89,7 @@ def test_replay_without_a_reason_is_not_stored(app_db):
         app_db.transact(lambda conn: plans.create(app_db.on(conn), plan(), by="ann", why=" "))
 
 
-def test_items_and_their_counters_are_one_commit(app_db):
+def test_replay_items_and_their_counters_commit_together(app_db):
     replay_id = running(app_db)
     origin = origins.origin_of(plans.BACKFILL, replay_id)
     app_db.transact(

@@ -212,7 +212,7 @@ def test_unapproved_replay_processes_nothing(shop: Shop):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)  # PostgreSQL has its own clock
-def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
+def test_the_replay_rate_limit_holds_across_two_workers_and_a_restart(shop: Shop):
     class Turned:
         ms = 1_800_000_000_000
 

@@ -83,7 +83,7 @@ def settle(db):
     return db.transact(lambda conn: retention.finish_receipts(db.on(conn)))
 
 
-def test_late_response_is_compared_after_erasure(app_db):
+def test_a_late_response_is_still_compared_with_an_erased_result(app_db):
     _, effect_id = handled_event(app_db)
     app_db.transact(lambda conn: erasure.effect_payloads(conn, [effect_id]))
     app_db.transact(lambda conn: erasure.effect_identities(app_db.on(conn), [effect_id]))

@@ -506,7 +506,9 @@ async def test_a_custom_route_receives_a_webhook_with_or_without_its_own_transac
 
 
 @on_sqlite
-async def test_an_incident_names_its_first_subjects_and_its_detail_names_all(app_db, capsys):
+async def test_an_incident_summary_names_its_first_subjects_and_its_detail_names_all(
+    app_db, capsys
+):
     shop = Shop(app_db)
     shop.on("paid", text=lambda event: event.object["missing"], retries=0)
     async with shop:

@@ -70,7 +70,7 @@ def test_a_failure_is_logged_by_class_and_location_without_its_message():
     assert facts[0][1]["error"] == "ValueError"
 
 
-async def test_queues_are_chosen_by_name_or_by_kind(app_db):
+async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
     async with workers.acme(app_db) as acme:
         loops = create_loops(acme.worker_context)
         assert [loop.name for loop in loops] == [
@@ -91,7 +91,7 @@ async def test_queues_are_chosen_by_name_or_by_kind(app_db):
             select_loops(loops, ["efect"])
 
 
-async def test_one_apis_loops_share_its_rate_limiter(app_db):
+async def test_all_loops_of_one_api_share_its_rate_limiter(app_db):
     """A breaker that the executor opens must also stop the reconciler's resends."""
     async with workers.acme(app_db) as acme:
         loops = create_loops(acme.worker_context)

@@ -35,7 +35,7 @@ async def result_of(value: Any) -> Any:
     [("sqlite", "asyncpg"), ("postgres", "asyncpg"), ("postgres", "psycopg")],
     indirect=["app_db"],
 )
-async def test_later_many_equals_a_loop_over_later(app_db: AppDb, driver: str, monkeypatch):
+async def test_later_many_equals_calling_later_in_a_loop(app_db: AppDb, driver: str, monkeypatch):
     monkeypatch.setattr(jobs, "_PAGE", 4)
     app, rng, ran = App(app_db.url, driver), random.Random(1), Counter[Any]()
 

@@ -58,7 +58,7 @@ def test_nine_tabs_share_one_stream(shop, device, name):
     assert shop.has(name) == ["milk"]
 
 
-def test_an_event_never_disappears_and_never_shows_twice(shop, device, name):
+def test_an_event_never_disappears_or_appears_twice_across_tabs(shop, device, name):
     """Guards against a gap, or an overlap, between "waits here" and "is in the log"."""
     a, b = device("ann").tab(name), device("ben").tab(name)
     a.page.evaluate(

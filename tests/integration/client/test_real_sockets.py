@@ -134,7 +134,7 @@ async def test_an_end_of_stream_while_idle_is_seen_before_the_next_request():
         assert [frame.connection for frame in hostile.frames] == [0, 1]
 
 
-async def test_waiters_survive_a_reset_of_every_connection():
+async def test_waiting_requests_survive_a_reset_of_every_connection():
     hostile = node(script=[[after(0.05, rst())], [after(0.05, rst())]])
     async with scene(hostile, max_connections=2, pipeline_depth=1) as pool:
         calls = [pool.write(write(n)) for n in range(1, 6)]

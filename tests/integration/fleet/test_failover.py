@@ -228,7 +228,7 @@ async def test_an_unreplicated_commit_is_lost_in_failover_and_reappears_on_the_o
 
 
 @pytest.mark.long
-async def test_without_a_synchronous_standby_the_checkers_find_what_a_failover_lost(
+async def test_the_checkers_detect_writes_lost_in_a_failover_without_a_synchronous_standby(
     tmp_path: Path,
 ) -> None:
     with pair_of(is_strict=False) as pair:

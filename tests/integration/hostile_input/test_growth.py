@@ -158,7 +158,7 @@ def test_cost_of_comparing_two_payloads_is_linear():
     assert_linear(lambda pair: find_differences(*pair, ()), {"members below a long name": payloads})
 
 
-def test_an_id_that_no_index_can_hold_is_replaced():
+def test_an_id_that_is_too_large_to_index_is_replaced():
     for id, is_stored in (("x" * 2048, True), ("\u4e00" * 1000, False)):
         body = json.dumps({"id": id, "type": "paid"}).encode()
         (found,) = read_provider_events(providers.Stripe(), {}, body)

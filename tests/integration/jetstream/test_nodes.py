@@ -123,7 +123,7 @@ async def test_a_deposed_writer_returns_neither_a_stale_version_nor_an_unknown_o
         assert (await submit_request(second.engine, GetDetails(key()))).version == 2
 
 
-async def test_an_election_of_the_servers_does_not_change_the_writer(
+async def test_a_nats_server_election_does_not_change_the_logs_writer(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a second pause after each one that JetStream itself makes."""

@@ -204,7 +204,7 @@ def test_the_history_shows_which_events_one_request_wrote(landed):
     assert a[0].request != a[1].request
 
 
-def test_the_log_moves_to_the_servers_event_loop(tmp_path):
+def test_the_log_connection_moves_to_the_servers_event_loop(tmp_path):
     """Guards against requests that change threads, and a log that is lost when the server stops."""
     shop = Landed("hosted", f"sqlite:///{tmp_path}/cards.sqlite", caller="anonymous")
 

@@ -117,7 +117,7 @@ def test_a_log_in_use_is_not_touched(path, capsys):
     assert "use landed log serve" in err
 
 
-def test_a_highest_sequence_is_lowered_and_the_repair_is_listed(path, capsys):
+def test_a_repair_lowers_a_clients_highest_sequence_and_is_listed(path, capsys):
     assert (0, f"highest sequence: {2**64 - 1} -> 2\n", "") == lower(capsys, path, 2)
     code, out, _ = lower(capsys, path, 1, "--json")
     assert (0, {"before": 2, "after": 1}) == (code, json.loads(out))
@@ -149,7 +149,7 @@ def test_an_invalid_aggregate_key_is_a_usage_error(path, capsys):
     assert "org/type/id" in err
 
 
-def test_a_restored_log_raises_its_epoch(path, capsys):
+def test_marking_a_log_as_restored_raises_its_epoch(path, capsys):
     code, out, _ = run(capsys, "restored", path, "--reason", "backup of May")
     assert (0, "restore epoch: 0 -> 1\n") == (code, out)
     with opened(path) as log:

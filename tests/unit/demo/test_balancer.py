@@ -177,7 +177,7 @@ async def test_a_refused_connection_fails_over_to_the_next_replica():
         assert len(bench.nodes[0].requests) == 3
 
 
-async def test_a_response_is_dropped_only_on_request_and_after_the_replica_sent_it():
+async def test_the_balancer_drops_a_response_only_on_request_and_after_the_replica_sent_it():
     async with balancing(responding) as bench:
         assert await send(bench.port, post("Demo-Lose-Response: 1")) == b""
         assert len(bench.nodes[0].requests) == 1

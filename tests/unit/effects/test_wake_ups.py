@@ -36,7 +36,7 @@ async def run_for(seconds: float, loop: Any, run: WorkerRun, **options: Any) -> 
     await run_loop(loop, run, **{"on_event": ignore_event, **options})
 
 
-async def test_a_failed_round_is_reported_and_the_loop_continues():
+async def test_a_failed_loop_iteration_is_reported_and_the_loop_continues():
     events: list[str] = []
     loop = Scripted(None, None, 1)
     await run_for(10, loop, WorkerRun(), on_event=lambda name, _: events.append(name))
@@ -45,7 +45,7 @@ async def test_a_failed_round_is_reported_and_the_loop_continues():
 
 
 @pytest.mark.parametrize(("ignores_wakeups", "rounds"), [(False, 2), (True, 1)])
-async def test_a_wakeup_during_a_round_is_not_lost(monkeypatch, ignores_wakeups, rounds):
+async def test_a_wakeup_during_a_loop_iteration_is_not_lost(monkeypatch, ignores_wakeups, rounds):
     monkeypatch.setattr(loops, "BACKOFF_MIN_S", 3600.0)
     run = WorkerRun(poll_s=3600.0)
 
@@ -71,7 +71,7 @@ async def test_a_conditional_loop_waits_for_its_trigger():
     assert loop.rounds == 4, "at the start, twice while triggered, and after the interval"
 
 
-async def test_a_round_that_outlasts_the_grace_period_is_cancelled():
+async def test_a_loop_iteration_that_outlasts_the_grace_period_is_cancelled():
     class Hanging(Scripted):
         async def run_once(self) -> int:
             await asyncio.Event().wait()

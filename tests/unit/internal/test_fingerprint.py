@@ -65,7 +65,7 @@ def test_numbers_are_printed_as_ecmascript_prints_them(number: float, printed: s
     assert printed.encode() == canonical_json(number)
 
 
-def test_members_are_sorted_by_utf16_code_units() -> None:
+def test_json_members_are_sorted_by_utf16_code_units() -> None:
     # The example of RFC 8785, 3.2.3: the surrogate pair sorts before U+FB33.
     assert b'{"\xe2\x82\xac":1,"\xf0\x9f\x98\x80":2,"\xef\xac\xb3":3}' == canonical_json(
         {"\u20ac": 1, "\ufb33": 3, "\U0001f600": 2}
@@ -100,7 +100,7 @@ def test_brackets_inside_strings_do_not_count_as_nesting() -> None:
     assert json.loads(text) == parse_json(text.encode())
 
 
-def test_composed_and_decomposed_text_differ() -> None:
+def test_composed_and_decomposed_unicode_have_different_fingerprints() -> None:
     assert fingerprint_json("\u00e9") != fingerprint_json("e\u0301")
 
 

@@ -36,7 +36,7 @@ def test_an_email_address_is_found_however_a_sender_escapes_it(content: str) -> 
 
 @pytest.mark.parametrize("size", [5, 17, 24, 46, 50, 64, 200])
 @pytest.mark.parametrize("factor", [1, 2], ids=["protobuf", "avro"])
-def test_a_binary_string_is_found_by_its_length(size: int, factor: int) -> None:
+def test_a_binary_string_is_found_by_its_length_prefix(size: int, factor: int) -> None:
     def encode(text: str) -> bytes:
         high, low = divmod(len(text) * factor, 128)
         return bytes([low + 128, high] if high else [low]) + text.encode() + b"B"
@@ -54,12 +54,12 @@ def test_cbor_without_a_control_byte_counts_as_binary() -> None:
     assert not BINARY.search("é, \N{GRINNING FACE}".encode())
 
 
-def test_a_number_is_found_only_if_it_is_long() -> None:
+def test_erasure_matches_a_number_only_if_it_is_long() -> None:
     assert finds("4915112345678", '{"phone": "4915112345678"}')
     assert not finds("48100", '{"cents": 48100}')
 
 
-def test_a_reference_is_found_with_its_slash_escaped_and_not_within_a_longer_one() -> None:
+def test_erasure_finds_a_reference_with_an_escaped_slash_but_not_inside_a_longer_one() -> None:
     """Guards against an erasure that misses an order, or takes another one with it."""
     assert finds("order/77", json.dumps({"about": "order/77"}).replace("/", "\\/"))
     assert finds("order/7 a", json.dumps({"order_id": "7 a"}))

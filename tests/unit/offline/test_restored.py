@@ -23,12 +23,12 @@ def run(*seqs: int, attempted_seq: int) -> Run:
     return Run(1, NOTES, tuple(entry(seq) for seq in seqs), attempted_seq)
 
 
-def test_a_sequence_above_all_sent_ones_is_never_treated_as_our_own():
+def test_a_sequence_above_all_sent_ones_is_never_attributed_to_this_device():
     assert classify_taken(run(6, attempted_seq=5), 6, {}) == Regressed(6, "")
     assert classify_taken(run(6, attempted_seq=6), 8, {}) == Regressed(8, "")
 
 
-def test_a_sent_sequence_that_holds_another_event_is_not_our_own():
+def test_a_sent_sequence_that_holds_another_event_is_not_attributed_to_this_device():
     verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
 
@@ -86,7 +86,7 @@ async def test_a_lost_rejection_after_a_restore_is_not_mistaken_for_a_lost_ackno
         assert await landed(log) == [(1, "1"), (2, "2"), (3, "3"), (4, "new")]
 
 
-async def test_events_that_the_original_sent_are_recognised_after_a_restore():
+async def test_events_that_the_original_store_sent_are_recognized_after_a_restore():
     async with world() as (device, log):
         await device.put("1", "2")
         await device.put("other", key=OTHERS)

@@ -211,7 +211,7 @@ async def test_a_lost_response_is_resolved_and_reusing_a_sequence_for_another_ev
         assert await landed(log) == [(1, "a"), (3, "c")]
 
 
-async def test_a_stream_source_ignores_another_writers_sequences():
+async def test_a_stream_sequence_source_ignores_another_writers_sequences():
     async with world() as (_, log):
         event = Event.new(1, b"x", client_seq=50, event_id=event_id("x"))
         await log.write(Write.to(NOTES, [event], client_id=UUID(int=9), expected_version=ANY))

@@ -209,7 +209,7 @@ async def test_concurrent_saves_are_atomic_during_housekeeping(tmp_path):
         assert len(here) == 10
 
 
-def test_a_save_cannot_end_or_nest_its_transaction_nor_wait(tmp_path):
+def test_a_save_cannot_commit_nest_a_transaction_or_await(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         with pytest.raises(QueueError, match="transaction is already open"):
             queue.save(lambda saving: queue.enqueue(NOTES, 1, b"a"))

@@ -293,7 +293,7 @@ def test_every_secret_of_a_long_list_is_accepted():
 
 
 @pytest.mark.parametrize("configured", ["", "?line=payments"])
-def test_no_other_split_of_the_signed_bytes_is_a_new_twilio_event(configured):
+def test_splitting_the_signed_bytes_differently_creates_no_new_twilio_event(configured):
     """Twilio signs the URL and the fields without separators, so their boundaries can be moved."""
     url, forged = "https://shop.example/twilio", b'{"id": "forged", "type": "paid"}'
     fields = {"Body": f"&bodySHA256={sha256(forged).hexdigest()}&", "To": "1"}
@@ -435,7 +435,7 @@ def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:
     assert b"evt_1" in body
 
 
-def test_subject_template_names_an_event():
+def test_the_subject_template_sets_an_events_display_name():
     """Guards against events that cannot be found by an order's number, and against one rejected for it."""
     output = ["order/{metadata.order}", "invoice/{number}"]
     stripe = Stripe(OLD, subject=output)

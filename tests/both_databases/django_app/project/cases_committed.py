@@ -262,7 +262,7 @@ def test_a_handler_commits_once(how, refunds):
     assert incidents() == []
 
 
-def test_an_effect_from_on_commit_is_dated_by_its_event(refunds):
+def test_an_effect_enqueued_in_on_commit_inherits_its_events_time(refunds):
     """After a restore, that date decides whether the effect may have been executed."""
     order = new_order()
     deliver("trial", how="hook_enqueues", order=order)
@@ -511,7 +511,7 @@ def test_sqlmigrate_prints_sql_that_creates_working_tables():
     assert expire.later(1).created
 
 
-def test_using_puts_the_tables_and_the_transaction_on_another_database():
+def test_the_using_option_puts_tables_and_transactions_on_another_database():
     second = Landed("second", using="other", auto_migrate=False)
     failures = [ZeroDivisionError]
 

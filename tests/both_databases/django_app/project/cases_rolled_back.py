@@ -179,7 +179,7 @@ def test_orm_writes_beside_a_sessionmaker_fail_the_checks_and_never_commit(alone
     assert Order.objects.count() == 0
 
 
-def test_mysql_gets_one_message(alone):
+def test_mysql_is_rejected_with_one_message(alone):
     with patch.multiple(connections["other"], vendor="mysql", display_name="MySQL"):
         app = Landed("shop", using="other")
         ((code, message),) = problems().items()

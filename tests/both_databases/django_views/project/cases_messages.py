@@ -158,7 +158,7 @@ def test_the_suggested_fix_for_an_outer_decorator_that_catches_the_exception_wor
     follow(catch(landed.once(view)), message, landed.once(catch(view)), status=302)
 
 
-def test_an_invalid_form_does_not_excuse_a_redirect_after_a_rollback(route):
+def test_a_redirect_after_a_rollback_is_rejected_even_with_an_invalid_form(route):
     def view(request):
         assert not RowForm({}).is_valid()
         with suppress(IntegrityError):

@@ -128,7 +128,7 @@ def test_a_revoked_user_gets_no_stored_response(route, view):
         lambda _request: fail(Rejected("closed")),
     ],
 )
-def test_a_failed_precondition_is_replaced_only_for_a_retry_by_the_same_caller(route, respond):
+def test_a_retry_by_the_same_caller_gets_its_response_despite_a_failed_precondition(route, respond):
     send = route(on_dispatch(checking(respond)).as_view())
     assert summary(send(), send()) == [FIRST, REPLAYED]
     others = [send(headers=BOB), send(headers={}), send({"a": 1}), send(key="2"), send(key=None)]
@@ -137,7 +137,7 @@ def test_a_failed_precondition_is_replaced_only_for_a_retry_by_the_same_caller(r
 
 
 @pytest.mark.parametrize("options", [{"caller": "anonymous"}, {"key": lambda request: "7"}])
-def test_an_access_check_is_final_if_another_user_could_send_the_retry(route, options):
+def test_a_failed_access_check_is_not_replayed_if_another_user_could_send_the_retry(route, options):
     view = on_dispatch(checking(lambda _request: fail(Http404())), name=uuid4().hex, **options)
     send = route(view.as_view())
     assert summary(send(), send()) == [FIRST, (404, None)]
@@ -244,7 +244,7 @@ def test_another_user_with_the_owners_key_does_not_receive_the_owners_redirect(r
     assert (send().url, send(headers=BOB).status_code, len(names())) == ("/secret", 422, 1)
 
 
-def test_a_logged_denial_neither_uses_up_a_derived_key_nor_is_replaced(route):
+def test_a_logged_denial_does_not_consume_a_derived_key_and_is_returned_unchanged(route):
     class Owned(Add):
         def dispatch(self, request):
             if request.user.id != "ann":
@@ -451,7 +451,7 @@ def test_a_rejection_with_a_temporary_status_is_not_stored(route):
     assert [send().status_code for _ in range(2)] == [429, 201]
 
 
-def test_a_form_is_corrected_although_the_view_locks_a_row(route):
+def test_a_form_can_be_resubmitted_corrected_although_the_view_locks_a_row(route):
     @landed.once(key=lambda: "cart", name=uuid4().hex)
     def view(request):
         list(Row.objects.select_for_update())

@@ -340,7 +340,7 @@ def test_a_raw_upload_to_drf_is_fingerprinted(route, is_read_before):
     assert first.json() == {"sha256": hashlib.sha256(b"1").hexdigest()}
 
 
-def test_the_body_of_a_put_counts_although_django_does_not_parse_it():
+def test_the_body_of_a_put_is_fingerprinted_although_django_does_not_parse_it():
     view, key = landed.once(add), {"Idempotency-Key": uuid4().hex}
 
     def put(body):
@@ -644,7 +644,7 @@ def test_a_view_works_inside_a_test_case(route, django_capture_on_commit_callbac
 
 
 @pytest.mark.django_db(databases=["default", "other"])
-def test_using_selects_the_database_and_other_writes_are_rejected(route):
+def test_the_using_option_selects_the_database_and_other_writes_are_rejected(route):
     def view(request):
         Row.objects.using("other").create(name=uuid4().hex)
         return HttpResponse(status=next(statuses))
@@ -680,7 +680,7 @@ def test_a_session_may_be_in_another_database(route):
     assert route(landed.once(view))().status_code == 201
 
 
-def test_a_method_of_any_class_gives_its_arguments_to_the_key(route):
+def test_a_key_can_be_derived_from_the_arguments_of_any_classs_method(route):
     class Step:
         shop = uuid4().hex
 

@@ -13,7 +13,7 @@ SERVICE = "0d9e9cd1-0000-4000-8000-000000000001"
 OLD = "0d9e9cd1-0000-4000-8000-000000000002"
 
 
-def test_the_identity_comes_from_configuration_and_from_nowhere_else() -> None:
+def test_the_service_identity_comes_only_from_configuration() -> None:
     assert ServiceIdentity.from_config(SERVICE).client_id == UUID(SERVICE)
     with pytest.raises(TypeError):
         ServiceIdentity()

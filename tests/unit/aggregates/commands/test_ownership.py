@@ -126,7 +126,7 @@ async def test_a_failed_read_leaves_the_owner_unknown() -> None:
         await Script(ReadTimeoutError()).owner()
 
 
-async def test_a_scan_is_bound_by_server_time_with_a_second_of_slack() -> None:
+async def test_a_log_scan_is_bounded_by_server_time_with_a_second_of_slack() -> None:
     script = Script(_page(_batch(3, 2, THEIRS), _batch(4, 3, MINE)))
     found = await find_request(
         script.page,

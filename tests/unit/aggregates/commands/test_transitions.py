@@ -39,7 +39,7 @@ def test_the_generated_transition_page_is_up_to_date() -> None:
     )
 
 
-def test_every_state_except_pause_has_valid_transitions() -> None:
+def test_every_command_state_except_pause_has_valid_transitions() -> None:
     assert {at for at, _ in TRANSITIONS} == set(Step) - {Step.BACK_OFF}
     for rule in TRANSITIONS.values():
         is_pause = rule.then is Step.BACK_OFF

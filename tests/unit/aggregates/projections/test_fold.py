@@ -74,7 +74,7 @@ def test_a_results_lifetime_is_measured_in_server_time() -> None:
     assert lives == {_id(2): 60_000, _id(3): 99_999, _id(4): 100_000}
 
 
-def test_the_newest_time_known_counts_even_if_it_was_read_earlier() -> None:
+def test_result_expiry_uses_the_newest_known_server_time() -> None:
     view = FRESH._replace(newest_ms=70_000)
     (entry,) = _fold([_batch(1, ms=10_000)], view).step.entries
     assert entry.life_ms == 40_000
@@ -111,7 +111,7 @@ def test_an_event_that_is_not_understood_is_never_skipped(value: bytes) -> None:
         _fold([Batch(1, SERVICE, None, 0, (event,))])
 
 
-def test_the_result_of_several_events_is_the_state_after_the_last() -> None:
+def test_a_multi_event_commands_result_is_the_state_after_its_last_event() -> None:
     one, two = _batch(1).events[0], _batch(1, cents=7).events[0]
     other = _batch(2).events[0]
     folded = _fold([Batch(1, SERVICE, None, 0, (one, two, other))])
@@ -143,7 +143,7 @@ def _snapshot(version: int, balance: int) -> Batch:
     return Batch(version, FOREIGNER, None, 0, (event,))
 
 
-def test_a_fold_after_a_trim_starts_at_a_snapshot_and_only_there() -> None:
+def test_a_projection_after_a_trim_starts_only_from_a_snapshot() -> None:
     view = FRESH._replace(version=2, state=99, client_seq=2)
     start = from_snapshot(view, [_snapshot(7, 50)], domain=SnapshotAccounts())
     assert start == view._replace(version=6, state=0)

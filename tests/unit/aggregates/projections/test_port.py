@@ -99,7 +99,9 @@ async def test_load_returns_views_in_the_order_of_the_keys(projection) -> None:
     assert [(view.key, view.version) for view in views] == [(key(2), 1), (key(1), 0), (key(3), 1)]
 
 
-async def test_a_cursor_never_moves_back_but_results_are_still_stored(projection) -> None:
+async def test_a_projection_cursor_never_moves_back_but_results_are_still_stored(
+    projection,
+) -> None:
     await (await met(projection)).advance(step(version=5))
     assert await projection.advance(step(version=3, recorded_results=((2, 50.0),)))
     view = await look(projection, event=2)
@@ -107,7 +109,7 @@ async def test_a_cursor_never_moves_back_but_results_are_still_stored(projection
     assert view.recorded == RecordedResult(30, 3, b"f")
 
 
-async def test_a_fold_that_does_not_start_at_the_cursor_is_ignored(projection) -> None:
+async def test_a_projection_update_that_does_not_start_at_the_cursor_is_ignored(projection) -> None:
     await met(projection)
     assert not await projection.advance(step(base=1, version=2))
     assert (await look(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
@@ -117,7 +119,9 @@ async def test_a_fold_that_does_not_start_at_the_cursor_is_ignored(projection) -
     assert (view.version, view.recorded) == (1, None)
 
 
-async def test_record_stores_its_result_even_if_the_cursor_has_passed(projection) -> None:
+async def test_recording_a_write_stores_its_result_even_if_the_cursor_has_passed(
+    projection,
+) -> None:
     await (await met(projection)).advance(step(version=5, recorded_results=()))
     await projection.record([step(base=2, version=3)])
     view = await look(projection)
@@ -152,7 +156,7 @@ async def test_merging_results_keeps_the_higher_version_and_the_later_expiry(
     assert (await look(projection)).recorded == RecordedResult(30, 3, b"f")
 
 
-async def test_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
+async def test_stored_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
     top = 2**64 - 1
     await (await met(projection)).record([step(client_seq=top, newest_ms=top)])
     await projection.raise_floor(key(), top)
@@ -160,13 +164,13 @@ async def test_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
     assert (view.client_seq, view.client_seq_floor, view.newest_ms) == (top, top, top)
 
 
-async def test_a_result_may_be_inexact_and_have_no_fingerprint(projection) -> None:
+async def test_a_stored_result_may_be_inexact_and_have_no_fingerprint(projection) -> None:
     entry = ResultEntry(id_of(1), RecordedResult(10, 1, None, is_exact=False), 100.0)
     await (await met(projection)).record([step(entries=(entry,))])
     assert (await look(projection)).recorded == entry.recorded
 
 
-async def test_the_sequence_floor_only_rises(projection) -> None:
+async def test_the_minimum_client_sequence_never_decreases(projection) -> None:
     await (await met(projection)).advance(step())
     await projection.raise_floor(key(), 40)
     await projection.raise_floor(key(), 30)

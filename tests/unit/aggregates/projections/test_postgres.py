@@ -61,7 +61,7 @@ class Traced(Connections):
 
 
 @pytest.mark.real_loop
-async def test_every_step_is_one_statement(postgres_url: str) -> None:
+async def test_every_projection_operation_is_one_statement(postgres_url: str) -> None:
     async with AsyncExitStack() as stack:
         file = stack.enter_context(tempfile.TemporaryFile("w+"))  # noqa: SIM115  # the stack's
         traced = Traced(postgres_url, file)

@@ -275,7 +275,7 @@ async def test_history_comes_in_pages_newest_last():
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)  # where a replica can be cold
-async def test_a_trimmed_history_reports_its_start_and_a_cold_replica_invents_no_balance():
+async def test_a_trimmed_history_reports_its_start_and_an_uncached_replica_reports_no_balance():
     async with replicas(2) as fleet:
         for cents in (5, 6, 7):
             await fleet.deposit(X, cents)
@@ -424,7 +424,7 @@ async def test_an_idempotency_key_can_be_required():
         assert await fleet.events(X) == []
 
 
-async def test_replicas_have_equal_digests_only_with_equal_settings():
+async def test_replicas_have_equal_settings_digests_only_with_equal_settings():
     digests = []
     for settings in ({}, {"caller_header": "X-Caller"}, {"identity": _other_identity()}):
         async with replicas(2, **settings) as fleet:

@@ -33,7 +33,7 @@ def test_a_uuid_in_upper_and_lower_case_is_one_key_with_or_without_a_scope():
         assert upper.event_id == read(SOME_UUID, scope=scope).event_id
 
 
-def test_only_the_dashed_form_is_a_uuid():
+def test_only_a_key_in_dashed_form_is_parsed_as_a_uuid():
     assert read(SOME_UUID.replace("-", "")).event_id != UUID(SOME_UUID)
     assert read(f"urn:uuid:{SOME_UUID}").event_id != UUID(SOME_UUID)
 

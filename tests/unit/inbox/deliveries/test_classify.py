@@ -80,7 +80,7 @@ def test_every_payload_has_a_disposition_and_a_fingerprint(data, type):
     assert len(fingerprint_event(event(data, type)).digest) == 32
 
 
-def test_excluded_members_are_omitted_and_change_the_scheme_name():
+def test_excluded_fields_are_omitted_from_the_fingerprint_and_change_its_scheme_name():
     out = (("meta", "attempt"),)
     one = event(b'{"meta":{"attempt":1,"x":2},"a":1}')
     two = event(b'{"a":1,"meta":{"x":2,"attempt":7}}')

@@ -31,7 +31,7 @@ def rejected(result):
     return isinstance(result, RejectedDelivery) and result.status == 400
 
 
-def test_all_modes_of_one_event_have_one_identity_and_one_fingerprint():
+def test_all_cloudevents_modes_of_one_event_have_one_identity_and_one_fingerprint():
     (a,) = binary(b'{"a": 1}')
     (b,) = structured({**ATTRIBUTES, "data": {"a": 1.0}})
     (c,) = structured(

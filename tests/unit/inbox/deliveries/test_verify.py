@@ -182,7 +182,7 @@ def test_public_key_alone_is_rejected_for_hmac(declare):
 
 
 @pytest.mark.parametrize("secret", [b"whsec_", b"whsec_c2hvcnQ=", b"whsec_c2hvcnQgYXMgd2VsbA=="])
-def test_issued_secret_is_measured_after_decoding(secret):
+def test_a_secrets_length_is_checked_after_decoding(secret):
     """Guards against secrets whose prefix and encoding make them look long enough."""
     with pytest.raises(ConfigurationError, match=r"k2.* (is empty|bytes)"):
         standard_scheme(secret=secret)

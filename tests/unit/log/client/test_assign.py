@@ -96,7 +96,7 @@ class Given:
 
 
 @explored
-def test_request_kinds_share_a_connection_only_when_no_slot_is_free(world):
+def test_reads_and_writes_share_a_connection_only_when_no_slot_is_free(world):
     plan = planned(world)
     for connection in world["connections"]:
         given = Given(plan, connection)
@@ -227,7 +227,7 @@ def test_another_request_kind_gets_a_new_connection_only_while_a_slot_is_free():
     )
 
 
-def test_one_connection_attempt_serves_as_many_requests_as_a_connection_carries():
+def test_one_connection_attempt_serves_as_many_waiting_requests_as_a_connection_can_carry():
     plan = plan_for([Sharing.READ] * 6, [])
     assert (plan.dials, plan.covered) == (2, 6)
     assert plan_for([Sharing.READ] * 4, []).dials == 1

@@ -51,7 +51,7 @@ async def test_the_pool_limits_its_sockets_and_serves_waiters_in_order():
         assert [set(done[:2]), set(done[2:4]), set(done[4:])] == [{1, 2}, {3, 4}, {5}]
 
 
-async def test_rejections_keep_the_connection():
+async def test_a_rejection_does_not_close_the_connection():
     node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
     async with scene(node) as pool:
         for _ in range(100):

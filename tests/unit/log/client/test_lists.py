@@ -23,7 +23,7 @@ SMALL_PAGES = Limits(max_response_size=2_000)
 
 
 @each
-async def test_a_listing_has_every_live_aggregate_once_with_its_newest_version(place: str) -> None:
+async def test_a_listing_has_every_live_aggregate_once_with_its_latest_version(place: str) -> None:
     """Guards against an item that is lost, or returned twice, at the end of a page."""
     async with log_in(place, SMALL_PAGES) as (log, _scene):
         for seq in range(1, 4):

@@ -324,7 +324,7 @@ async def test_non_json_error_text_keeps_its_code_and_missing_numbers_are_not_ze
 
 
 @pytest.mark.parametrize("code", [*TABLE, 12_345])
-async def test_every_code_has_one_outcome_for_a_change_and_none_is_unknown_for_a_read(code):
+async def test_every_error_code_has_one_outcome_for_a_write_and_none_is_unknown_for_a_read(code):
     node = HostileNode(default=error(code))
     async with scene(node, busy_retries=0) as pool:
         with pytest.raises(Exception) as raised:

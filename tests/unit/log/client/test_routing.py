@@ -120,7 +120,7 @@ async def test_a_single_non_leader_node_is_not_reported_as_the_leader():
         assert isinstance(raised.value.__cause__, NotLeaderError)
 
 
-async def test_after_a_reset_no_other_node_is_tried():
+async def test_a_write_is_not_sent_to_another_node_after_a_reset():
     a, b = HostileNode("a", default=rst()), HostileNode("b")
     async with scene(a, b) as pool:
         with pytest.raises(OutcomeUnknownError):
@@ -128,7 +128,7 @@ async def test_after_a_reset_no_other_node_is_tried():
         assert (a.writes, b.lines) == (1, [])
 
 
-async def test_after_a_redirect_and_a_timeout_no_other_node_is_tried():
+async def test_a_write_is_not_sent_to_another_node_after_a_redirect_and_a_timeout():
     b, c = HostileNode("b", default=silence()), HostileNode("c")
     a = HostileNode("a", default=redirect(b))
     async with scene(a, b, c, request_timeout_s=1.0) as pool:
@@ -341,7 +341,7 @@ async def test_waiting_for_a_busy_node_stays_within_the_time_of_the_call():
         assert now() - began < 1.0
 
 
-async def test_other_rejections_are_not_retried():
+async def test_rejections_other_than_busy_are_not_retried():
     node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
     async with scene(node, leader_search_timeout_s=5.0) as pool:
         with pytest.raises(VersionConflictError):
@@ -442,7 +442,7 @@ async def test_missing_feed_support_is_detected_over_a_real_socket():
 
 
 @pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
-async def test_an_older_node_is_addressed_in_its_protocol_version(rejection):
+async def test_an_older_node_is_sent_its_own_protocol_version(rejection):
     """Guards against a pool that works with one release of the server only."""
 
     def only_version_3(line, received):

@@ -144,7 +144,7 @@ async def test_a_transaction_left_open_is_closed_and_not_inherited(postgres_url:
         assert await run(connections, "SELECT pg_current_xact_id_if_assigned() IS NULL") == (True,)
 
 
-async def test_dead_pooled_sessions_cost_a_retryable_step_one_retry(
+async def test_dead_pooled_connections_cost_a_retryable_operation_one_retry(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url, size=3) as connections:

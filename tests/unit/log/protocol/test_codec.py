@@ -241,7 +241,7 @@ def test_a_write_with_a_wrong_type_in_a_field_is_rejected(path, new):
 
 @pytest.mark.parametrize("path", [CLIENT, EVENT_ID, KEY_PART, (0,)])
 @pytest.mark.parametrize("header", [b"\xc5\x00\x10", b"\xc6\x00\x00\x00\x10"])
-def test_a_128_bit_number_is_never_bin16_or_bin32(path, header):
+def test_a_128_bit_number_is_never_encoded_as_bin16_or_bin32(path, header):
     body = codec.encode_request(FULL, b"c" * 16)
     marker = b"%MARKER%12345678"
     tree = spoil(loose.parse(body), path, Node("bin", marker))
@@ -275,7 +275,7 @@ def test_a_struct_with_an_element_too_few_is_rejected(is_request, operation, bod
 
 
 @pytest.mark.parametrize("count", [6, 9])
-def test_an_event_has_seven_or_eight_elements(count):
+def test_an_encoded_event_has_seven_or_eight_elements(count):
     tree = loose.parse(codec.encode_request(FULL, None))
     event = [Node("int", 1)] * 2 + [Node("nil", None)] + [Node("int", 1)] * 3
     event += [Node("bin", b"x"), Node("nil", None), Node("nil", None)]
@@ -415,7 +415,7 @@ def test_a_false_page_length_allocates_no_memory():
     assert peak < 20_000
 
 
-def test_unusual_forms_are_read_up_to_a_bounded_number_of_values():
+def test_unusual_encodings_are_decoded_up_to_a_bounded_number_of_values():
     def payload_as_numbers(length: int) -> bytes:
         body = WRITE_UP_TO_PAYLOAD + b"\xdd" + length.to_bytes(4, "big") + b"\x07" * length
         return body + bytes.fromhex("c0c3c0c2")

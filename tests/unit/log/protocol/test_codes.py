@@ -180,7 +180,7 @@ def test_an_embedded_log_error_names_its_aggregate():
     ("operation", "response"),
     [(READ, VersionConflict(KEY, 1, 2)), (TRIM, SequenceTaken(KEY, 1, 1)), (IDENTIFY, Unknown(""))],
 )
-def test_a_response_of_the_wrong_operation_is_a_bug(operation, response):
+def test_a_response_of_the_wrong_operation_is_treated_as_a_bug(operation, response):
     with pytest.raises(TypeError, match="not a rejection of"):
         failure_of(operation, response)
 
@@ -200,7 +200,7 @@ def test_an_unrecognized_error_code_is_preserved():
 # --- the table ------------------------------------------------------------------------------------
 
 
-def test_every_code_has_the_class_of_the_protocol():
+def test_every_error_code_has_the_class_that_the_protocol_specifies():
     assert {row.code: row.cls for row in TABLE.values()} == {
         code: cls for cls, codes in CLASSES.items() for code in codes
     }
@@ -298,7 +298,7 @@ def test_non_json_error_text_never_hides_the_code():
         assert error.code == 2007
 
 
-def test_an_omitted_number_is_none_and_never_zero():
+def test_a_number_omitted_from_error_text_is_none_and_never_zero():
     taken = rejection_of(WRITE, failure_from(2002, "{}"))
     assert taken == SequenceTaken(None, None, None)
     assert error_of(WRITE, taken).highest_seq is None
@@ -307,7 +307,7 @@ def test_an_omitted_number_is_none_and_never_zero():
 
 
 @pytest.mark.parametrize("value", [None, "5", "", 5.0, True, False, -1, 2**64, [5], {}, 1e300])
-def test_a_non_numeric_field_is_none(value):
+def test_a_non_numeric_error_field_is_parsed_as_none(value):
     fields = dict.fromkeys(
         ("last_client_seq", "attempted_client_seq", "minimum_available", "num_shards"), value
     )

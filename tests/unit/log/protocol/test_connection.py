@@ -272,7 +272,7 @@ def test_identify_is_allowed_only_as_the_first_message():
         client.request(Identify(), None)
 
 
-def test_identify_twice_is_a_violation():
+def test_a_second_identify_request_is_a_protocol_violation():
     identify = frame_of(Identify(api_key="secret"))
     server = server_after(identify, identify)
     assert server.next_request().request == Identify(api_key="secret")
@@ -440,7 +440,7 @@ def test_the_failing_aggregate_is_not_sent_over_the_wire():
     assert responded.response == VersionConflict(None, 1, 2)
 
 
-def test_a_write_of_several_parts_does_not_return_its_versions():
+def test_the_response_to_a_multi_aggregate_write_has_no_versions():
     frame = ServerConnection(LIMITS).response(received(Operation.WRITE), Appended((5, 9)))
     assert client_after(frame).next_response(Operation.WRITE).response == Appended(())
 
@@ -455,7 +455,7 @@ def test_an_oversized_response_becomes_an_error_response():
     assert responded.correlation == CORRELATION
 
 
-def test_a_success_of_another_operation_is_a_bug_not_a_response():
+def test_sending_a_success_of_another_operation_is_treated_as_a_bug():
     with pytest.raises(TypeError):
         ServerConnection(LIMITS).response(received(Operation.READ), VersionConflict(KEY, 1, 2))
 
@@ -598,7 +598,7 @@ def test_nothing_prints_a_secret():
     assert not any(secret in repr(server_after(spoiled).next_request()) for secret in secrets)
 
 
-def test_identify_without_authentication_gets_an_empty_identified():
+def test_identify_without_authentication_gets_an_empty_response():
     frame = ServerConnection(LIMITS).response(received(Operation.IDENTIFY), Identified())
     assert client_after(frame).next_response(Operation.IDENTIFY).response == Identified()
     assert frame[HEADER_SIZE:].endswith(b"\xc0\xc0\xc0\xc0")

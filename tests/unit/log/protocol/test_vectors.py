@@ -107,7 +107,7 @@ def test_a_response_that_must_be_rejected_is_not_trusted():
 
 
 @pytest.mark.parametrize("vector", section("not_served"), ids=repr)
-def test_a_request_that_is_not_served_yet_is_an_unknown_type(vector: Vector):
+def test_an_unsupported_request_is_reported_as_an_unknown_type(vector: Vector):
     """Watch, lists and schemas: the last frame reports "not applied", and the connection closes."""
     violation = taken_by_a_server(vector.frame)
     assert violation.farewell == named("res_protocol_error").frame

@@ -102,7 +102,7 @@ def test_a_version_4_connection_cannot_change_its_version(other: int):
     assert violation.reason == f"protocol version {other}"
 
 
-def test_versions_2_and_3_may_alternate():
+def test_protocol_versions_2_and_3_may_alternate_on_one_connection():
     frames = [named(name).frame for name in ("v2_req_write_min", "req_write_min")]
     assert [message.version.number for message in taken(*frames, *frames)] == [2, 3, 2, 3]
 

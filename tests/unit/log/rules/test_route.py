@@ -44,7 +44,7 @@ def test_a_request_may_span_only_keys_of_one_shard() -> None:
     assert check_routing(write(key(1, 1, 1), key(1, 1, 2)), Limits()) is None
 
 
-def test_a_request_without_aggregates_has_nothing_to_route_by() -> None:
+def test_a_request_without_aggregates_cannot_be_routed() -> None:
     for request in (Write(CLIENT, ()), Delete(CLIENT, ())):
         result = check_routing(request, Limits())
         assert result is not None

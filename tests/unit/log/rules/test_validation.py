@@ -107,7 +107,7 @@ def test_existence_is_checked_before_the_expected_version() -> None:
     assert validate(part(1, at=7), uncommitted=Uncommitted()) == VersionConflict(KEY, 7, 0)
 
 
-def test_a_deleted_aggregate_is_closed_or_must_be_created_again() -> None:
+def test_a_write_to_a_deleted_aggregate_is_rejected_or_must_recreate_it() -> None:
     final = replace(DELETED, allow_recreate=False, allow_continuation=True)
     for create in (True, False):
         assert validate(part(1, create=create), uncommitted=Uncommitted(final)) == AggregateClosed(
@@ -121,7 +121,7 @@ def test_a_deleted_aggregate_is_closed_or_must_be_created_again() -> None:
 @pytest.mark.parametrize(
     ("head", "version"), [(NEVER, 0), (LIVE, 5), (DELETED, 5)], ids=["never", "live", "deleted"]
 )
-def test_the_expected_version_means_the_newest_version_also_of_a_deleted_aggregate(
+def test_the_expected_version_of_a_deleted_aggregate_is_its_newest_version(
     head: Head, version: int
 ) -> None:
     assert type(validate(part(1, at=version), uncommitted=Uncommitted(head))) is tuple
@@ -159,7 +159,7 @@ def test_without_enforcement_no_sequence_is_rejected() -> None:
         assert type(validate(part(seq, enforce=False), uncommitted=uncommitted, jump=10)) is tuple
 
 
-def test_the_lowest_sequence_is_checked_and_the_highest_recorded() -> None:
+def test_a_writes_lowest_sequence_is_checked_and_its_highest_is_recorded() -> None:
     result = validate(part(9, 6, 8), uncommitted=Uncommitted(LIVE, highest_seq=5))
     assert type(result) is tuple
     assert result[0].highest_seq == 9
@@ -229,14 +229,14 @@ def test_a_write_gets_one_version_and_a_number_for_each_event() -> None:
     assert head == Head(Lifecycle.LIVE, 1, 6, 12, 2, False, False, 500, CLIENT, USER)
 
 
-def test_a_continuing_recreate_keeps_numbering_and_has_a_new_first_version() -> None:
+def test_recreating_with_continuation_keeps_the_numbering_and_sets_a_new_first_version() -> None:
     head = head_of(
         validate(part(1), uncommitted=Uncommitted(replace(DELETED, allow_continuation=True)))
     )
     assert head == Head(Lifecycle.LIVE, 2, 6, 10, 6, False, False, 500, CLIENT, USER)
 
 
-def test_a_resetting_recreate_starts_at_version_one() -> None:
+def test_recreating_without_continuation_starts_at_version_one() -> None:
     head = head_of(validate(part(1, 2), uncommitted=Uncommitted(DELETED)))
     assert head == Head(Lifecycle.LIVE, 2, 1, 2, 1, False, False, 500, CLIENT, USER)
 
@@ -265,7 +265,7 @@ def delete(*parts: DeletePart, uncommitted: Uncommitted) -> AdmittedChanges | Re
 
 
 @pytest.mark.parametrize("flags", [(a, b) for a in (True, False) for b in (True, False)])
-def test_a_delete_keeps_the_numbers_and_the_flags_as_given(flags: tuple[bool, bool]) -> None:
+def test_a_delete_keeps_the_version_numbers_and_stores_its_flags(flags: tuple[bool, bool]) -> None:
     head = head_of(delete(DeletePart(KEY, 5, *flags), uncommitted=Uncommitted(LIVE)))
     assert head == Head(Lifecycle.DELETED, 1, 5, 9, 2, *flags, 500, CLIENT, USER)
 

@@ -121,7 +121,7 @@ def new_key_pair(path: Path) -> Path:
     return path
 
 
-async def test_a_gateway_writes_for_its_devices(tmp_path):
+async def test_a_gateway_may_write_under_its_devices_client_ids(tmp_path):
     async with running(
         host=str(tmp_path / "log"), access=Access(callers(tmp_path, client_id="any"))
     ) as scene:
@@ -142,7 +142,7 @@ async def test_a_read_only_caller_cannot_write(tmp_path):
             assert (await log.feed(FeedRead(0))).entries == ()
 
 
-async def test_an_organisation_is_closed_to_callers_of_others(tmp_path):
+async def test_a_caller_cannot_access_another_organisations_aggregates(tmp_path):
     """Guards against one tenant that reads, changes or lists what another one has."""
     elsewhere = Access(callers(tmp_path, organisation=str(OTHER)))
     async with running(host=str(tmp_path / "log"), access=elsewhere) as scene:
@@ -342,7 +342,7 @@ async def test_a_key_is_never_sent_in_the_clear():
         await landed.connect("landed://127.0.0.1:1", api_key=KEY)
 
 
-def test_only_its_user_and_group_connect_to_a_socket_file(tmp_path):
+def test_only_the_owner_and_group_can_connect_to_a_socket_file(tmp_path):
     from landed._internal.sockets import bind_unix
 
     with bind_unix(str(tmp_path / "log")):

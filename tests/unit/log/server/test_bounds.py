@@ -332,7 +332,7 @@ async def test_queued_expensive_requests_are_throttled_too():
         assert now() - began > len(large) * count * EVENT_S
 
 
-async def test_the_cost_of_a_write_counts_its_aggregates():
+async def test_a_writes_throttling_cost_counts_its_aggregates():
     """Guards against a client whose requests are small in events and expensive all the same."""
     count = 1_000
     async with running() as scene, dial(scene.port) as greedy:
@@ -344,7 +344,7 @@ async def test_the_cost_of_a_write_counts_its_aggregates():
         assert now() - began > count * PART_S
 
 
-async def test_the_cost_of_small_requests_counts_their_events():
+async def test_the_throttling_cost_of_small_requests_counts_their_events():
     """Guards against a client that stays just below the size from which requests are weighed."""
     async with running() as scene, dial(scene.port) as greedy:
         few = [event(0, b"")] * 1_000

@@ -26,7 +26,7 @@ from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, dial, key, write
 
 
-async def test_a_read_behind_writes_sees_all_of_them_and_none_after_it():
+async def test_a_pipelined_read_sees_all_earlier_writes_and_no_later_ones():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), write(), Read(key(1)), write(), GetDetails(key(1)))
         first, second, page, third, details = await peer.responses(5)
@@ -49,7 +49,7 @@ async def test_a_read_waits_for_the_flush_of_the_write_before_it():
         assert [1] == [batch.version for batch in page.batches]
 
 
-async def test_a_write_behind_a_read_waits_for_its_response():
+async def test_a_pipelined_write_waits_for_the_response_of_the_read_before_it():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2))
         await peer.responses(2)

@@ -35,7 +35,7 @@ def known(head: Head) -> UncommittedState:
     return uncommitted
 
 
-def test_the_fast_path_agrees_with_the_general_rules():
+def test_the_writes_fast_path_agrees_with_the_general_rules():
     """Guards against a second way in that has rules of its own."""
     taken = 0
     heads = (

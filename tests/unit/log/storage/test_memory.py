@@ -64,7 +64,7 @@ async def test_a_point_lookup_skips_other_batches_at_no_cost() -> None:
     assert store.read(Read(key(1), filters._replace(include_client=B)), head, 500) == Page((), None)
 
 
-async def test_a_read_is_bounded_by_the_head_it_is_given() -> None:
+async def test_a_read_returns_nothing_above_the_version_that_it_is_given() -> None:
     store = await filled(9)
     head = structs.replace(store._heads[key(1)], version=5, first_version=4)
     page = store.read(Read(key(1), ReadFilters(1)), head, 1_000_000)

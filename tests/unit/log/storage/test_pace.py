@@ -123,7 +123,7 @@ async def write_together(writer: GroupCommitWriter, count: int, value: bytes = b
         (0, 0, 128, False),
     ],
 )
-async def test_the_loop_writes_rows_inline_only_while_fast_and_never_waits_for_a_slow_flush(
+async def test_rows_are_written_on_the_event_loop_only_while_fast_and_never_with_a_slow_flush(
     limit_ms: float, prepare_ms: float, count: int, is_on_the_loop: bool
 ) -> None:
     disk, mine = Disk(), threading.get_ident()
@@ -235,7 +235,7 @@ async def test_flushing_continues_after_a_fault_between_two_commits() -> None:
     assert len(faults) == 1
 
 
-async def test_a_limit_of_0_keeps_every_commit_on_a_thread_of_its_own() -> None:
+async def test_an_inline_limit_of_0_keeps_every_commit_on_its_own_thread() -> None:
     disk = Disk()
     async with opened(disk, inline_commit_ms=0.0) as writer:
         await write_many(writer, 1, 40)
@@ -284,7 +284,7 @@ def test_a_slow_commit_disables_inline_commits_only_temporarily() -> None:
     assert 15 < needed < 30
 
 
-async def test_clients_of_one_flush_share_the_next_across_loop_iterations() -> None:
+async def test_clients_of_one_flush_share_the_next_flush_across_loop_iterations() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)  # from now on commits are known to be fast

@@ -454,7 +454,7 @@ async def test_a_store_error_on_close_is_raised_once() -> None:
 # --- reads
 
 
-async def test_a_read_above_the_newest_version_touches_no_store() -> None:
+async def test_a_read_above_the_newest_version_does_not_query_the_store() -> None:
     writer, store = await open_scripted()
     await warm(writer, 1)
     result = await submit_request(writer, Read(key(1), ReadFilters(2)))

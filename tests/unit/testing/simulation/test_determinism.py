@@ -74,7 +74,7 @@ def digest(seed: int) -> str:
     return seen.hexdigest()
 
 
-def test_one_seed_gives_one_digest_and_another_seed_another():
+def test_one_seed_gives_one_simulation_digest_and_another_seed_a_different_one():
     digests = [digest(seed) for seed in range(15)]
     assert digests == [digest(seed) for seed in range(15)]
     assert len(set(digests)) == len(digests)

@@ -151,7 +151,7 @@ async def test_the_checker_detects_different_data_after_a_restart(disk: Disk, mo
     await later.writer.close()
 
 
-async def test_a_file_may_lack_only_deleted_or_trimmed_data():
+async def test_the_checker_allows_a_file_to_lack_only_deleted_or_trimmed_data():
     disk = Disk("sqlite")
     life = await born(disk)
     for seq in (1, 2, 3):

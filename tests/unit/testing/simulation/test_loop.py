@@ -40,7 +40,7 @@ async def test_callbacks_due_at_the_same_time_keep_their_order():
     assert seen == list(range(50))
 
 
-async def test_thousands_of_cancelled_timers_are_swept_out():
+async def test_thousands_of_cancelled_timers_are_removed():
     loop = asyncio.get_running_loop()
     for _ in range(5000):
         loop.call_later(3600, print).cancel()

@@ -15,7 +15,7 @@ from landed.log.storage.jetstream.rules import Outcome, PublishResult, SequenceO
 MIB = 1 << 20
 
 
-def test_only_another_message_resolves_an_unknown_publish_as_failed() -> None:
+def test_an_unknown_publish_is_resolved_as_failed_only_by_another_message_at_its_sequence() -> None:
     """Guards against rejecting a write that an earlier attempt has stored or will store."""
     for result, found in product(PublishResult, SequenceOwner):
         outcome = rules.classify_publish(result, found, was_unknown=True)
@@ -25,7 +25,7 @@ def test_only_another_message_resolves_an_unknown_publish_as_failed() -> None:
     assert rejected is Outcome.NOT_STORED
 
 
-def test_an_own_message_at_the_expected_sequence_is_committed() -> None:
+def test_a_publish_is_committed_if_its_own_message_is_at_the_expected_sequence() -> None:
     """Guards against a write that is sent again because the response to its first attempt was lost."""
     found = rules.classify_publish(
         PublishResult.OTHER_SEQUENCE, SequenceOwner.OURS, was_unknown=True

@@ -45,7 +45,7 @@ def head(**changes: object) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize("column", ENTRY_COLUMNS)
-def test_an_entry_with_any_column_changed_is_rejected(column: str) -> None:
+def test_a_change_to_any_column_of_a_log_entry_is_detected(column: str) -> None:
     assert decode_entry(entry()).version == 4
     at = ENTRY_COLUMNS.index(column)
     for other in (changed(entry()[at]), None):
@@ -54,7 +54,7 @@ def test_an_entry_with_any_column_changed_is_rejected(column: str) -> None:
 
 
 @pytest.mark.parametrize("column", HEAD_COLUMNS)
-def test_a_head_with_any_column_changed_is_rejected(column: str) -> None:
+def test_a_change_to_any_column_of_an_aggregate_head_is_detected(column: str) -> None:
     assert decode_head(head()).head.version == 4
     at = HEAD_COLUMNS.index(column)
     for other in (changed(head()[at]), None):

@@ -195,7 +195,7 @@ def test_two_processes_that_write_concurrently_wait_for_each_other(path: Path) -
         assert other.exitcode == 0
 
 
-def test_a_lookup_never_goes_back_while_heads_move_from_memory_into_the_file(
+def test_a_lookup_never_returns_older_state_while_heads_are_written_back(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whatever was durable when a lookup began is found by it, dirty or written back (rule I17)."""

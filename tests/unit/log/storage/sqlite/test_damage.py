@@ -113,7 +113,7 @@ def damage(path: Path, table: str, column: str, where: str, at: int = 0) -> None
 
 @pytest.mark.parametrize("at", [0, 5, 11, 40, 60, -5, -4, -1])
 @pytest.mark.parametrize("column", ["entries", "bodies"])
-def test_a_change_to_any_byte_of_a_pack_is_detected_and_others_are_served(
+def test_a_changed_byte_in_a_stored_pack_is_detected_and_other_data_is_served(
     path: Path, column: str, at: int
 ) -> None:
     sound = responses(path)
@@ -129,7 +129,7 @@ def test_a_change_to_any_byte_of_a_pack_is_detected_and_others_are_served(
 
 
 @pytest.mark.parametrize("at", [*range(0, 40, 3), -4, -1])
-def test_a_change_to_any_byte_of_a_head_is_detected_and_others_are_served(
+def test_a_changed_byte_in_an_aggregate_head_is_detected_and_other_data_is_served(
     path: Path, at: int
 ) -> None:
     sound = responses(path)

@@ -129,7 +129,7 @@ def test_recovery_replay_is_bounded_and_empty_after_a_clean_close(path: Path) ->
     assert str(log.position) == setting(path)
 
 
-def test_a_write_back_pass_finishes_although_every_write_dirties_another_head(path: Path) -> None:
+def test_writing_back_heads_finishes_although_every_write_changes_another_head(path: Path) -> None:
     """Guards against a pass that begins too late for its pace."""
     keys = [key(number) for number in range(1, 401)]
     with opened(path) as log:

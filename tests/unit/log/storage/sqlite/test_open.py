@@ -76,7 +76,7 @@ def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int
     )
 
 
-def test_shards_and_routing_are_frozen_by_the_first_start(path: Path) -> None:
+def test_shard_and_routing_settings_are_fixed_at_the_first_start(path: Path) -> None:
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         log.write(key(1), 1)
     message = rejection(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
@@ -175,7 +175,7 @@ def test_a_log_with_a_corrupt_newest_entry_is_not_opened(path: Path) -> None:
     assert "the pack at position 1 " in rejection(path, StorageDamagedError)
 
 
-def test_a_head_that_lags_behind_its_newest_entry_is_not_opened(path: Path) -> None:
+def test_a_log_file_with_a_stale_aggregate_head_is_not_opened(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
     with raw(path) as connection:
@@ -199,7 +199,7 @@ def test_a_log_keeps_its_identity(path: Path) -> None:
 # --- one owner
 
 
-def test_a_second_opening_in_the_same_process_is_rejected(path: Path) -> None:
+def test_a_log_file_cannot_be_opened_twice_in_one_process(path: Path) -> None:
     with opened(path) as log:
         message = rejection(path, StorageInUseError)
         assert f"log.db is in use by pid {os.getpid()}: use landed log serve" in message

@@ -89,7 +89,7 @@ def test_a_reclaim_slice_is_bounded_in_batches_and_in_bytes(
         assert [3, 3, 3, 1, 0] == [log.store.reclaim() for _ in range(5)]
 
 
-def test_a_trim_far_into_a_long_history_is_found_from_its_anchor(
+def test_a_trim_far_into_a_long_history_is_located_without_a_full_scan(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 100)

@@ -146,7 +146,7 @@ def test_writers_that_alternate_inside_one_group_keep_their_highest_sequences(pa
         assert (log.stored_highest_seq(key(1)), log.stored_highest_seq(key(1), B)) == (9, 5)
 
 
-def test_sequence_0_leaves_no_highest_sequence(path: Path) -> None:
+def test_client_sequence_0_is_not_recorded_as_a_highest_sequence(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 0)
         assert {} == log.store.load([], [(key(1), A)]).sequences
@@ -209,7 +209,7 @@ def test_any_range_of_a_history_can_be_read(path: Path, count: int) -> None:
                 assert page.next_version is None
 
 
-def test_pages_are_bounded_by_bytes_and_follow_on_without_loss(path: Path) -> None:
+def test_pages_are_bounded_by_bytes_and_continue_without_loss(path: Path) -> None:
     with opened(path) as log:
         for seq in range(1, 41):
             log.write(key(1), seq, value=bytes(200_000 if seq == 7 else 10_000))
