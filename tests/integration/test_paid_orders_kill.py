@@ -58,7 +58,7 @@ async def test_each_order_has_one_bank_key_and_at_most_one_email_despite_kills(
                     sent = set(mails.read_text().split()) if mails.exists() else set()
                     unknown_outcomes = await unknown(http)
     print(
-        f"{orders} orders, {kills} kills: {requested} requests, {len(sent)} mails, in doubt: {unknown_outcomes}"
+        f"{orders} orders, {kills} kills: {requested} requests, {len(sent)} mails, unknown: {unknown_outcomes}"
     )
     assert [len(found) for found in keys.values()] == [1] * orders
     assert max(collections.Counter(mails.read_text().split()).values()) == 1

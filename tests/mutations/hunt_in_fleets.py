@@ -14,7 +14,7 @@ from tests.simulation.fleet.bank.domain import Deposit, Transfer
 from tests.simulation.fleet.explore import Finding, simulate
 from tests.simulation.fleet.history import TimelineEntry
 from tests.simulation.fleet.plan import RunPlan, draw
-from tests.simulation.fleet.report.timeline import record_log, tell
+from tests.simulation.fleet.report.timeline import format_timeline, record_log
 
 _SEEDS_TRIED: Final = 3
 """A run made smaller draws other accidents: so many of them are tried for each step."""
@@ -216,7 +216,7 @@ def _timeline(finding: Finding, invariant: str) -> list[str]:
         # The run's own final requests are not part of the timeline.
         if _is_reported(entry) and entry.fields.get("call") not in aside
     ]
-    lines = tell(history)
+    lines = format_timeline(history)
     if len(lines) > _LINES_MAX:
         half = _LINES_MAX // 2
         lines = [*lines[:half], f"{'…':>10}", *lines[-half:]]

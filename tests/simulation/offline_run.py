@@ -243,7 +243,7 @@ async def disturb(
                 host = rng.choice([SERVER, *(device.name for device in devices)])
                 sim_loop().network.reset_host(host)
             case "fail_flush":
-                engine.gate.fails_next = StorageError("injected fault")
+                engine.gate.fails_next = StorageError("injected failure")
             case "slow_flush":
                 engine.gate.slow_s = rng.choice((0.0, 0.3, 3.0))
             case "wall_step":

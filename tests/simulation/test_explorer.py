@@ -13,7 +13,7 @@ from tests.simulation.fleet.checks.coverage import ALL_MARKS
 from tests.simulation.fleet.explore import explore, simulate
 from tests.simulation.fleet.parallel import explore_together
 from tests.simulation.fleet.plan import draw
-from tests.simulation.fleet.report.timeline import record_log, tell
+from tests.simulation.fleet.report.timeline import format_timeline, record_log
 
 SEEDS = 30
 RARE = (58, 311, 583)
@@ -63,7 +63,7 @@ def timeline(seed: int, engine: str = "memory") -> list[str]:
     """Everything that happened in a run, to the microsecond."""
     finding = simulate(draw(seed, engine=engine))
     exact = [f"{entry.at!r} {entry.host} {entry.what}" for entry in finding.history.entries]
-    return exact + tell(finding.history) + record_log(finding.history)
+    return exact + format_timeline(finding.history) + record_log(finding.history)
 
 
 def test_a_reused_key_is_protected_only_within_the_window_of_its_first_use():

@@ -161,14 +161,14 @@ def explore(
 
 
 def _print_run(finding: Finding, *, as_json: bool) -> None:
-    from tests.simulation.fleet.report.timeline import tell
+    from tests.simulation.fleet.report.timeline import format_timeline
 
     if as_json:
         violations = [violation._asdict() for violation in finding.violations]
         reported = {
             "seed": finding.plan.seed,
             "violations": violations,
-            "timeline": tell(finding.history),
+            "timeline": format_timeline(finding.history),
         }
         typer.echo(json.dumps(reported))
     else:
@@ -202,9 +202,9 @@ def _print_timeline(finding: Finding, *, last: int | None) -> None:
 
 
 def _timeline(finding: Finding, *, last: int | None) -> Iterator[str]:
-    from tests.simulation.fleet.report.timeline import record_log, tell
+    from tests.simulation.fleet.report.timeline import format_timeline, record_log
 
-    lines = tell(finding.history, last=last)
+    lines = format_timeline(finding.history, last=last)
     yield f"seed {finding.plan.seed}" + (f", its last {len(lines)} steps" if last else "")
     yield from lines
     yield "the log at the end"

@@ -15,7 +15,7 @@ from tests.simulation.fleet.bank.decide import AccountResponse, command_of
 from tests.simulation.fleet.bank.domain import Transfer, account_key
 from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import Filed
-from tests.simulation.fleet.subject import Subject, Wish
+from tests.simulation.fleet.subject import Intent, Subject
 
 
 class TimelineEntry(NamedTuple):
@@ -36,7 +36,7 @@ class CallerRequest:
     number: int
     event_id: EventId
     order: Any
-    """An ``Order`` of the demo's accounts, or the ``Wish`` of a user's own subject."""
+    """An ``Order`` of the demo's accounts, or the ``Intent`` of a user's own subject."""
     began_at: float = 0.0
     """When its first call began; the promised window is counted from here, which is the earliest
     moment at which it can have landed."""
@@ -44,7 +44,7 @@ class CallerRequest:
 
     def command(self) -> Command[Any, Any]:
         """What carries it out: a value, and the same one for every call."""
-        if isinstance(self.order, Wish):
+        if isinstance(self.order, Intent):
             return self.order.command(self.event_id)
         if self._command is None:
             self._command = command_of(self.order, self.event_id)
@@ -53,7 +53,7 @@ class CallerRequest:
     @property
     def targets(self) -> tuple[AggregateKey, ...]:
         """The accounts it changes, in the order of its command's targets."""
-        if isinstance(self.order, Wish):
+        if isinstance(self.order, Intent):
             return self.order.targets
         if isinstance(self.order, Transfer):
             return (account_key(self.order.source), account_key(self.order.target))

@@ -282,12 +282,14 @@ def crowded(plan: RunPlan, rng: Random) -> RunPlan:
         limits = replace(
             plan.limits, cached_heads_max=1, cached_sequences_max=1, inline_commit_ms=0.0
         )
-        wish = partial(_draw_intent, rng, accounts, plan.subject)
-        return replace(crowd, callers=_draw_callers(rng, wish, least=_CROWD_MIN), limits=limits)
+        draw_next = partial(_draw_intent, rng, accounts, plan.subject)
+        return replace(
+            crowd, callers=_draw_callers(rng, draw_next, least=_CROWD_MIN), limits=limits
+        )
     # One of them is wanted most of the time, so that it is there, and the other drives it out.
     most = (*accounts, accounts[0], accounts[0])
-    wish = partial(_draw_deposit, rng, most, plan.subject)
-    callers = _draw_callers(rng, wish, least=_CROWD_MIN)
+    draw_next = partial(_draw_deposit, rng, most, plan.subject)
+    callers = _draw_callers(rng, draw_next, least=_CROWD_MIN)
     # One batch a page in half of them, so that folding anew takes several steps.
     limits = Limits(max_response_size=rng.choice((_ONE_BATCH, Limits().max_response_size)))
     return replace(crowd, callers=callers, faults=CALM, disturb_every_s=0.0, limits=limits)
@@ -295,7 +297,7 @@ def crowded(plan: RunPlan, rng: Random) -> RunPlan:
 
 def _draw_deposit(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
     if subject is not None:
-        return subject.wish(rng)
+        return subject.intent(rng)
     return Deposit(rng.choice(accounts), rng.randint(1, 100))
 
 
@@ -317,7 +319,7 @@ def _draw_callers(
 
 
 def _draw_intent(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
-    return _draw_order(rng, accounts) if subject is None else subject.wish(rng)
+    return _draw_order(rng, accounts) if subject is None else subject.intent(rng)
 
 
 def _draw_order(rng: Random, accounts: tuple[UUID, ...]) -> BankOrder:

@@ -237,7 +237,7 @@ class SimulatedRun:
             case "reset_host":
                 sim_loop().network.reset_host(host)
             case "fail_flush":
-                self._fail_flush(StorageError("injected fault"))
+                self._fail_flush(StorageError("injected failure"))
             case "slow_flush":
                 self._slow_flushes(rng.choice((0.0, self._plan.policy.attempt_timeout_s)))
             case "crash_server":

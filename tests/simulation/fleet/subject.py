@@ -24,7 +24,7 @@ ANY_ID: Final = EventId(UUID(int=1))
 """A placeholder for a caller's key, where only a command's targets are needed."""
 
 
-class Wish(NamedTuple):
+class Intent(NamedTuple):
     """One intent of a caller, before it has its key."""
 
     label: str
@@ -45,7 +45,7 @@ class Subject(Protocol):
     def domain(self) -> Domain[Any]:
         """What its events mean; shared by every replica, so it keeps nothing itself."""
 
-    def wish(self, rng: Random, /) -> Wish:
+    def intent(self, rng: Random, /) -> Intent:
         """Draw one intent, on one of a few aggregates: many make less trouble.
 
         All randomness must come from ``rng``, or a seed would not reproduce its run.
@@ -81,7 +81,7 @@ def load_subject(target: str) -> Subject:
     if not isinstance(found, Subject):
         what = f"{target} is {type(found).__name__}" if found is not None else f"no {name} there"
         raise ConfigurationError(
-            f"{what}: a subject has a domain, wish(rng) and check(log); see "
-            "docs/guides/exploring.md"
+            f"{what}: a subject has a domain, intent(rng) and check(log); see "
+            "docs/development/simulation.md"
         )
     return found

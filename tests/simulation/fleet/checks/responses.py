@@ -215,8 +215,8 @@ def key_reused_is_reported_only_for_reused_keys(history: History) -> Iterator[st
         if not isinstance(call.outcome, KeyReused):
             continue
         event_id = call.request.event_id
-        wishes = {other.request.order for other in history.calls_of(event_id)}
-        if len(wishes) == 1:
+        intents = {other.request.order for other in history.calls_of(event_id)}
+        if len(intents) == 1:
             yield f"call {call.number} reported that its key is reused, and no other request used it"
 
 

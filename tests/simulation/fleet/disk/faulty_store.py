@@ -116,12 +116,12 @@ class SimStore:
         self._on_event(f"disk.{flaw}", {"changes": len(group)})
         match flaw:
             case Flaw.FULL:
-                raise StorageError("injected fault: the disk is full")
+                raise StorageError("the disk is full (by injection)")
             case Flaw.UNKNOWN_LOST:
-                raise StorageError("injected fault: an I/O error", is_outcome_known=False)
+                raise StorageError("an I/O error (by injection)", is_outcome_known=False)
             case Flaw.UNKNOWN_STORED:
                 self._flush(group)
-                raise StorageError("injected fault: an I/O error", is_outcome_known=False)
+                raise StorageError("an I/O error (by injection)", is_outcome_known=False)
             case _:
                 self._crash(flaw, group)
 

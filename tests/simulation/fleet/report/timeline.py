@@ -10,7 +10,7 @@ from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.history import History, TimelineEntry
-from tests.simulation.fleet.subject import Wish
+from tests.simulation.fleet.subject import Intent
 
 _TOO_FINE: Final = frozenset({"net.landed", "loop.ended"})
 """Entries that a reader does not need: every segment that arrives, and ends that are recorded twice."""
@@ -65,7 +65,7 @@ _IN_WORDS: Final = {
 """The timeline's text for events and faults. Others are shown as they were recorded."""
 
 
-def tell(history: History, *, last: int | None = None) -> list[str]:
+def format_timeline(history: History, *, last: int | None = None) -> list[str]:
     """Return the timeline, one line per entry. ``last`` limits it to the last relevant entries."""
     names = history.names
     began = history.entries[0].at if history.entries else 0.0
@@ -132,7 +132,7 @@ def _describe(value: object, names: Mapping[AggregateKey, str]) -> str:
             return f"{host}:{port}"
         case AggregateKey():
             return names.get(value, str(value))
-        case Wish(label=label):
+        case Intent(label=label):
             return label
         case Deposit(account, cents):
             return f"deposit {cents} into {names[account_key(account)]}"
