@@ -8,11 +8,12 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import ColumnElement, Connection, func, select, update
 
 from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
 from landed.db.connection import AppConnection
-from landed.db.lineage import is_sending_blocked
+from landed.db.lineage import is_sending_blocked, read_restores
 from landed.db.statements import sql_literals
 from landed.db.tables import attempts, effect_causes, effects
 from landed.db.tables import tasks as task_rows
@@ -37,7 +38,7 @@ from landed.effects.records import (
     view_by_key,
     views,
 )
-from landed.effects.restores import UNKNOWN_OUTCOME, recheck, shared_cause
+from landed.effects.restores import UNKNOWN_OUTCOME, recheck, shared_cause, suspicion_of
 from landed.effects.steps import UNRESOLVED, Step, can_look_up, next_step
 from landed.effects.transitions import (
     EffectSituation,
@@ -533,12 +534,22 @@ def reschedule(
     *,
     after_us: int,
     tenant: str | None = None,
+    lost_due_us: int | None = None,
 ) -> bool:
-    """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one."""
+    """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one.
+
+    ``lost_due_us`` is the time that the same call may have set, in a transaction that a restore lost.
+    """
     effect = _locked(db, api, name, key, tenant)
     if effect is None or effect.state not in _WAITING:
         return False
-    if not moved(db.conn, effect, effect.state, {"not_before": db.now + after_us}):
+    values: dict[str, object] = {"not_before": db.now + after_us}
+    if lost_due_us is not None:
+        since_us = min(lost_due_us, effect.triggered_at or lost_due_us)
+        lost: dict[str, object] = {"not_before": lost_due_us, "triggered_at": since_us}
+        if suspicion_of(replace(effect, **lost), read_restores(db.conn)) is not None:
+            values = lost  # it is marked as unknown when its new delay has passed
+    if not moved(db.conn, effect, effect.state, values):
         return False
     queue = records.effect_queue(api)
     task_queue.move(db, effect.effect_id, queue=queue, delay_us=after_us)

@@ -453,7 +453,13 @@ class Effect(Task[Result], Generic[P]):
         after_us = after // _MICROSECOND
         return tx.run(
             lambda: completion.reschedule(
-                tx.db, self.api_name, self.name, key, after_us=after_us, tenant=tenant
+                tx.db,
+                self.api_name,
+                self.name,
+                key,
+                after_us=after_us,
+                tenant=tenant,
+                lost_due_us=tx.find_lost_due_us(after_us),
             )
         )
 

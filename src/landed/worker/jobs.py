@@ -354,7 +354,12 @@ class Job(Task[JobStatus], Generic[P]):
 
     def _add(self, job: _NewJob, key: str) -> Enqueued:
         if self._is_debounced:
-            return job.add_unless_pending(is_numbered_later=self._runtime.numbers_at_commit(job.tx))
+            tx = job.tx
+            added = job.add_unless_pending(is_numbered_later=self._runtime.numbers_at_commit(tx))
+            # Without the delay, because a lost call may have joined a job that was due sooner.
+            if (lost_us := tx.find_lost_due_us(0)) is not None:
+                tasks.backdate(tx.db, self.name, scoped(added.key, job.tenant), lost_us)
+            return added
         return job.add_with_key(key) if self._has_key else job.add()
 
     def _add_all(self, tx: Tx, calls: Sequence[tuple[str, _NewJob]]) -> list[Enqueued]:
@@ -381,7 +386,14 @@ class Job(Task[JobStatus], Generic[P]):
     def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
         _reject_running_job(tx, self.name, key, tenant)
         stored, after_us = scoped(key, tenant), after // _MICROSECOND
-        return tx.run(lambda: tasks.reschedule(tx.db, self.name, stored, after_us=after_us))
+
+        def move() -> bool:
+            is_moved = tasks.reschedule(tx.db, self.name, stored, after_us=after_us)
+            if is_moved and (lost_us := tx.find_lost_due_us(after_us)) is not None:
+                tasks.backdate(tx.db, self.name, stored, lost_us)
+            return is_moved
+
+        return tx.run(move)
 
     def declare(self, registry: Registry) -> None:
         """Register the job and its cron schedule, if any, so that workers can run it.

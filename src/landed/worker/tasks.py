@@ -23,6 +23,7 @@ from sqlalchemy import (
     cast,
     delete,
     exists,
+    false,
     func,
     literal_column,
     null,
@@ -36,7 +37,7 @@ from sqlalchemy.dialects import postgresql, sqlite
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed.db import markers
-from landed.db.connection import AppConnection, is_among
+from landed.db.connection import AppConnection, is_among, is_postgres
 from landed.db.statements import (
     BYTES,
     ID,
@@ -342,8 +343,11 @@ def lock_last_idle(
     """Keep the last job with an order key from starting until this transaction ends.
 
     Return its key, and whether it is scheduled for more than ``after_us`` from now. Return ``None`` if
-    there is none, or if it is parked, claimed or locked. This never waits.
+    there is none, or if it is parked, claimed or locked. On PostgreSQL, this never waits.
     """
+    if not is_postgres(db.conn.dialect):
+        # SQLite has no FOR UPDATE, and its driver begins a transaction only to write.
+        db.conn.execute(delete(tasks).where(false()))
     row: Any = _LAST_IDLE.execute(db, domain=domain, key=key, after_us=after_us).first()
     return None if row is None else (row[0], bool(row[1]))
 
@@ -473,6 +477,14 @@ def reschedule(db: AppConnection, function: str, key: str, *, after_us: int) -> 
     due = db.now + after_us
     values = {"not_before": due, "ready_at": due, "expired_leases": 0, **NO_LEASE}
     return _change(db.conn, is_job, _IS_QUEUED, **values) == 1
+
+
+def backdate(db: AppConnection, function: str, key: str, since_us: int) -> None:
+    """Record that a queued job could have run from ``since_us``, unless its own time is earlier."""
+    is_job = has_key(tasks, {"kind": "job", "function": function, "key": key})
+    first_us = tasks.c.created_at + func.coalesce(tasks.c.delay_us, 0)
+    is_later = func.coalesce(tasks.c.triggered_at, first_us) > since_us
+    _change(db.conn, is_job, is_later, triggered_at=since_us)
 
 
 def record_failure(

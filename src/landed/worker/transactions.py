@@ -26,6 +26,7 @@ from sqlalchemy.util import await_only
 
 from landed._internal.errors import ConfigurationError
 from landed.db.connection import AppConnection, as_retry
+from landed.db.lineage import read_restores
 from landed.db.roles import transaction_scoped_settings
 from landed.db.sessions import HANDLER_TX, WRITES, write_bind, write_connection
 from landed.db.tables import replays
@@ -161,6 +162,16 @@ class Tx:
             return work()
         except DBAPIError as e:
             raise (as_retry(e) or e) from e.__cause__
+
+    def find_lost_due_us(self, after_us: int) -> int | None:
+        """Return when a lost run of this work may have made a task due with this delay.
+
+        Return ``None`` unless that time precedes a restore, so that the task may have run.
+        """
+        due_us = self.cause.delayed_since_us(after_us)
+        if due_us is not None and any(due_us < one.at for one in read_restores(self.conn)):
+            return due_us
+        return None
 
 
 # --- A handler's transaction and session

@@ -224,3 +224,35 @@ async def test_a_file_that_is_mounted_into_a_new_container_is_not_a_copy(
     async with Shop(database.url, provider) as shop:
         await shop.work()
         assert (provider.executed.total(), shop.incidents()) == (5, {})
+
+
+@pytest.mark.parametrize("kind", ["effect", "job", "debounced job"])
+@pytest.mark.parametrize("is_lost", [True, False])
+async def test_a_task_that_suspect_work_makes_due_is_suspect(database, provider, kind, is_lost):
+    shop, week = Shop(database.url, provider), timedelta(days=7)
+
+    @shop.landed.job(**({"key": "{sale}"} if kind == "job" else {"debounce": True}))
+    def remind(db: Session, sale: str):
+        shop.mail.later(db, sale, sale)
+
+    @shop.landed.job
+    def shipped(db: Session):
+        if kind == "debounced job":
+            remind.later(db, "a")
+        else:
+            assert (remind if kind == "job" else shop.mail).reschedule(db, "a", after=timedelta(0))
+
+    async with shop:
+        task, arguments = (shop.mail, ("a", "a")) if kind == "effect" else (remind, ("a",))
+        await shop.transact(lambda db: task.later(db, *arguments, after=week))
+        if is_lost:
+            await shop.transact(shipped.later)
+        backup = database.back_up()
+        await shop.work()
+        database.restore(backup)
+        command(database.url, "--yes")
+        if not is_lost:
+            await shop.transact(shipped.later)
+        await shop.work()
+        assert provider.executed == {("mail", "a"): 1}
+        assert shop.incidents() == ({"unknown_outcome": 1} if is_lost else {})

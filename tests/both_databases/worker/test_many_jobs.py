@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 from sqlalchemy import select, text
+from sqlalchemy.exc import OperationalError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
@@ -19,6 +20,7 @@ from landed._internal.task_errors import PayloadMismatchError
 from landed.db.tables import order_heads
 from landed.worker import jobs
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.sample_app import SampleApp
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
@@ -175,3 +177,21 @@ async def test_a_debounced_job_misses_no_change(app_db: AppDb):
         await asyncio.gather(*(change(n // 3, random.Random(n)) for n in range(18)))
         await until(lambda: seen == dict.fromkeys(range(6), 9))
     assert overlaps == []
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_debounced_call_takes_the_write_lock_on_sqlite(app_db: AppDb):
+    """Otherwise the job could run before the caller's unflushed changes are written."""
+    app = SampleApp(app_db)
+
+    @app.landed.job(debounce=True)
+    def reindex(db: Session, n: int) -> None: ...
+
+    async with app:
+        with app.sessions.begin() as db:
+            reindex.later(db, 1)
+        with app.sessions.begin() as db, app.sessions() as other:
+            assert not reindex.later(db, 1).created
+            other.execute(text("PRAGMA busy_timeout = 0"))
+            with pytest.raises(OperationalError, match="locked"):
+                other.execute(text("BEGIN IMMEDIATE"))
