@@ -223,6 +223,8 @@ def _start_aging(batch: _Batch) -> int:
 
 
 def _delete_tasks(batch: _Batch) -> int:
+    other = finished_tasks.alias("other")
+    is_discarded = other.c.kind == "handler", other.c.state == "cancelled"
     rows = batch.lock(
         batch.oldest(finished_tasks.c.finished_at, text(FINISHED_STATES)),
         tasks.MARKER_COLUMNS,
@@ -230,6 +232,9 @@ def _delete_tasks(batch: _Batch) -> int:
         ~_any(tasks.has_key(task_rows, finished_tasks.c)),
         ~batch.has_recent_incident(finished_tasks.c.task_id),
         ~_any(receipts.c.receipt_id == finished_tasks.c.cause_id, receipts.c.finished_at.is_(None)),
+        # A rerun must know which handlers an operator has discarded, for as long as the event exists.
+        (finished_tasks.c.kind != "handler")
+        | ~_any(other.c.cause_id == finished_tasks.c.cause_id, *is_discarded),
     )
     markers.write(batch.db, [one for row in rows if (one := tasks.marker_of(batch.db, row))])
     ids = [row.task_id for row in rows]
@@ -273,7 +278,12 @@ def _delete_events(batch: _Batch) -> int:
         receipts.c.finished_at <= batch.before_us,
         ~batch.has_recent_incident(id),
         ~_any(task_rows.c.cause_id == id),
-        ~_any(finished_tasks.c.cause_id == id),
+        ~_any(
+            finished_tasks.c.cause_id == id,
+            (finished_tasks.c.kind != "handler")
+            | (finished_tasks.c.finished_at > batch.before_us)
+            | batch.has_recent_incident(finished_tasks.c.task_id),
+        ),
         # An effect that still has its payload is unfinished, under review, or not old enough.
         ~has_caused(db.conn, (effects.c.erased_level == 0) | effects.c.finished_at.is_(None)),
         ~_any(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
@@ -281,6 +291,8 @@ def _delete_events(batch: _Batch) -> int:
     )
     compacted_events.write_markers(db, rows)
     ids = [row.receipt_id for row in rows]
+    handled = select(finished_tasks.c.task_id).where(finished_tasks.c.cause_id.in_(ids))
+    batch.delete(db.conn.scalars(handled).all(), attempts.c.task_id, finished_tasks.c.task_id)
     batch.delete(ids, *(t.c.receipt_id for t in (receipt_conflicts, quarantine)), id)
     return len(ids)
 

@@ -5,21 +5,25 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
+from datetime import timedelta
 from typing import Any
 
 import pytest
-from sqlalchemy import Connection
+from sqlalchemy import Connection, select
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed.cli.app import run
 from landed.db.database import Database
+from landed.db.tables import attempts, finished_tasks, receipts
 from landed.ops.replays import plans
 from landed.ops.replays.dry_run import Preview, preview
 from landed.ops.replays.execution import BATCH, HandledEvents, ReplayContext, run_replay
+from landed.providers import Stripe
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
-from tests.both_databases.sample_app import SampleApp, note
+from tests.both_databases.sample_app import SECRET, SampleApp, note
+from tests.both_databases.webhooks.test_catch_up import Clock
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 from tests.support.async_drivers import ASYNC_DRIVERS
 
@@ -127,3 +131,79 @@ async def test_rerun_skips_only_erased_and_discarded_events(app_db: AppDb, monke
             await cli("erase", erased, "--yes")
         await app.work()
         assert sorted(handled) == ids[:-2]
+
+
+async def approve_rerun(app: SampleApp, source: str, monkeypatch, capsys) -> None:
+    monkeypatch.setitem(sys.modules, "rerun_shop", app)
+
+    async def cli(*words: str) -> Any:
+        command = ["replay", *words, "--app", "rerun_shop:landed", "--json"]
+        assert await asyncio.to_thread(run, command) == 0
+        return json.loads(capsys.readouterr().out)
+
+    draft = await cli(
+        "create", source, "--kind", "rerun", "--since", "2020-01-01", "--reason", "a fix"
+    )
+    await cli("approve", draft["replay_id"], "--plan", draft["plan_digest"])
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_discarded_handler_is_retained_with_its_event(app_db: AppDb, monkeypatch, capsys):
+    app, calls = SampleApp(app_db), []
+    clock = app.landed.runtime.clock = Clock()
+
+    @app.landed.effect(app.api)
+    async def remind(api: Any, order: int) -> None:
+        await api.post("/mails")
+
+    @app.stripe.on("paid")
+    def paid(event: ReceivedEvent, db: Session) -> None:
+        calls.append("paid")
+        remind.later(db, 1, after=timedelta(days=7))
+
+    @app.stripe.on("paid", retries=0)
+    def credit(event: ReceivedEvent, db: Session) -> None:
+        calls.append("credit")
+        raise ValueError
+
+    async def wait_for_days(*steps: int) -> None:
+        for days in steps:
+            clock.ahead_s += days * 86_400
+            await app.work()
+            await app.work()  # a new worker begins with a sweep
+
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+        page = page_of(app)
+        (incident,) = (await page.get("/api/incidents")).json()["incidents"]
+        assert (await press(page, incident, "discard", "fraud")).status_code == 200
+        await wait_for_days(8, 8)
+        await approve_rerun(app, "stripe", monkeypatch, capsys)
+        await wait_for_days(0, 15)
+    assert sorted(calls) == ["credit", "paid", "paid"]
+    with app_db.engine.connect() as conn:
+        assert not any(conn.execute(select(t)).all() for t in (receipts, finished_tasks, attempts))
+
+
+async def test_a_rerun_pauses_if_it_cannot_order_an_event(app_db: AppDb, monkeypatch, capsys):
+    app, keys = SampleApp(app_db), {"evt_1": "ann"}
+    source = app.landed.webhooks(Stripe(SECRET), name="eu", order_by=lambda one: keys[one.id])
+
+    @source.on("paid")
+    def paid(event: ReceivedEvent, db: Session) -> None:
+        db.execute(note(event.id))
+
+    async with app:
+        await source.receive(*source.provider.sign("paid", {}, "evt_1"))
+        await app.work()
+        keys.clear()
+        await approve_rerun(app, "eu", monkeypatch, capsys)
+        await app.work()
+        page = page_of(app)
+        (incident,) = (await page.get("/api/incidents")).json()["incidents"]
+        assert ("order key" in incident["description"], app.notes()) == (True, ["evt_1"])
+        keys["evt_1"] = "ann"
+        assert (await press(page, incident, "resume", "fixed")).status_code == 200
+        await app.work()
+        assert app.notes() == ["evt_1"] * 2

@@ -15,6 +15,7 @@ import time
 from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -271,6 +272,10 @@ def chosen_handlers(
     ]
 
 
+class _UnorderedError(Exception):
+    """An event's order key cannot be computed, so its handlers could overtake those of others."""
+
+
 def queue_again(
     db: AppConnection, registry: Registry, replay: RowMapping, receipt_id: UUID
 ) -> StoredReceipt | DuplicateReceipt:
@@ -288,6 +293,12 @@ def queue_again(
         arrival = reclassify(
             row, stored_event(row, row["body"]), source_config, routes_of(registry, source)
         )
+        if arrival.routing_error is not None:
+            # Without the error's text, which may quote the payload.
+            raise _UnorderedError(
+                f"The order key of event {receipt_id} cannot be computed. Check the order_by=, key=, "
+                f"tenant= and decode= options of {source}, and any service that they call"
+            )
         position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
     origin = origin_of(replay["kind"], replay["replay_id"])
     messages = [
@@ -426,6 +437,10 @@ def step(
         _take(replay_context, replay_id, work, cursor, last)
     except ActionRejectedError:
         replay_context.on_event("replay.superseded", {"run": str(replay_id)})
+    except _UnorderedError as e:
+        replay_context.database.transact_sync(
+            partial(plans.pause, replay_id=replay_id, because=str(e))
+        )
     replay = _load(replay_context, replay_id)
     return ReplayProgress(
         int(replay["cursor"]), items.total, replay["state"], replay["pause_reason"]
