@@ -35,6 +35,7 @@ from landed.inbox.registry import sources_of
 from landed.ops import approvals
 from landed.worker import incidents, subscriptions, tasks
 from landed.worker.incidents import UNREADABLE, report_unrunnable
+from landed.worker.pauses import read_pauses, scope_of
 from landed.worker.queue import functions
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
@@ -151,6 +152,7 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
         else:
             added = [n for n, new in release.items() if new.role == old.role and n not in previous]
             problem = _check_removal(conn, name, added if old.role else [])
+            problem = problem or _check_pause(conn, registry, name)
         if problem and migrations.read(conn, _RETIRED + name) != _encode(old):
             command = f'landed admin remove-handler "{name}" --app MODULE:APP'
             problems.append(f"{problem} To deploy it as it is, first run: {command}")
@@ -189,6 +191,21 @@ def _check_removal(conn: Connection, name: str, added: Collection[str]) -> str |
             f"until that work has finished. If it was renamed, {fix}."
         )
     return None
+
+
+def _check_pause(conn: Connection, registry: Registry, name: str) -> str | None:
+    """Reject the removal of the former name under which a handler is paused."""
+    kind, _, stored = name.partition(" ")
+    function = stored.partition("/")[0]
+    if kind != "handler" or scope_of("function", function) not in read_pauses(conn):
+        return None
+    current = {one for handler in registry.all_handlers() for one in handler.function_names}
+    if function in current or current.isdisjoint(subscriptions.find_other_names(conn, function)):
+        return None
+    return (
+        f"The function {function} is paused, and this release would run it under its new name. "
+        f'Resume it, or keep aliases=["{subscriptions.function_name(stored)}"].'
+    )
 
 
 def _check_change(

@@ -95,10 +95,17 @@ def remove(conn: Connection, name: str | None = None) -> list[str]:
     return sorted(conn.execute(statement).scalars())
 
 
+def find_other_names(conn: Connection, shared_name: str) -> set[str]:
+    """Return the earlier and later names of a handler's function."""
+    own = select(functions.c.lineage).where(functions.c.shared_name == shared_name)
+    names = select(functions.c.shared_name).where(functions.c.lineage.in_(own.correlate(None)))
+    return set(conn.scalars(names)) - {shared_name}
+
+
 def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
     """Return the names of the handlers subscribed to a webhook source, by event type.
 
-    This is meant for sources whose events have no schema version.
+    The type of a handler with ``versions=`` ends in ``@VERSION``.
     """
     prefix = event_topic(source, "")
     query = select(functions).where(functions.c.topic.startswith(prefix, autoescape=True))

@@ -10,23 +10,25 @@ import httpx
 import pytest
 from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
 
-from landed import Api, Result
+from landed import Api, ConfigurationError, ReceivedEvent, Result
 from landed.db.tables import audit_log
 from landed.outbox import Delivered
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.sample_app import SampleApp
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 
-async def request(app: App, path: str, **body: str) -> httpx.Response:
+async def request(app: App | SampleApp, path: str, **body: str) -> httpx.Response:
     transport = httpx.ASGITransport(app.landed.asgi(auth=lambda _: "ann"))
     async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
         return await client.request("POST" if body else "GET", f"/api/{path}", json=body or None)
 
 
-async def change(app: App, action: str, kind: str, name: str) -> httpx.Response:
+async def change(app: App | SampleApp, action: str, kind: str, name: str) -> httpx.Response:
     return await request(app, "pauses", action=action, kind=kind, name=name, reason="an incident")
 
 
@@ -128,3 +130,23 @@ async def test_cron_ticks_during_a_pause_count_as_missed(app_db: AppDb, catch_up
         await change(app, "resume", "function", "hourly")
         await worker.run_until_idle()
     assert sorted(ticks) == hours
+
+
+async def test_a_deploy_cannot_drop_the_alias_under_which_a_handler_is_paused(app_db: AppDb):
+    def release(name: str, *aliases: str) -> SampleApp:
+        app = SampleApp(app_db)
+
+        @app.stripe.on("paid", name=name, aliases=aliases)
+        def handle(event: ReceivedEvent, db: Session) -> None: ...
+
+        return app
+
+    async with release("old"), release("new", "old") as renamed:
+        await change(renamed, "pause", "function", "stripe.new")
+        rejected = release("new")
+        with pytest.raises(ConfigurationError, match=r"stripe\.old is paused"):
+            await rejected.landed.start()
+        await rejected.__aexit__()
+        await change(renamed, "resume", "function", "stripe.new")
+        async with release("new"):
+            pass
