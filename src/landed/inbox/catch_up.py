@@ -24,9 +24,9 @@ from landed.inbox.admission import Delivery, DeliveryVerifier
 from landed.inbox.classification import AcceptedEvent, QuarantinedEvent, QuarantineReason
 from landed.inbox.events import Verified
 from landed.inbox.provider import EventList, Provider
-from landed.inbox.receipts import LISTED, NewReceipt, StoredReceipt, store_receipts
+from landed.inbox.receipts import LISTED, NewReceipt, StoredReceipt, route, store_receipts
 from landed.inbox.registry import sources_of
-from landed.worker import incidents
+from landed.worker import incidents, subscriptions
 from landed.worker.context import WorkerContext
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime, Secrets
@@ -52,8 +52,10 @@ def read_pages(
     """
     config = sources_of(registry)[source]
     assert config.parse is not None, "every source with a provider has one"
-    # An endpoint subscribes to some types, and the list has all of them.
-    if not config.types or not interval:
+    # An endpoint subscribes to some types, and the list has all of them. All releases share one position.
+    stored = database.read_sync(lambda db: subscriptions.handlers_by_type(db.conn, source))
+    types = list(dict.fromkeys((*config.types, *(one.partition("@")[0] for one in sorted(stored)))))
+    if not types or not interval:
         return
     for body in database.read_sync(lambda db: _read_webhooks(db.conn, source)):
         events.check_covers(body)
@@ -61,16 +63,20 @@ def read_pages(
     verified = Verified(source=source, key_id="", method=LISTED)
     delivery = Delivery(headers={}, body=b"", transport="catch-up")
     usual = cache(lambda: database.read_sync(lambda db: _read_webhook_version(db.conn, source)))
-    for page in events.read(interval.start, interval.stop, list(config.types)):
+    for page in events.read(interval.start, interval.stop, types):
         arrivals = [
             verifier.admit_event(event, config, verified, delivery)
             for body in page
             for event in config.parse({}, body)
-            if event.type in config.types or event.parse_error
+            if event.type in types or event.parse_error
         ]
-        yield [
-            _hold_if_other(one, usual(), registry) for one in arrivals if type(one) is NewReceipt
-        ]
+        admitted = [one for one in arrivals if type(one) is NewReceipt]
+        routed = admitted and database.read_sync(partial(_route, admitted))
+        yield [_hold_if_other(one, usual()) for one in routed]
+
+
+def _route(arrivals: list[NewReceipt], db: AppConnection) -> list[NewReceipt]:
+    return route(db.conn, arrivals)
 
 
 def _read_webhooks(conn: Connection, source: str) -> list[bytes]:
@@ -87,13 +93,12 @@ def _read_webhook_version(conn: Connection, source: str) -> str | None:
     return conn.scalar(found.order_by(receipts.c.receipt_id.desc()).limit(1))
 
 
-def _hold_if_other(arrival: NewReceipt, usual: str | None, registry: Registry) -> NewReceipt:
+def _hold_if_other(arrival: NewReceipt, usual: str | None) -> NewReceipt:
     """Quarantine an event in another version than the webhooks, unless its handlers name that version."""
     event = arrival.event
     if usual in (None, event.schema_version) or not isinstance(arrival.disposition, AcceptedEvent):
         return arrival
-    handlers = registry.handlers_for(arrival.verified.source, event.type, event.schema_version)
-    if all(handler.schema_version is not None for handler in handlers):
+    if all(name.endswith(f"@{event.schema_version}") for name in arrival.handlers):
         return arrival
     detail = (
         f"The event list has API version {event.schema_version}, but the webhooks have {usual}. If "

@@ -192,3 +192,14 @@ async def test_a_schedule_that_cannot_work_is_rejected(app_db, monkeypatch):
     with pytest.raises(ConfigurationError, match="EU_API_KEY"):
         await shop.landed.start()
     await shop.__aexit__()
+
+
+@on_sqlite
+async def test_a_worker_also_fetches_the_types_of_other_releases(app_db, stripe):
+    async with Shop(app_db) as new, Shop(app_db, TYPES[:1]) as old:
+        await old.read_list(after_s=0)
+        event = stripe.create(old.clock.now_s(), TYPES[1])
+        await old.read_list()
+        new.clock.ahead_s = old.clock.ahead_s
+        await new.handle()
+        assert new.ids() == [event["id"]]
