@@ -182,6 +182,28 @@ def test_invalid_aggregate_definitions_raise_at_import(landed):
         _logger = logging.getLogger("shop")
 
     assert Constants("a").as_dict() == {"id": "a", "version": 0}
+    with pytest.raises(ConfigurationError, match="shared=True or shared=False"):
+        type("Login", (type("Claim", (Aggregate,), {}, shared=True),), {})
+    with pytest.raises(ConfigurationError, match="_apply is managed by Landed"):
+        type("Helped", (Aggregate,), {"_apply": lambda _: None})
+
+
+def test_an_attribute_with_the_name_of_an_event_raises():
+    class Declared(Aggregate):
+        captured: bool = False
+
+        @event
+        def captured(self) -> None: ...  # noqa: F811
+
+    class Assigned(Aggregate):
+        @event
+        def captured(self) -> None:
+            self.captured = True
+
+    with pytest.raises(ConfigurationError, match="is_captured"):
+        Declared.check()
+    with record_events(), pytest.raises(ConfigurationError, match="is_captured"):
+        Assigned("a").captured()
 
 
 USER = ContextVar("user", default="")

@@ -49,6 +49,7 @@ Upcast = Callable[[dict[str, Any]], dict[str, Any]]
 _RESERVED: Final = frozenset(
     {"id", "version", "_pending_events", "_applying", "_is_result"}
     | {"_name", "_is_shared", "_methods", "_types", "_data", "_mutable", "_loaders"}
+    | {"check", "_initial", "_type_of", "_record_event", "_encode_event", "_apply"}
 )
 _STORED: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _MEMBER: Final[Callable[[msgspec.Raw], Any]] = msgspec.json.Decoder(str | int).decode
@@ -259,8 +260,13 @@ class Aggregate:
     version: int
     """The number of writes that changed it. 0 if it does not exist yet."""
 
-    def __init_subclass__(cls, *, name: str = "", shared: bool = False, **more: Any) -> None:
+    def __init_subclass__(cls, *, name: str = "", shared: bool | None = None, **more: Any) -> None:
         super().__init_subclass__(**more)
+        if shared is None and cls._is_shared:
+            raise ConfigurationError(
+                f"{cls.__name__} inherits from a class that all tenants share. Say whether they share "
+                f"it too: add shared=True or shared=False to `class {cls.__name__}(...)`."
+            )
         if reserved := sorted((_RESERVED - {"id", "version"}) & vars(cls).keys()):
             raise ConfigurationError(
                 f"{cls.__name__}.{reserved[0]} is managed by Landed. Rename or remove the attribute."
@@ -270,7 +276,7 @@ class Aggregate:
         for key, value in initial.items():
             if key[0] == "_" and not key.isupper() and inspect.getattr_static(cls, key) is value:
                 setattr(cls, key, _PrivateAttribute(key, value))
-        cls._name, cls._is_shared = name or cls.__name__, shared
+        cls._name, cls._is_shared = name or cls.__name__, bool(shared)
         cls._methods, cls._types, cls._loaders = {}, {}, {}
         cls._data = {key: value for key, value in initial.items() if key[0] != "_"}
         cls._mutable = {
@@ -300,6 +306,8 @@ class Aggregate:
                 f"{type(self).__name__}.{name} was set outside of an event, so the change would be "
                 "lost. Set it in a method decorated with @event, and call that method."
             )
+        if name not in vars(self):
+            _check_not_event(type(self), name)
         object.__setattr__(self, name, value)
 
     def as_dict(self) -> dict[str, Any]:
@@ -346,6 +354,7 @@ class Aggregate:
         check_constructor(cls)
         own = cls.__mro__[: cls.__mro__.index(Aggregate)]
         for name in [name for kind in own for name in annotations_of(kind)]:
+            _check_not_event(cls, name)
             if not hasattr(cls, name):
                 raise ConfigurationError(
                     f"{cls.__name__}.{name} has no initial value. Add one, for example "
@@ -421,6 +430,14 @@ class Aggregate:
             return kind.method.function(self, *msgspec.structs.astuple(arguments))
         finally:
             object.__setattr__(self, "_applying", None)
+
+
+def _check_not_event(cls: type, name: str) -> None:
+    if isinstance(getattr(cls, name, None), ClassEvent):
+        raise ConfigurationError(
+            f"{cls.__name__}.{name} is both an event and an attribute, so reading it would return the "
+            f"method, which is always true. Rename the attribute, for example to is_{name}."
+        )
 
 
 def _is_class_variable(cls: type, name: str) -> bool:
