@@ -259,6 +259,8 @@ async def _in_log(
             )
             if is_confirmed:
                 await erase_aggregate(log, app_name, mentions)
+        elif "/" not in what:
+            remarks.append(f"The log was not searched. Name the class too, as in Order/{what}")
         # Also if nothing was found, because an earlier run may have been interrupted here.
         if is_confirmed and not await log.reclaim():
             remarks.append(_STILL_ON_SERVER)

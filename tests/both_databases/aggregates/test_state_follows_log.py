@@ -376,3 +376,6 @@ async def test_erasure_reaches_responses_that_wrote_no_event_to_the_aggregate(ur
         assert (await landed.aggregates.get(Card, "c")).cents == 1
         with pytest.raises(Rejected, match="response_expired"):
             await landed.run(pay, key=4, card="c", customer="ann")
+        assert await landed.run(pay, key=5, card="c", customer="ann") == ""
+        with pytest.raises(Rejected, match="deleted"):
+            await landed.run(register, key=6, customer="ann", email=email)

@@ -349,7 +349,8 @@ async def find_aggregate(
 ) -> StoredAggregate | None:
     """Find an aggregate by a name such as ``card/7``, or return None.
 
-    The class name is case-insensitive. With ``tenant``, shared aggregates are not found.
+    The class name is case-insensitive. With ``tenant``, or a name such as ``acme:card/7``, shared
+    aggregates are not found.
 
     Raises:
         ConfigurationError: Each tenant has its own aggregates of this class, and none was named.
@@ -362,6 +363,10 @@ async def find_aggregate(
         for batch in await read_remaining(log, names.kinds())
         for one in batch.events
     }
+    prefix, colon, rest = wanted.partition(":")
+    is_class = wanted.lower() in {split_scoped(kind)[0].lower() for kind in kinds}
+    if colon and not is_class and tenant in (None, prefix):
+        wanted, tenant = rest, prefix
     # Only commands record a class's name, so a class that only devices write is not listed.
     for kind, has_tenants in [*map(split_scoped, sorted(kinds)), (wanted, tenant)]:
         if not id or kind.lower() != wanted.lower() or (tenant and not has_tenants):
@@ -408,6 +413,14 @@ async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -
     await log.delete(
         Delete(Names(application).client_id, stored.deletions), timeout_s=_ERASE_TIMEOUT_S
     )
+
+
+async def is_erased(log: Log, place: AggregateKey) -> bool:
+    """Return whether an aggregate was deleted, and can never be written again."""
+    with suppress(AggregateMissingError):
+        details = await log.details(place, timeout_s=TIMEOUT_S)
+        return details.is_deleted and not details.allow_recreate
+    return False
 
 
 async def read_remaining(log: Log, place: AggregateKey) -> list[Batch]:

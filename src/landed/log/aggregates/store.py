@@ -17,6 +17,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
+from itertools import compress
 from queue import SimpleQueue
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
@@ -45,6 +46,7 @@ from landed.log.aggregates.records import (
     Names,
     ResponsePurger,
     event_of,
+    is_erased,
     mention_part,
     read_record,
     record_part,
@@ -164,6 +166,8 @@ class _Command:
     addresses: Sequence[Address]
     """The request's aggregates, and those that its latest run used."""
     held_locks: HeldLocks = ()
+    erased: frozenset[AggregateKey] = frozenset()
+    """Aggregates that stay empty forever. They need no guard, and the log accepts none."""
 
 
 class AggregateStore:
@@ -429,7 +433,7 @@ class AggregateStore:
                     for index, one in enumerate(get_pending_events(state))
                 ]
                 events = tuple([event_of(record, value, event_ms=now_ms) for value in values])
-            if is_changed:
+            if is_changed and (events or state.version or aggregate_key not in command.erased):
                 # An aggregate that was only read must not have changed either.
                 parts.append(Part(aggregate_key, events, state.version, bool(events), False))
             if events:
@@ -442,7 +446,7 @@ class AggregateStore:
                 parts.append(mention_part(self._names.mentions(aggregate_key), record))
         if any(unit.loaded[address].epoch_guard != unit.epoch_guard for address in unit.states):
             raise _TransientError("The log was restored from a backup during the request")
-        await self._send(Write(self._names.client_id, (*parts, *unit.epoch_guard)))
+        await self._send(command, Write(self._names.client_id, (*parts, *unit.epoch_guard)))
         for address, committed in changed.items():
             self._cache(self._names.key_of(address), committed)
         for address, (state, last_event, _) in changed.items():
@@ -451,12 +455,20 @@ class AggregateStore:
                 await self._snapshots.save(self._names.key_of(address), state, last_event)
         return Outcome(decision.response, is_replayed=False)
 
-    async def _send(self, write: Write) -> None:
+    async def _send(self, command: _Command, write: Write) -> None:
         try:
             await self._log.write(write, timeout_s=ATTEMPT_S)
         except AggregateClosedError as error:
             reason = "The aggregate was permanently deleted, and its id cannot be reused."
             raise Rejected("deleted", reason, status=410) from error
+        except AggregateMissingError as error:
+            guarded = [part.key for part in write.parts if not part.events]
+            async with _reading():
+                found = await _map_concurrently(partial(is_erased, self._log), guarded)
+            if not any(found):
+                raise
+            command.erased |= frozenset(compress(guarded, found))
+            raise _TransientError("An aggregate that the request reads was erased") from error
         except LandedError as error:
             if after_write(error) in _PERMANENT:
                 raise
