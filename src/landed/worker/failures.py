@@ -92,6 +92,8 @@ class LoadedTask(Struct, frozen=True):
     call: Call
     claimed_ms: float
     """On the monotonic clock."""
+    build_call: Callable[[], Call]
+    """Decodes the argument again."""
 
     @property
     def row(self) -> tasks.TaskRow:

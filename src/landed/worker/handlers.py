@@ -153,6 +153,8 @@ class Invocation:
     create_transaction: Callable[[AppConnection], CallTransaction]
     timeout_s: float
     """Limits the function, and not Landed's statements before it."""
+    build_call: Callable[[], Call] | None = None
+    """Provides the argument for a repeated transaction, since the function may have changed the first."""
     has_started: bool = False
     due_s: float = math.inf
     """The monotonic time at which the timeout ends."""
@@ -161,6 +163,8 @@ class Invocation:
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
+        if self.has_started and self.build_call is not None:
+            self.call = replace(self.call, argument=self.build_call().argument)
         transaction = self.create_transaction(db)
         self.due_s = time.monotonic() + self.timeout_s
         self.has_started = transaction.begin(self.timeout_s)
@@ -660,14 +664,15 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         writes: list[_Write] = []
         for claim in claims:
             handler = self._handlers[claim.function]
+            build = partial(builders[claim.row.kind], claim.row, handler)
             try:
-                call = builders[claim.row.kind](claim.row, handler)
+                call = build()
             except PayloadUnreadableError as e:
                 writes.append(partial(incidents.wait_for_key, claim=claim, why=e.why))
             except ConfigurationError as e:
                 writes.append(partial(self._defer_unrunnable, claim, str(e)))
             else:
-                loaded.append(LoadedTask(claim, handler, call, claimed_ms))
+                loaded.append(LoadedTask(claim, handler, call, claimed_ms, build))
                 if claim.row.kind == "job" and claim.row.order_key is not None:
                     writes.append(partial(merge_followers, claim=claim))
         return loaded, writes
@@ -713,7 +718,9 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             return await self._failures.record_crashes(task)
         timeout_s = task.handler.limits.timeout_s or self._settings.limit_s
         marking = partial(HandlerTransaction, task)
-        attempt = Invocation(task.handler, task.call, task.traced, marking, timeout_s)
+        attempt = Invocation(
+            task.handler, task.call, task.traced, marking, timeout_s, task.build_call
+        )
         self._attempts[task.row.task_id] = attempt
         try:
             with running_since(task.call.cause.since_us, task.call.cause.ids):

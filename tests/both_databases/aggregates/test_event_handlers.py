@@ -16,7 +16,7 @@ from uuid import uuid4
 import httpx
 import pytest
 from pydantic import BaseModel, Field
-from sqlalchemy import create_engine, delete, select, update
+from sqlalchemy import create_engine, delete, select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
@@ -423,3 +423,21 @@ def test_mistakes_are_rejected_when_the_handler_is_registered(app_db):
         cards.landed.on(Card.issued)(lambda: None)
     with pytest.raises(ConfigurationError, match="retries"):
         cards.record(Card.issued, retries=-1)
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_handler_that_is_repeated_after_a_deadlock_gets_the_whole_event(app_db):
+    cards, seen = Cards(app_db), []
+
+    @cards.landed.on(Card.issued)
+    def record(event: AggregateEvent, db: Session) -> None:
+        seen.append(event.object.pop("cents", None))
+        if len(seen) == 1:
+            db.execute(text("DO $$ BEGIN RAISE EXCEPTION USING ERRCODE = '40P01'; END $$"))
+        db.execute(note("handled"))
+
+    async with cards:
+        await cards.do(issue, "a", 5)
+        await cards.work_until(1)
+    assert seen == [5, 5]
