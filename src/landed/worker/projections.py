@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 import msgspec
-from sqlalchemy import delete, select, update
+from sqlalchemy import delete, func, select, update
 
 from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import incidents as incident_rows
@@ -229,10 +229,19 @@ def save_versions(db: AppConnection, name: str, changed: Mapping[bytes, Applied 
         )
 
 
-def find_tenants(db: AppConnection, name: str) -> list[str | None]:
-    """Return the tenants whose events a projection has applied. ``None`` stands for no tenant."""
-    query = select(versions.c.tenant).where(versions.c.projection == name).distinct()
-    return list(db.conn.scalars(query))
+def remember_tenant(tenant: str | None) -> dict[bytes, Applied]:
+    """Return the entry by which a rebuild finds a tenant after all of its aggregates were erased."""
+    return {f"erased/{tenant or ''}".encode(): Applied(0, "", tenant)}
+
+
+def find_tenants(db: AppConnection, name: str) -> dict[str | None, bool]:
+    """Return the tenants whose events a projection has applied, and whether each still has any.
+
+    ``None`` stands for no tenant.
+    """
+    query = select(versions.c.tenant, func.max(versions.c.version)).group_by(versions.c.tenant)
+    rows = db.conn.execute(query.where(versions.c.projection == name))
+    return {tenant: version > 0 for tenant, version in rows}
 
 
 def delete_versions(db: AppConnection, name: str, tenant: str | None) -> None:

@@ -67,8 +67,26 @@ def count_effect(conn: Connection, origin: str) -> None:
 R = TypeVar("R")
 
 
-PROJECTION: Final = "projection"
-"""The ``Cause.kind`` of a projection's transaction, in which nothing may be enqueued."""
+_PROJECTION: Final[ContextVar[str | None]] = ContextVar("landed_projection", default=None)
+
+
+@contextmanager
+def running_projection(name: str) -> Iterator[None]:
+    """Make ``check_outside_projection`` raise in the block, also in ``on_commit`` and other sessions."""
+    before = _PROJECTION.set(name)
+    try:
+        yield
+    finally:
+        _PROJECTION.reset(before)
+
+
+def check_outside_projection(action: str) -> None:
+    """Raise ``ConfigurationError`` if a projection tries an action such as ``run a command``."""
+    if (name := _PROJECTION.get()) is not None:
+        raise ConfigurationError(
+            f"The projection {name} cannot {action}, because a rebuild would repeat that. Move the "
+            "call to a @landed.on handler."
+        )
 
 
 class Cause(Struct, frozen=True, kw_only=True):
@@ -150,11 +168,7 @@ class Tx:
 
         A deadlock or serialization failure raises ``RetryTransactionError``.
         """
-        if self.cause.kind == PROJECTION:
-            raise ConfigurationError(
-                f"The projection {self.cause.id} cannot enqueue or change jobs, effects or messages, "
-                "because a rebuild would repeat that. Move the call to a @landed.on handler."
-            )
+        check_outside_projection("enqueue or change jobs, effects or messages")
         try:
             if self._session is not None and self._session.in_nested_transaction():
                 # emits the pending SAVEPOINT, which must cover this write

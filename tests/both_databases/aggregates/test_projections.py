@@ -12,7 +12,18 @@ from types import SimpleNamespace
 from uuid import UUID, uuid4
 
 import pytest
-from sqlalchemy import ForeignKey, delete, insert, select, text, update
+from sqlalchemy import (
+    Column,
+    ForeignKey,
+    MetaData,
+    Table,
+    Text,
+    delete,
+    insert,
+    select,
+    text,
+    update,
+)
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
@@ -89,6 +100,11 @@ class Line(Base):
     cents: Mapped[int]
 
 
+class Total(Base):
+    __tablename__ = "totals"
+    id: Mapped[int] = mapped_column(primary_key=True)
+
+
 class Release(SampleApp):
     """One release of an application with the projection ``balances``."""
 
@@ -105,8 +121,9 @@ class Release(SampleApp):
             if (row := db.get(Balance, event.aggregate_id)) is None:
                 db.add(row := Balance(purse=event.aggregate_id, cents=0))
                 db.flush()
-            row.cents += event.object.get("cents", 0)
-            db.add(Line(purse=row.purse, cents=event.object.get("cents", 0)))
+            cents = event.object.pop("cents", 0)  # a repeated call must get the whole event
+            row.cents += cents
+            db.add(Line(purse=row.purse, cents=cents))
 
         async def apply_async(event: AggregateEvent, db: AsyncSession) -> None:
             await db.run_sync(lambda session: apply(event, session))
@@ -272,13 +289,18 @@ async def test_a_rollback_in_a_function_discards_no_earlier_event(app_db):
 
 
 @on_sqlite
-async def test_a_projection_function_cannot_enqueue_work(app_db):
+@pytest.mark.parametrize("is_own_session", [False, True])
+async def test_a_projection_function_cannot_enqueue_work(app_db, is_own_session):
     release = Release(app_db)
 
     @release.landed.job
     def notify(db: Session, id: str) -> None: ...
 
-    release.before = lambda event, db: notify.later(db, event.id)
+    def enqueue(event: AggregateEvent, db: Session) -> None:
+        with release.sessions() as own:
+            notify.later(own if is_own_session else db, event.id)
+
+    release.before = enqueue
     async with release:
         await release.do(move, purse="a", cents=1)
         await release.work()
@@ -292,6 +314,34 @@ async def test_a_projection_function_cannot_run_a_command(app_db):
         await release.do(move, purse="a", cents=1)
         await release.work()
         assert "cannot run a command" in release.incidents()[0]
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "write",
+    [
+        lambda db: db.add(Total(id=1)),
+        lambda db: db.execute(update(Total).values(id=2)),
+        lambda db: db.execute(text('INSERT OR IGNORE INTO main."Totals" VALUES (1)')),
+    ],
+)
+async def test_a_projection_function_cannot_write_to_a_table_that_a_rebuild_keeps(app_db, write):
+    async with Release(app_db) as release:
+        release.before = lambda _, db: write(db)
+        await release.do(move, purse="a", cents=1)
+        await release.work()
+        assert "writes to the table totals" in release.incidents()[0]
+
+
+@on_sqlite
+@pytest.mark.parametrize("action", ["CASCADE", "set null"])
+async def test_a_rebuild_does_not_cascade_to_other_tables(app_db, action):
+    metadata, release = MetaData(), Release(app_db)
+    orders = Table("orders", metadata, Column("id", Text, primary_key=True))
+    Table("remarks", metadata, Column("order", ForeignKey(orders.c.id, ondelete=action)))
+    with pytest.raises(ConfigurationError, match="also change the rows of remarks"):
+        await release.landed.projection("orders", tables=[orders]).rebuild()
+    await release.__aexit__()
 
 
 async def test_a_commands_events_reach_the_projection_as_they_were_recorded(app_db):

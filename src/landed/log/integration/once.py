@@ -41,13 +41,10 @@ from landed.log.aggregates.store import (
 )
 from landed.log.aggregates.unit import UnitOfWork
 from landed.log.aggregates.values import Load, build_loader, encode
-from landed.log.integration.table_writes import (
-    TableWriteError,
-    check_outside_projection,
-    forbid_table_writes,
-)
+from landed.log.integration.table_writes import TableWriteError, forbid_table_writes
 from landed.worker.functions import session_class
 from landed.worker.tenants import choose_tenant
+from landed.worker.transactions import check_outside_projection
 
 _ENCODE: Final = msgspec.msgpack.Encoder().encode
 _DECODE: Final = msgspec.msgpack.Decoder(StoredResponse).decode
@@ -230,7 +227,7 @@ class CommandCall:
         render_error: AsyncRenderError,
         before_run: Callable[[], None] | None = None,
     ) -> None:
-        check_outside_projection()
+        check_outside_projection("run a command")
         if request.expires_us is not None:
             raise IdempotencyError(
                 RejectionReason.MALFORMED,

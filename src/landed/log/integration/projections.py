@@ -119,7 +119,8 @@ class TableProjection:
     def on_erased(self, kind: type[Aggregate]) -> Callable[[F], F]:
         """Register a function ``(aggregate_id: str, db)`` that deletes the rows of an erased aggregate.
 
-        Without it, the rows stay until the next rebuild.
+        Without it, the rows stay until the next rebuild. A rebuild does not call it, because the log
+        no longer has the aggregate's events or its id.
 
         Raises:
             ConfigurationError: ``kind`` or the function's signature is invalid.
@@ -248,8 +249,10 @@ class TableProjection:
 
         Raises:
             StorageError: The projection has stopped at an event, or made no progress for a minute.
+            ConfigurationError: A foreign key would delete or change rows of another table.
         """
         runtime, definition = self._runtime, self._definition
+        definition.check_no_cascade()
         await runtime.off_loop(runtime.prepare)
         database = runtime.database.for_worker()
         projector = Projector(definition, runtime, self._log, database)

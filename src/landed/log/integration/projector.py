@@ -6,15 +6,17 @@ application's functions. Any number of workers can therefore run a projection.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import groupby
+from itertools import chain, groupby, repeat
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from msgspec.structs import replace as replace_state
-from sqlalchemy import Table, TableClause, delete, inspect, literal_column, select
+from sqlalchemy import Table, delete, inspect, literal_column, select
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Mapper, Session
@@ -23,6 +25,7 @@ from sqlalchemy.util import await_only
 
 from landed._internal.errors import ConfigurationError, LandedError, StorageError
 from landed._internal.instrumentation import suppress_spans
+from landed._internal.sql import bare_name
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
@@ -33,7 +36,7 @@ from landed.log.aggregates.store import ApplicationLog
 from landed.log.client.base import LogInfo
 from landed.log.errors import UndecodableEventError
 from landed.log.integration.handlers import is_restored, read_events
-from landed.log.integration.table_writes import forbid_commands
+from landed.log.integration.table_writes import allow_only
 from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker import projections
 from landed.worker.failures import Call, FailureLogEntry, describe_failure
@@ -43,13 +46,15 @@ from landed.worker.progress import excused
 from landed.worker.projections import Applied, Cursor, State
 from landed.worker.registry import Handler
 from landed.worker.runtime import Runtime
-from landed.worker.transactions import PROJECTION, Cause, check_finished
+from landed.worker.tenants import ActivationError
+from landed.worker.transactions import Cause, check_finished, running_projection
 
 PAGE: Final = 500
 """Feed entries per read. A command has one for each of its aggregates, and one for its key."""
 TIMEOUT_S: Final = 30.0
 ERASED: Final = "<erased>"
 """The event name under which the functions for an erasure are registered."""
+_LOG: Final = logging.getLogger("landed")
 _READ_S: Final = 10.0
 _PAUSE_FIRST_MS: Final = 1_000.0
 _PAUSE_MAX_MS: Final = 30_000.0
@@ -98,11 +103,24 @@ class Definition:
         """Return whether other releases know all event types and tables of this one."""
         return self.handled.keys() <= state.handled.keys() and self.tables.keys() <= state.tables
 
+    def check_no_cascade(self) -> None:
+        """Raise ``ConfigurationError`` if emptying the tables would delete or change other rows."""
+        own = [one.table for one in self.tables.values() if isinstance(one.table, Table)]
+        for other in {other for table in own for other in table.metadata.tables.values()} - {*own}:
+            for key in other.foreign_keys:
+                action = (key.ondelete or "").upper()
+                if action.startswith(("CASCADE", "SET")) and any(map(key.references, own)):
+                    raise ConfigurationError(
+                        f"A rebuild of {self.name} would also change the rows of {other.fullname}, whose "
+                        f"column {key.parent.name} has ON DELETE {action}. Drop that foreign key. If the "
+                        "projection writes that table, add it to tables=."
+                    )
+
 
 class OwnTable(NamedTuple):
     """A SQLAlchemy table, or the name of a Django table with the alias of its database."""
 
-    table: TableClause | str
+    table: Table | str
     alias: str = ""
 
     def clear(self, session: Session | None) -> None:
@@ -111,6 +129,17 @@ class OwnTable(NamedTuple):
             self._run_in_django("DELETE FROM {}")
         elif session is not None:
             session.execute(delete(self.table))
+
+    def is_visible(self, session: Session | None) -> bool:
+        """Return whether the table exists for the current tenant, which may have its own schema."""
+        if isinstance(self.table, str):
+            from django.db import connections  # noqa: PLC0415  # optional
+
+            is_sqlite = connections[self.alias].vendor == "sqlite"
+            return is_sqlite or self._run_in_django("SELECT to_regclass('{}')") != (None,)
+        assert session is not None, "find_tables accepts only Django's models without a session"
+        conn = session.connection()
+        return inspect(conn).has_table(self.table.name, conn.schema_for_object(self.table))
 
     def has_rows(self, session: Session | None) -> bool:
         """Return whether the table has any row."""
@@ -180,9 +209,11 @@ class _StopError(Exception):
 
 class _Call(NamedTuple):
     function: FunctionSpec
-    argument: object
+    arguments: Iterator[object]
+    """One for each attempt, because a function may change its event."""
     order: int = 0
     """See ``LoggedEvent.order``."""
+    is_erasure: bool = False
 
 
 @dataclass(slots=True)
@@ -213,7 +244,15 @@ def _identify(entry: FeedEntry) -> tuple[int, str]:
 class _Planner:
     """A converter of feed entries to calls, which raises ``_StopError`` instead of skipping any."""
 
-    def __init__(self, definition: Definition, state: State, applied: dict[bytes, Applied]) -> None:
+    def __init__(
+        self,
+        definition: Definition,
+        state: State,
+        applied: dict[bytes, Applied],
+        *,
+        has_tenants: bool,
+    ) -> None:
+        self._has_tenants = has_tenants
         self._definition = definition
         self._foreign = {*state.handled, *state.handled.values()}
         self._applied = applied
@@ -243,7 +282,7 @@ class _Planner:
         if kind is None:
             write.about, write.events = str(entry.key), 1
             write.calls = [
-                _Call(one.function, entry) for one in self._subscribers(write, str(type_id))
+                _Call(one.function, repeat(entry)) for one in self._subscribers(write, str(type_id))
             ]
         elif entry.kind is FeedKind.WRITTEN:
             self._plan_events(write, entry, kind)
@@ -251,7 +290,10 @@ class _Planner:
             _, id, write.tenant = self._applied.pop(entry.key.packed)
             write.about, write.versions[entry.key.packed] = f"the erasure of a {kind._name}", None
             subscribers = self._subscribers(write, f"{kind._name}.{ERASED}")
-            write.calls = [_Call(one.function, id) for one in subscribers]
+            write.calls = [_Call(one.function, repeat(id), is_erasure=True) for one in subscribers]
+            write.events = int(bool(subscribers))
+            if self._has_tenants:
+                write.versions |= projections.remember_tenant(write.tenant)
         return write
 
     def _plan_events(self, write: _Write, entry: FeedEntry, kind: type[Aggregate]) -> None:
@@ -262,8 +304,9 @@ class _Planner:
             write.events += bool(subscribers)
             for one in subscribers:
                 write.about = f"{event.event_type} of {event.subject}, version {entry.version}"
+                decode = partial(event.decode, kind, one.event, one.check)
                 try:
-                    decoded = event.decode(kind, one.event, one.check)
+                    decoded = chain([decode()], iter(decode, None))
                 except (UndecodableEventError, Invalid) as e:  # a newer release may be able to
                     reason = f"This release cannot decode {write.about}: {e}"
                     raise _StopError(reason, may_pass=True, since_us=write.at_us) from e
@@ -346,11 +389,17 @@ def _call_work(session: Any, work: _Work) -> Any:
     return session.run_sync(work, apply)
 
 
+def _begin(session: Session | None) -> AbstractContextManager[object]:
+    """Return a transaction for Landed's own statements, in case the session has ``autobegin=False``."""
+    return nullcontext() if session is None or session.in_transaction() else session.begin()
+
+
 def _apply_calls(
     calls: Sequence[_Call],
     session: Session | None,
     apply: _Apply,
     *,
+    tables: frozenset[str],
     is_isolated: bool,
 ) -> None:
     """Call the functions so that their result does not depend on which events share a session.
@@ -359,25 +408,26 @@ def _apply_calls(
         calls: The functions with their arguments.
         session: The session, or None with Django.
         apply: Calls one function.
+        tables: The tables that they may write to. An erasure is not repeated, so it may write to any.
         is_isolated: Give each call its own savepoint. That is slower, but a function may then commit
             or roll back the session.
     """
     begun = None if session is None or is_isolated else session.get_transaction() or session.begin()
-    for function, event, _ in calls:
-        with forbid_commands(function.name):
-            apply(function, event)
-        if session is None:
-            continue
-        if is_isolated:
-            if session.autobegin or session.in_transaction():
-                session.commit()
-        elif session.get_transaction() is not begun:
-            raise RuntimeError(
-                "A rollback may have discarded earlier events, so they are repeated."
-            )
-        else:
-            session.flush()
-        session.expunge_all()
+    for call in calls:
+        with allow_only(None if call.is_erasure else tables):
+            apply(call.function, next(call.arguments))
+            if session is None:
+                continue
+            if is_isolated:
+                if session.autobegin or session.in_transaction():
+                    session.commit()
+            elif session.get_transaction() is not begun:
+                raise RuntimeError(
+                    "A rollback may have discarded earlier events, so they are repeated."
+                )
+            else:
+                session.flush()
+            session.expunge_all()
 
 
 class _CursorTransaction(CallTransaction):
@@ -508,17 +558,46 @@ class Projector:
             raise _StopError(f"This release lacks the table {min(unknown)}", may_pass=True)
 
         def clear(session: Session | None, _apply: _Apply) -> None:
-            for table in definition.tables.values():
-                table.clear(session)
+            with _begin(session):
+                for table in self._find_visible(session).values():
+                    table.clear(session)
 
         name = definition.name
-        tenants = await self._database.read(lambda db: projections.find_tenants(db, name)) or [None]
-        for left, tenant in reversed(list(enumerate(tenants))):
+        tenants = await self._database.read(lambda db: projections.find_tenants(db, name))
+        tenants = tenants or {None: self._runtime.tenants is None}
+        for left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
             following = replace_state(state, is_clearing=left > 0)
             forget = partial(projections.delete_versions, name=name, tenant=tenant)
-            if not await self._prepare_tables(following, clear, tenant, forget):
+            try:
+                is_first = await self._prepare_tables(following, clear, tenant, forget)
+            except _StopError as e:
+                # An erased tenant may be gone, and the application may forbid work without a tenant.
+                if has_events or not (tenant is None or isinstance(e.__cause__, ActivationError)):
+                    raise
+                _LOG.warning("The rebuild of %s skipped the tenant %s: %s", name, tenant, e)
+                is_first = await self._prepare_tables(following, None, tenant, forget)
+            if not is_first:
                 return 0
         return 1
+
+    def _find_visible(self, session: Session | None) -> dict[str, OwnTable]:
+        tables = self._definition.tables
+        if self._runtime.tenants is None:
+            return tables
+        return {name: table for name, table in tables.items() if table.is_visible(session)}
+
+    def _check_empty(self, session: Session | None, _apply: _Apply) -> None:
+        with _begin(session):
+            tables = self._find_visible(session).items()
+            filled = [name for name, table in tables if table.has_rows(session)]
+        if filled:
+            hint = _rebuild_hint(self._definition)
+            if self._runtime.tenants is not None:
+                hint += ". With a schema per tenant, delete the rows yourself"
+            raise ConfigurationError(
+                f"The table {filled[0]} has rows that this projection did not write. To replace "
+                f"them: {hint}."
+            )
 
     async def _start(self, info: LogInfo) -> int:
         """Bind a new cursor to the log, after checking that no event would be applied a second time."""
@@ -531,17 +610,9 @@ class Projector:
                     "or use new tables"
                 )
 
-        def check(session: Session | None, _apply: _Apply) -> None:
-            for name, table in definition.tables.items():
-                if table.has_rows(session):
-                    raise ConfigurationError(
-                        f"The table {name} has rows that this projection did not write. To replace "
-                        f"them: {_rebuild_hint(definition)}."
-                    )
-
         started = replace_state(state, log=(info.log_id, info.restore_epoch))
-        # A tenant's tables can only be read as that tenant, and none is known yet.
-        work = check if self._runtime.tenants is None else None
+        # A tenant's tables can only be read as that tenant, so _apply checks them.
+        work = self._check_empty if self._runtime.tenants is None else None
         return int(await self._prepare_tables(started, work))
 
     async def _prepare_tables(
@@ -611,10 +682,12 @@ class Projector:
         applied = await self._database.read(
             lambda db: projections.load_versions(db, definition.name, keys)
         )
+        has_tenants = self._runtime.tenants is not None
+        planner = _Planner(definition, cursor.state, applied, has_tenants=has_tenants)
         writes: list[_Write] = []
         stop = None
         try:
-            writes.extend(_Planner(definition, cursor.state, applied).plan(page.entries))
+            writes.extend(planner.plan(page.entries))
         except _StopError as e:
             stop = e
         else:
@@ -641,7 +714,7 @@ class Projector:
                 events=state.events + write.events,
             )
             is_last = is_current and count == len(writes)
-            work = partial(_apply_calls, write.calls, is_isolated=self._is_isolated)
+            work = partial(self._apply, write.calls, is_first=not state.events)
             try:
                 if not await self._commit(
                     following,
@@ -664,6 +737,14 @@ class Projector:
                 self._writes_max = min(PAGE, 2 * self._writes_max)
                 del writes[:count]
         return True
+
+    def _apply(
+        self, calls: Sequence[_Call], session: Session | None, apply: _Apply, *, is_first: bool
+    ) -> None:
+        if is_first and self._runtime.tenants is not None:
+            self._check_empty(session, apply)
+        tables = frozenset(map(bare_name, self._definition.tables))
+        _apply_calls(calls, session, apply, tables=tables, is_isolated=self._is_isolated)
 
     async def _commit(
         self,
@@ -701,7 +782,7 @@ class Projector:
     async def _call(
         self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool]
     ) -> bool:
-        cause = Cause(kind=PROJECTION, id=self._definition.name, tenant=tenant)
+        cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
         invocation = Invocation(
             self._handler,
             Call(argument=work, cause=cause, subject=self.name, span={}),
@@ -711,7 +792,7 @@ class Projector:
         )
         error: BaseException
         try:
-            with excused():
+            with excused(), running_projection(self._definition.name):
                 return await self._caller.run(invocation)
         except TimeoutError:
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")

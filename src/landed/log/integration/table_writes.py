@@ -1,6 +1,6 @@
-"""Detection of a command that writes to the application's tables, and of a projection that runs a command.
+"""Detection of a command that writes to the application's tables, and of a projection that writes to other tables.
 
-Each can run several times, and rows cannot commit with events.
+Rows cannot commit with a command's events, and a rebuild would write a projection's other rows again.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from sqlalchemy.orm import InstanceState, Session
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.json_values import is_model
-from landed._internal.sql import is_write
+from landed._internal.sql import find_target, is_write
 
 _DEPTH_MAX: Final = 4
 """Reaches ``service.unit_of_work.repository.async_session.sync_session``."""
@@ -33,7 +33,7 @@ class _Command:
 
 
 _COMMAND: Final[ContextVar[_Command | None]] = ContextVar("landed_command", default=None)
-_PROJECTION: Final[ContextVar[str | None]] = ContextVar("landed_projection", default=None)
+_ALLOWED: Final[ContextVar[frozenset[str] | None]] = ContextVar("landed_tables", default=None)
 
 
 class TableWriteError(ConfigurationError):
@@ -58,9 +58,7 @@ def forbid_table_writes(
         arguments: Its arguments. Changes that their sessions would flush later count as writes.
         current_session: Returns the request's session, if the application has a registry.
     """
-    _watch_sqlalchemy()
-    if "django.db" in sys.modules:
-        _watch_django()
+    _watch_statements()
     sessions = _find_sessions(arguments)
     if current_session is not None:
         with suppress(RuntimeError):  # outside Flask's application context
@@ -82,22 +80,17 @@ def forbid_table_writes(
 
 
 @contextmanager
-def forbid_commands(function_name: str) -> Iterator[None]:
-    """Make ``check_outside_projection`` raise while a projection's function runs."""
-    token = _PROJECTION.set(function_name)
+def allow_only(tables: frozenset[str] | None) -> Iterator[None]:
+    """Raise ``ConfigurationError`` if the block inserts or updates rows of other tables.
+
+    ``tables`` has the ``bare_name`` of each. None allows all.
+    """
+    _watch_statements()
+    token = _ALLOWED.set(tables)
     try:
         yield
     finally:
-        _PROJECTION.reset(token)
-
-
-def check_outside_projection() -> None:
-    """Raise ``ConfigurationError`` if a projection's function is running."""
-    if (name := _PROJECTION.get()) is not None:
-        raise ConfigurationError(
-            f"{name} is a function of a projection, so it cannot run a command: a rebuild would "
-            "repeat that. Move the call to a @landed.on handler."
-        )
+        _ALLOWED.reset(token)
 
 
 def _find_sessions(values: Iterable[Any]) -> set[Session]:
@@ -139,6 +132,18 @@ def _reject_write() -> None:
 def _check_statement(statement: object) -> None:
     if _COMMAND.get() is not None and is_write(statement):
         _reject_write()
+    allowed = _ALLOWED.get()
+    if allowed is not None and (table := find_target(statement)) and table not in allowed:
+        raise ConfigurationError(
+            f"The projection writes to the table {table}, which a rebuild would not empty. Add it to "
+            "tables=, or move the write to a @landed.on handler."
+        )
+
+
+def _watch_statements() -> None:
+    _watch_sqlalchemy()
+    if "django.db" in sys.modules:
+        _watch_django()
 
 
 @functools.cache
