@@ -359,7 +359,7 @@ async def test_a_message_that_reaches_no_queue_is_not_delivered_unless_the_url_a
 
 
 @pytest.mark.only_on("rabbitmq")
-async def test_a_queue_with_another_consumer_is_not_read(broker, name):
+async def test_a_broker_queue_with_another_consumer_is_not_read(broker, name):
     async with peer_of(broker) as peer:
         await peer.create(name)
     async with aclosing(reader(broker.url(name)).read("g")) as first:

@@ -113,7 +113,7 @@ async def test_a_missing_privilege_fails_at_startup_and_names_the_grant(
             assert "permission denied for table landed_log_heads" in reported
 
 
-async def test_a_missing_privilege_on_a_projection_is_named(
+async def test_a_missing_privilege_on_a_projection_is_named_in_the_error(
     postgres_place: LogDatabase,
 ) -> None:
     """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""

@@ -99,7 +99,7 @@ def test_a_missing_business_rule_is_detected_and_its_seed_reported():
         explore(careless, check=is_covered, draw=DRAW, runs=len(HUNTED))
 
 
-def test_an_argument_that_cannot_be_generated_is_named():
+def test_an_argument_that_cannot_be_generated_is_named_in_the_error():
     def weigh(card: Card, by: complex) -> None: ...
 
     with pytest.raises(ConfigurationError, match="Cannot generate values for the parameter by"):

@@ -104,7 +104,7 @@ async def test_a_replaced_log_is_detected_and_projected_again() -> None:
             assert await a.loop.read_state(a.key_of(X)) == StateAt(150, 2)
 
 
-async def test_a_read_that_is_recent_enough_does_not_touch_the_log() -> None:
+async def test_a_read_of_sufficiently_recent_cached_state_does_not_query_the_log() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         assert await a.loop.read_state(account_key(X)) == StateAt(100, 1)

@@ -26,7 +26,7 @@ async def test_a_late_retry_is_found_in_the_log_itself(step_ms: int) -> None:
         assert (kept.source, kept.results) == (ResponseSource.REBUILT, again.results)
 
 
-async def test_an_event_exactly_at_the_horizon_is_found_and_one_beyond_it_is_not() -> None:
+async def test_a_log_scan_finds_an_event_exactly_at_its_horizon_and_none_beyond_it() -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))
@@ -62,7 +62,7 @@ async def test_finding_one_part_of_a_transfer_in_the_log_proves_that_it_committe
         assert len(a.log.writes) == 1
 
 
-async def test_a_scan_that_is_ahead_of_the_projection_triggers_another_catch_up() -> None:
+async def test_a_log_scan_that_is_ahead_of_the_projection_triggers_another_catch_up() -> None:
     async with fleet(2, policy=HOUR) as it:
         a, b = it.replicas
         pause = a.log.pause("after_read")

@@ -182,7 +182,7 @@ async def test_a_transfer_to_itself_is_rejected_before_anything_is_read() -> Non
         assert (a.log.reads, a.log.writes) == ([], [])
 
 
-async def test_a_conflict_on_one_part_reloads_both_aggregates() -> None:
+async def test_a_conflict_on_one_account_of_a_transfer_reloads_both() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("before_send")

@@ -117,7 +117,7 @@ class Basket(Aggregate):
     def filled(self) -> None: ...
 
 
-def test_a_failed_load_cannot_be_swallowed(tmp_path):
+def test_a_command_cannot_swallow_a_failed_aggregate_load(tmp_path):
     class Emptied(Aggregate, name="Stock"): ...
 
     def fill(basket: Basket) -> None:
@@ -342,7 +342,7 @@ def test_a_browsers_arguments_are_validated_once():
         validate_arguments(Till, "paid", b'{"payment": {"euros": "five"}}')
 
 
-def test_a_unit_test_needs_no_log():
+def test_an_aggregate_can_be_unit_tested_without_a_log():
     landed = Landed("shop", "landed://127.0.0.1:1", tenants=build_tenants())
 
     def move(source: Stock, target: str) -> None:

@@ -447,7 +447,7 @@ async def test_a_projection_without_a_worker_has_lag_and_an_incident(app_db, cap
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_a_wait_does_not_end_while_an_open_transaction_hides_the_write(app_db):
+async def test_waiting_for_a_projection_continues_while_an_open_transaction_hides_the_write(app_db):
     async with Release(app_db) as release, Release(app_db) as other_process:
         await release.work()
         with app_db.engine.begin() as conn:
@@ -565,7 +565,7 @@ async def test_the_rebuild_command_shows_a_preview_and_progress(app_db, monkeypa
 
 
 @on_sqlite
-async def test_a_wait_runs_the_projection_in_the_test_harness(app_db):
+async def test_waiting_for_a_projection_runs_it_in_the_test_harness(app_db):
     release = Release(app_db)
     with release.sessions.kw["bind"].connect() as conn:
         async with harness(release.landed, conn):

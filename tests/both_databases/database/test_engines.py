@@ -338,7 +338,7 @@ def test_asyncpg_does_not_need_psycopg(empty_postgres: str) -> None:
     assert (ended.stdout, ended.stderr) == ("True\n", "")
 
 
-def test_a_loop_bound_creator_works_without_lifespan_and_on_successive_loops(
+def test_a_connection_creator_bound_to_one_event_loop_works_on_successive_loops(
     empty_postgres: str,
 ) -> None:
     """The first enqueue creates the tables from inside a session, which must not block the loop."""
@@ -455,7 +455,7 @@ async def test_connections_to_a_demoted_server_are_replaced(
         await shop.close()
 
 
-def test_a_transaction_that_is_read_only_on_purpose_stays_usable(empty_postgres: str) -> None:
+def test_a_deliberately_read_only_transaction_stays_usable(empty_postgres: str) -> None:
     engine = create_engine(empty_postgres)
     Landed("shop", engine)
     with engine.begin() as conn:

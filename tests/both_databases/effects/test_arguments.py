@@ -265,7 +265,7 @@ async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
 
 
 @pytest.mark.parametrize("provider", ["acme", "added"])
-async def test_an_effect_that_no_release_has_is_an_incident_after_a_minute(
+async def test_an_effect_that_no_release_defines_is_an_incident_after_a_minute(
     app_db: AppDb, provider: str
 ) -> None:
     old, new, called = SampleApp(app_db), SampleApp(app_db), []

@@ -92,7 +92,7 @@ async def test_a_replayed_error_is_not_retried_forever_and_opens_an_incident(app
             assert await acme.reconciler.run_once() == 0, "it is retried only after its delay"
 
 
-async def test_a_request_in_flight_is_retried_with_the_same_key(app_db):
+async def test_a_request_that_the_api_reports_as_in_flight_is_retried_with_the_same_key(app_db):
     with fake_apis(faults=deque(["status:409"])) as far:
         async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
             effect = await acme.settle(acme.ask("k1"))

@@ -32,7 +32,7 @@ def register(app, api, call, name="call", **options):
     return app.landed.effect(api, name=name, backoff=3600, **options)(lambda api, order: call())
 
 
-def test_invalid_declarations_fail_at_registration(app):
+def test_invalid_sdk_effect_options_fail_at_registration(app):
     api, transport = Api("bank"), httpx.MockTransport(print)
     api.record(transport)
     invalid = [

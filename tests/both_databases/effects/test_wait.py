@@ -56,7 +56,7 @@ async def charging(shop, payments, *, is_remote=False):
         yield charge, gates
 
 
-async def test_wait_includes_the_done_function(shop):
+async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
     async with charging(shop, [1]) as (charge, gates):
         assert (await charge.wait(1, timeout=0)).succeeded is None
         gates.effect.set()
@@ -70,7 +70,9 @@ async def test_wait_includes_the_done_function(shop):
 @pytest.mark.parametrize(
     ("app_db", "is_remote"), [("sqlite", False), ("postgres", True)], indirect=["app_db"]
 )
-async def test_waiters_are_woken_and_share_their_queries(shop, monkeypatch, is_remote):
+async def test_callers_waiting_for_effects_are_woken_and_share_their_queries(
+    shop, monkeypatch, is_remote
+):
     monkeypatch.setattr(waiters, "POLL_S", 3600)
     async with charging(shop, [1, 2], is_remote=is_remote) as (charge, gates):
         loop, queried, query = (

@@ -82,7 +82,7 @@ def test_a_success_is_not_stored_if_the_commit_in_after_request_fails(small_shop
     assert shop.rows() == ["first", "tea"]
 
 
-def test_a_rejection_is_sent_and_stored_although_a_catch_all_takes_it_for_a_crash(small_shop):
+def test_a_rejection_is_sent_and_stored_despite_a_catch_all_error_handler(small_shop):
     shop = small_shop
 
     @shop.blueprint.errorhandler(Exception)

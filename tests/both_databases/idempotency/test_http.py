@@ -94,7 +94,7 @@ async def published(api):
     return contract_from(document, source="its own document, read in a test")
 
 
-async def test_responses_match_the_published_capabilities(app_db):
+async def test_an_apis_responses_match_its_published_idempotency_capabilities(app_db):
     async with api(app_db) as bank:
         contract = await published(bank)
         assert check_contract(contract, api="bank") == ()

@@ -85,7 +85,7 @@ async def test_the_user_stays_readable_after_a_rollback(shop, kind):
         assert [(each.status_code, each.headers["x-user"]) for each in responses] == [expected] * 2
 
 
-async def test_wait_rejects_the_open_transaction_of_middleware(shop):
+async def test_waiting_for_an_effect_is_rejected_inside_a_middlewares_open_transaction(shop):
     async with served(shop) as (app, landed, client):
 
         @landed.effect(on_unknown="incident")

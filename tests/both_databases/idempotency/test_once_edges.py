@@ -146,7 +146,7 @@ async def test_an_async_unit_of_work_is_rejected_although_it_flushes_in_another_
         assert await made.rows() == []
 
 
-async def test_an_object_of_a_session_that_never_commits_may_be_changed_and_merged(shop):
+async def test_an_object_from_a_read_only_session_may_be_changed_and_merged(shop):
     shop.sql("INSERT INTO notes VALUES ('ann')")
 
     def login():
@@ -312,7 +312,7 @@ async def test_an_outer_decorator_may_call_the_function_again_before_a_commit(sh
     assert shop.notes() == ["order"]
 
 
-async def test_a_postponed_task_cannot_use_the_closed_session(shop):
+async def test_a_postponed_background_task_cannot_use_the_closed_session(shop):
     @shop.route("/")
     @shop.once
     def place(db: shop.own_session_in_middleware(), tasks: BackgroundTasks):

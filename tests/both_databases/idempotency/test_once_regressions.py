@@ -541,7 +541,7 @@ async def test_the_fingerprint_depends_on_the_digest_key(make_shop, monkeypatch)
     assert fingerprints[0] == fingerprints[1] != fingerprints[2]
 
 
-async def test_a_derived_fence_rejects_older_versions(shop):
+async def test_a_fence_derived_from_arguments_rejects_older_versions(shop):
     @shop.route("/{account}/{version}")
     @shop.once(fence=lambda account, version: (account, version))
     def set_plan(account: str, version: int, db: Session):

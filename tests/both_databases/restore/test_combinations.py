@@ -228,7 +228,9 @@ async def test_a_file_that_is_mounted_into_a_new_container_is_not_a_copy(
 
 @pytest.mark.parametrize("kind", ["effect", "job", "debounced job"])
 @pytest.mark.parametrize("is_lost", [True, False])
-async def test_a_task_that_suspect_work_makes_due_is_suspect(database, provider, kind, is_lost):
+async def test_a_task_made_due_by_work_that_a_restore_may_repeat_is_also_suspect(
+    database, provider, kind, is_lost
+):
     shop, week = Shop(database.url, provider), timedelta(days=7)
 
     @shop.landed.job(**({"key": "{sale}"} if kind == "job" else {"debounce": True}))

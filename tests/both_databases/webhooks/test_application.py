@@ -362,7 +362,9 @@ def test_a_renamed_function_fails_at_startup_and_shows_both_fixes(
     start("remind", "give_back")
 
 
-def test_release_without_a_rename_starts(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_release_that_renames_no_function_starts(
+    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Guards against a release that is blocked by an unchanged name."""
 
     def start(type: str, name: str) -> None:

@@ -150,7 +150,7 @@ async def test_an_event_in_another_api_version_is_a_duplicate_or_needs_a_decisio
 
 
 @on_sqlite
-async def test_only_a_long_failure_is_an_incident_and_nothing_is_skipped(app_db, stripe):
+async def test_only_a_long_catch_up_failure_is_an_incident_and_no_event_is_skipped(app_db, stripe):
     async with Shop(app_db) as shop:
         await shop.read_list(after_s=0)
         event = stripe.create(shop.clock.now_s())
@@ -180,7 +180,7 @@ async def test_a_connect_endpoint_does_not_get_the_events_of_the_platform(app_db
 
 
 @on_sqlite
-async def test_a_schedule_that_cannot_work_is_rejected(app_db, monkeypatch):
+async def test_an_invalid_catch_up_schedule_is_rejected(app_db, monkeypatch):
     shop = Shop(app_db)
     for provider, every, message in (
         (GitHub(), timedelta(hours=1), "no event list"),

@@ -164,7 +164,7 @@ async def test_no_table_contains_a_payload_in_plain_text(
     assert b"ch_1" in tables["landed_effects.effect_key"], "what is searched by stays"
 
 
-async def test_a_lost_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None:
+async def test_a_lost_encryption_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None:
     """Guards against an application that repeats its work, or fails everywhere, because a key is missing."""
     sample_app = declared(app_db)
 
@@ -211,7 +211,9 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None
 @pytest.mark.parametrize(
     "place", ["tasks.body", "effects.payload", "effects.result", "receipts.body"]
 )
-async def test_a_replaced_payload_is_not_executed(app_db, place: str, forgery: str) -> None:
+async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
+    app_db, place: str, forgery: str
+) -> None:
     sample_app, executed = SampleApp(app_db), []
 
     @sample_app.stripe.on("paid")
@@ -264,7 +266,9 @@ async def test_a_replaced_payload_is_not_executed(app_db, place: str, forgery: s
     assert {entry["kind"] for entry in entries(app_db)} == {"no_key"}
 
 
-async def test_work_from_before_the_key_runs_once_it_is_encrypted(app_db: AppDb) -> None:
+async def test_work_stored_before_encryption_was_enabled_runs_once_it_is_encrypted(
+    app_db: AppDb,
+) -> None:
     hold()
     async with declared(app_db) as sample_app:
         assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200

@@ -185,7 +185,7 @@ async def test_inbox_options_take_precedence_over_the_senders_id_and_type(app_db
 
 
 @on_sqlite
-async def test_a_constant_type_applies_to_an_empty_message(app_db):
+async def test_a_constant_event_type_option_applies_to_an_empty_message(app_db):
     broker = Memory(Message(b"", {"content-type": "text/plain"}, id="1", type="the.subject"))
     async with Warehouse(app_db, broker, type="placed") as shop:
         await shop.work()

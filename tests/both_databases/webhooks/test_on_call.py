@@ -139,7 +139,9 @@ async def test_a_group_resolution_excludes_an_effect_that_joined_later(
         assert [one["subject"] for one in await shop.incidents()] == ["order/2"]
 
 
-async def test_sending_again_needs_two_operators_for_each_effect(app_db: AppDb) -> None:
+async def test_resending_an_unknown_effect_needs_two_operators_for_each_effect(
+    app_db: AppDb,
+) -> None:
     shop = Shop(app_db.url, second_operator=True)
     async with shop.running():
         await shop.send(1, 2)

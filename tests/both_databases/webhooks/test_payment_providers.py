@@ -215,7 +215,7 @@ def test_an_attacker_cannot_choose_the_certificate_url(downloads, old, new):
     assert downloads.urls == []
 
 
-def test_a_failed_download_is_a_503_and_downloads_are_limited(downloads):
+def test_a_failed_certificate_download_is_a_503_and_downloads_are_limited(downloads):
     genuine = payments.paypal(CAPTURE)
 
     def fail():
@@ -240,7 +240,7 @@ def test_a_failed_download_is_a_503_and_downloads_are_limited(downloads):
     assert downloads.urls == [CERTIFICATE_URL] * (len(failures) + 1) + [CERTIFICATE_URL + "0"]
 
 
-def test_no_request_waits_for_the_download_of_another(downloads):
+def test_no_webhook_waits_for_the_certificate_download_of_another(downloads):
     genuine, started, release = payments.paypal(CAPTURE), Event(), Event()
     assert verify(genuine) == 200
     downloads.respond = lambda: (started.set(), release.wait(60), httpx.Response(404))[-1]
@@ -435,7 +435,7 @@ async def test_an_unknown_outcome_is_retried_with_the_same_key(app_db, name):
 
 @on_sqlite
 @pytest.mark.parametrize("name", APIS)
-async def test_a_validation_error_is_a_rejection(app_db, name):
+async def test_a_providers_validation_error_rejects_the_effect(app_db, name):
     invalid = httpx.Response(422, json={"errorCode": "137"})
     assert (await call(app_db, APIS[name][0](), [invalid]))[0] == "rejected"
 
@@ -468,7 +468,7 @@ async def test_paypal_blocks_a_write_that_it_would_not_deduplicate(app_db, dedup
         (PayPal.api("id"), "PAYPAL_CLIENT_SECRET"),
     ],
 )
-def test_a_missing_setting_is_named(api, missing):
+def test_a_missing_provider_setting_is_named_in_the_error(api, missing):
     with pytest.raises(ConfigurationError, match=f"Set {missing}"):
         api.load({})
     api.load({missing: "https://example.org"})

@@ -99,7 +99,7 @@ async def test_all_loops_of_one_api_share_its_rate_limiter(app_db):
         assert len(rate_limiters) == 1
 
 
-async def test_all_queues_together_complete_the_enqueued_work(app_db):
+async def test_a_worker_with_all_queues_completes_the_enqueued_work(app_db):
     faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
     with fake_apis(faults=deque(faults)) as far:
         contract = replace(worker_lives.REPLAYS, lookup=None)

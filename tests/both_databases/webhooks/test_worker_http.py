@@ -87,7 +87,7 @@ async def test_unknown_host_and_unsupported_scheme_count_as_not_sent(url):
 
 
 @pytest.mark.real_loop
-async def test_tls_that_fails_before_the_request_is_not_sent():
+async def test_a_tls_failure_before_the_request_counts_as_not_sent():
     with fake_apis() as far:
         response = await send(far.url.replace("http:", "https:"))
         assert isinstance(response, NotSent)

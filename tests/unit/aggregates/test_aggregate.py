@@ -207,7 +207,7 @@ def test_an_event_accepts_pydantic_models():
     assert again.wishes == order.wishes == [Wish(item="tea")]
 
 
-def test_names_map_to_ids_and_uuids_are_used_unchanged():
+def test_aggregate_names_map_to_ids_and_uuids_are_used_unchanged():
     names = AggregateStore("shop", None)._names  # type: ignore[arg-type]
     own = "8e03978e-40d5-43e8-bc93-6894a57f9324"
     assert names.aggregate("Card", own.upper()).id == UUID(own)

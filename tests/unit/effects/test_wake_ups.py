@@ -61,7 +61,7 @@ async def test_a_wakeup_during_a_loop_iteration_is_not_lost(monkeypatch, ignores
     assert loop.rounds == rounds
 
 
-async def test_a_conditional_loop_waits_for_its_trigger():
+async def test_a_conditional_worker_loop_waits_for_its_trigger():
     run, loop = WorkerRun(), Scripted()
     trigger = Trigger(run.create_signal(), interval_s=60)
     call_later = asyncio.get_running_loop().call_later

@@ -210,13 +210,13 @@ WRITES = {
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_a_refused_write_fails_a_get_request(route, write):
+def test_a_blocked_write_fails_a_get_request(route, write):
     view = landed.once(key=lambda: "k", name=uuid4().hex)(lambda request: WRITES[write]())
     with pytest.raises(ConfigurationError, match="writes during a GET"):
         route(view)(method="get")
 
 
-def test_a_context_that_changes_after_the_page_was_stored(follow):
+def test_the_suggested_fix_for_a_context_that_changes_after_the_page_was_stored_works(follow):
     class Page(View):
         def dispatch(self, request):
             response = super().dispatch(request)
@@ -232,7 +232,9 @@ def test_a_context_that_changes_after_the_page_was_stored(follow):
 
 @pytest.mark.parametrize("write", WRITES)
 @pytest.mark.parametrize("place", ["dispatch", "initial"])
-def test_a_drf_view_that_writes_before_its_handler(follow, place, write):
+def test_the_suggested_fix_for_a_drf_view_that_writes_before_its_handler_works(
+    follow, place, write
+):
     class Wrong(APIView, Add):
         def dispatch(self, request):
             if place == "dispatch":

@@ -382,7 +382,7 @@ def test_the_retry_of_a_create_is_not_validated_again(route):
     assert first.data == retry.data == {"name": "tea"}
 
 
-def test_a_retry_checks_object_permissions_but_survives_a_deletion(route):
+def test_a_retry_checks_object_permissions_but_is_replayed_after_the_object_is_deleted(route):
     send = route(Rows.as_view({"patch": "partial_update", "delete": "destroy"}), "rows/<name>")
     patch = partial(send, {}, url="/rows/tea", method="patch", content_type="application/json")
     Row.objects.create(name="tea")
@@ -429,7 +429,7 @@ def test_a_response_that_changes_after_it_was_stored_is_never_sent(route):
     assert [list(send().json()) for _ in range(2)] == [["id"], ["id"]]
 
 
-def test_a_hook_does_not_run_outside_of_its_handler(route):
+def test_a_protected_view_hook_does_not_run_outside_of_its_handler(route):
     class Bypass(Rows):
         def create(self, request):
             self.perform_create(None)

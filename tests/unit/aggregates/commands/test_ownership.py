@@ -112,16 +112,18 @@ async def test_a_second_trim_during_the_ownership_read_is_not_followed() -> None
     assert script.froms() == [1, 6]
 
 
-async def test_a_trim_error_without_a_first_version_leaves_the_owner_unknown() -> None:
+async def test_a_trim_error_without_a_first_version_leaves_the_owner_of_a_sequence_unknown() -> (
+    None
+):
     script = Script(TrimmedError(requested=1, first_version=None))
     assert await script.owner() == Unwritten()
 
 
-async def test_a_deleted_aggregate_leaves_the_owner_unknown() -> None:
+async def test_a_deleted_aggregate_leaves_the_owner_of_a_sequence_unknown() -> None:
     assert await Script(AggregateMissingError(code=1001)).owner() == Unwritten()
 
 
-async def test_a_failed_read_leaves_the_owner_unknown() -> None:
+async def test_a_failed_read_leaves_the_owner_of_a_sequence_unknown() -> None:
     with pytest.raises(ReadTimeoutError):
         await Script(ReadTimeoutError()).owner()
 

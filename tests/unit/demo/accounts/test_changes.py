@@ -139,7 +139,7 @@ async def test_streams_end_when_the_service_stops():
         # The block ends only when the stream's task has ended by itself.
 
 
-async def test_a_listener_far_behind_gets_one_resync():
+async def test_a_stream_listener_that_is_far_behind_gets_one_resync():
     listener = Listener()
     await listener.take()
     for number in range(WAITING_ACCOUNTS_MAX + 1):

@@ -251,7 +251,7 @@ async def test_an_unreached_version_returns_412_and_a_cached_one_needs_no_read()
         assert reads == 1
 
 
-async def test_history_comes_in_pages_newest_last():
+async def test_history_is_paginated_with_the_newest_entry_last():
     async with replicas() as fleet:
         for cents in (5, 6, 7):
             await fleet.deposit(X, cents, key=f"00000000-0000-4000-8000-00000000000{cents}")
@@ -289,7 +289,7 @@ async def test_a_trimmed_history_reports_its_start_and_an_uncached_replica_repor
         assert (await fleet.deposit(X, 1, on=1)).status_code == 500
 
 
-async def test_a_deleted_account_is_410_and_leaves_the_list():
+async def test_a_deleted_account_returns_410_and_is_no_longer_listed():
     async with replicas() as fleet:
         await fleet.deposit(X, 5)
         part = DeletePart(account_key(X), None, allow_recreate=False, allow_continuation=False)
@@ -461,7 +461,7 @@ async def test_a_replica_is_ready_on_a_log_server_without_a_log_id():
         assert (await fleet.deposit(X, 5)).status_code == 200
 
 
-async def test_without_a_feed_the_named_accounts_are_listed():
+async def test_without_a_feed_only_the_configured_accounts_are_listed():
     async def feed(*_, **__):
         raise NoFeedError
 

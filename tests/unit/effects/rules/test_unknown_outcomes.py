@@ -79,7 +79,7 @@ def sending(attempt_no=2, first_unknown_attempt=1):
 
 
 @pytest.mark.parametrize("result", OUTCOMES)
-def test_only_indefinite_outcomes_are_unknown(result):
+def test_only_outcomes_without_a_definite_response_count_as_unknown(result):
     first = sending(attempt_no=1, first_unknown_attempt=None)
     expected = 1 if isinstance(result, UNKNOWN_OUTCOMES) else None
     assert is_unknown_outcome(result) is isinstance(result, UNKNOWN_OUTCOMES)

@@ -300,7 +300,7 @@ async def test_closing_during_the_handshake_leaves_no_connection(monkeypatch):
         await until(lambda: not node.up)
 
 
-async def test_a_pool_that_was_never_used_closes():
+async def test_an_unused_pool_can_be_closed():
     async with pool_of("a:1") as pool:
         assert "not used yet" in repr(pool)
     assert repr(pool).startswith("<Pool closed")

@@ -99,7 +99,7 @@ async def test_an_invalid_log_url_is_rejected_with_the_valid_forms(url):
     assert str(raised.value)
 
 
-async def test_a_url_names_nodes_and_options():
+async def test_a_log_url_specifies_nodes_and_options():
     url = "landed://A,b:1?request_timeout_s=2.5&busy_retries=0&consistency=leader_strict"
     pool = await connect(url, max_connections=3, busy_retries=1)
     assert isinstance(pool, Pool)

@@ -68,7 +68,7 @@ def test_an_unparseable_url_raises_a_one_sentence_error(url: str, word: str) -> 
         parse_dsn(url)
 
 
-def test_without_the_driver_the_extra_is_named() -> None:
+def test_a_missing_postgres_driver_names_the_extra_to_install() -> None:
     code = (
         "import sys; sys.modules['psycopg'] = None\n"
         "from landed._internal.errors import ConfigurationError\n"

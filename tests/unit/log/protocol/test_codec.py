@@ -317,7 +317,7 @@ def test_an_access_level_that_does_not_exist_is_rejected():
 
 
 @pytest.mark.parametrize("code", [b"\xcf\x00\x00\x00\x01\x00\x00\x07\xd3", b"\xff"])
-def test_an_error_code_has_32_bits(code):
+def test_an_error_code_is_limited_to_32_bits(code):
     assert codec.decode_error(b"\x93\xc0\xcf" + bytes(6) + b"\x07\xd3\xa0") == (2003, "", None)
     with pytest.raises(MalformedBodyError):
         codec.decode_error(b"\x93\xc0" + code + b"\xa0")
@@ -360,7 +360,7 @@ def test_an_unencodable_value_is_named_in_the_error():
 
 
 @pytest.mark.parametrize("correlation", [b"", b"x" * 15, b"x" * 17, 5, "x" * 16])
-def test_a_correlation_id_has_16_bytes(correlation):
+def test_a_correlation_id_must_have_16_bytes(correlation):
     with pytest.raises(MalformedBodyError):
         codec.encode_request(write(EVENT), correlation)
 
@@ -392,7 +392,7 @@ WRITE_UP_TO_PAYLOAD = WRITE_UP_TO_EVENTS + bytes.fromhex("91980100c0000100")
         b"\x81" * 100_000,
     ],
 )
-def test_a_false_length_or_depth_allocates_no_memory(body):
+def test_a_forged_length_or_depth_allocates_no_memory(body):
     tracemalloc.start()
     try:
         with pytest.raises(MalformedBodyError):
@@ -403,7 +403,7 @@ def test_a_false_length_or_depth_allocates_no_memory(body):
     assert peak < 2 * len(body) + 20_000
 
 
-def test_a_false_page_length_allocates_no_memory():
+def test_a_forged_page_length_allocates_no_memory():
     tracemalloc.start()
     try:
         for body in (b"\x93\xc0\xdd" + HUGE, b"\x93\xc0\x91\x95\x01" + b"\xc4\x10" + b"x" * 16):
@@ -428,7 +428,7 @@ def test_unusual_encodings_are_decoded_up_to_a_bounded_number_of_values():
 
 
 @pytest.mark.parametrize("data", [b"\x92\x00", b"\xdc\x00\x02\x00", b"\xdd\x00\x00\x00\x02\x00"])
-def test_a_count_larger_than_the_remaining_bytes_is_rejected(data):
+def test_an_encoded_count_larger_than_the_remaining_bytes_is_rejected(data):
     with pytest.raises(MalformedBodyError, match="more than the body holds"):
         Cursor(data).array()
     as_map = bytes([data[0] - 16 if data[0] < 0xA0 else data[0] + 2]) + data[1:]

@@ -185,7 +185,7 @@ def test_a_response_of_the_wrong_operation_is_treated_as_a_bug(operation, respon
         failure_of(operation, response)
 
 
-def test_a_success_raises_nothing():
+def test_a_success_response_raises_no_error():
     with pytest.raises(TypeError):
         error_of(WRITE, Appended((1,)))
 
@@ -207,7 +207,7 @@ def test_every_error_code_has_the_class_that_the_protocol_specifies():
 
 
 @pytest.mark.parametrize("code", sorted(RAISED))
-def test_a_code_raises_its_error_with_its_outcome(code):
+def test_each_error_code_raises_its_exception_with_the_right_outcome(code):
     operation, kind, outcome = RAISED[code]
     error = error_of(operation, Failure(code))
     assert type(error) is kind

@@ -121,7 +121,7 @@ def test_a_compressed_request_closes_the_connection(vector: Vector):
     assert "dictionary" in violation.reason
 
 
-def test_a_version_2_response_is_not_trusted():
+def test_a_protocol_version_2_response_is_not_trusted():
     client = ClientConnection(LIMITS)
     client.receive(named("v2_res_write_single").frame)
     with pytest.raises(Exception, match="version 2"):

@@ -83,7 +83,7 @@ def test_in_flight_sequences_are_tracked_when_later_writes_have_lower_ones():
     assert uncommitted.highest_seq(key(1), client) == 10
 
 
-def test_a_head_with_a_change_in_flight_is_not_dropped():
+def test_an_aggregate_head_with_a_change_in_flight_is_not_evicted():
     uncommitted = UncommittedState(heads_max=1, sequences_max=1)
     uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     head = uncommitted.visible(key(1))

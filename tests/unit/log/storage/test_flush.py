@@ -55,7 +55,7 @@ async def test_flush_fault_settings_are_read_from_the_environment(
     await writer.close()
 
 
-async def test_a_held_flush_waits_for_its_release() -> None:
+async def test_a_flush_held_by_fault_injection_waits_for_its_release() -> None:
     writer, store = await open_scripted()
     writer.gate.hold()
     pending = submit_request(writer, write(key(1), 1))

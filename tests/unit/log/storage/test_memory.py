@@ -55,7 +55,7 @@ async def test_a_page_may_be_empty_and_carry_a_cursor() -> None:
     assert page == Page((), 3)
 
 
-async def test_a_point_lookup_skips_other_batches_at_no_cost() -> None:
+async def test_a_lookup_of_one_sequence_skips_other_batches_at_no_cost() -> None:
     store = await filled(100, size=400)
     head = store._heads[key(1)]
     filters = ReadFilters(min_client_seq=99, max_client_seq=99, include_client=A)

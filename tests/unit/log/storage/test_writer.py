@@ -86,7 +86,7 @@ async def test_clients_acknowledged_together_share_the_next_flush() -> None:
 @pytest.mark.parametrize(
     "limits", [replace(Limits(), group_writes_max=10), replace(Limits(), group_bytes_max=10_000)]
 )
-async def test_a_group_is_bounded_in_changes_and_bytes(limits: Limits) -> None:
+async def test_a_commit_group_is_bounded_in_changes_and_bytes(limits: Limits) -> None:
     writer, store = await open_scripted(limits)
     await warm(writer, 1)
     store.commits.clear()

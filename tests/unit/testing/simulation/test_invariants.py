@@ -120,7 +120,7 @@ def test_another_services_event_with_the_same_id_is_not_a_violation(history):
     assert set() == broken(history)
 
 
-def test_half_a_transfer_is_a_violation(history):
+def test_a_half_committed_transfer_is_a_violation(history):
     history.truth.batches[KEY_B] = ()
     reported_feed(history)
     assert "a_transfer_is_atomic" in broken(history)
@@ -144,7 +144,7 @@ def test_a_success_with_a_wrong_balance_or_version_is_a_violation(history, repor
     assert "every_success_is_in_the_log" in broken(history)
 
 
-def test_a_response_older_than_its_event_is_a_violation(history):
+def test_a_response_with_a_version_older_than_its_event_is_a_violation(history):
     history.calls[1].outcome = Done(
         (answer(A, 50, 1), answer(B, 20, 1)), (1, 1), ResponseSource.REBUILT
     )
@@ -230,7 +230,7 @@ def test_a_read_that_misses_an_acknowledged_write_is_a_violation(history):
     ],
     ids=["version", "sequence", "event_seq", "stamp"],
 )
-def test_a_log_number_out_of_order_is_a_violation(history, wrong):
+def test_out_of_order_numbering_in_the_log_is_a_violation(history, wrong):
     history.truth.batches[KEY_A] += (wrong,)
     reported_feed(history)
     assert "versions_have_no_gap" in broken(history)
@@ -362,7 +362,7 @@ def test_generic_invariants_apply_to_any_domain(history):
     )
 
 
-def test_a_domain_can_report_its_own_violations(history):
+def test_a_simulated_domain_can_report_its_own_invariant_violations(history):
     class Subject:
         def check(self, log):
             yield f"{len(log)} aggregates are too many"

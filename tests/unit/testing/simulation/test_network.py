@@ -117,7 +117,7 @@ def test_a_reset_can_occur_after_any_number_of_bytes_in_either_direction():
     assert {seen.client_end for seen in every} >= {"answered", "ConnectionResetError"}
 
 
-def test_a_half_close_ends_one_direction():
+def test_a_half_close_ends_only_one_direction_of_a_connection():
     every = outcomes(testing.FaultSettings(half_close=1.0))
     assert {seen.server_end for seen in every} == {"eof"}
     assert {seen.client_end for seen in every} == {"IncompleteReadError"}
@@ -233,7 +233,7 @@ async def test_a_server_that_waits_for_its_connections_is_woken_when_they_close(
         assert loop.time() >= before + 5
 
 
-async def test_clients_are_closed_and_aborted_in_order():
+async def test_a_simulated_server_closes_and_aborts_its_clients_in_order():
     loop = asyncio.get_running_loop()
     for verb in ("close_clients", "abort_clients"):
         server = await loop.create_server(asyncio.Protocol, "127.0.0.1", 7)

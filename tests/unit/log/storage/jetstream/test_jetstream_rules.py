@@ -95,7 +95,7 @@ def test_an_invalid_address_is_rejected_with_the_correct_form(
     assert "secret" not in str(caught.value)
 
 
-def test_an_address_names_servers_stream_and_file() -> None:
+def test_a_jetstream_url_specifies_servers_stream_and_file() -> None:
     found = parse_address("//a,b:4333/orders", {"file": "orders.db"})
     assert found.hosts == ("a:4222", "b:4333")
     assert found.monitors == ("a:8222", "b:8222")

@@ -75,7 +75,7 @@ def test_statement_names_are_derived_from_their_sql() -> None:
     assert Statement("SELECT 1").name == Statement("SELECT 1").name != Statement("SELECT 2").name
 
 
-def test_a_point_lookup_uses_only_metadata() -> None:
+def test_a_lookup_of_one_sequence_uses_only_metadata() -> None:
     """Log rule R7: no payload of another batch is read."""
     filters = ReadFilters(min_client_seq=5, max_client_seq=5, include_client=A)
     call = page_call(Read(key(), filters), 1_000)

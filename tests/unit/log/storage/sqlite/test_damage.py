@@ -247,7 +247,7 @@ def records(content: bytes, page: int) -> Iterator[int]:
 
 
 @pytest.mark.parametrize("bit", [3, 5, 7])
-def test_a_moved_pack_does_not_corrupt_the_feed(path: Path, bit: int) -> None:
+def test_a_moved_pack_of_entries_does_not_corrupt_the_feed(path: Path, bit: int) -> None:
     """A position is no column; where it is damaged, searches for its neighbours go wrong."""
     sound = responses(path)
     content = path.read_bytes()

@@ -41,7 +41,7 @@ def test_a_directory_is_rejected_as_a_log_file(tmp_path: Path) -> None:
     assert "is a directory. Specify a file in it" in rejection(tmp_path, ConfigurationError)
 
 
-def test_a_missing_directory_is_named(tmp_path: Path) -> None:
+def test_a_missing_log_directory_is_named_in_the_error(tmp_path: Path) -> None:
     assert "Create it first" in rejection(tmp_path / "no" / "log.db", ConfigurationError)
 
 

@@ -153,7 +153,7 @@ def test_reclaiming_never_touches_what_another_generation_or_aggregate_owns(path
     assert count(path) == 1 + 5
 
 
-def test_an_empty_range_does_not_hide_other_ranges(path: Path) -> None:
+def test_an_empty_reclaim_range_does_not_hide_other_ranges(path: Path) -> None:
     with opened(path) as log:
         log.fill(KEYS[0], seqs=range(1, 6))
         log.trim(KEYS[0], 4)

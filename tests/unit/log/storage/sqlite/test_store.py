@@ -67,7 +67,7 @@ def test_an_all_zero_user_id_differs_from_no_user(path: Path) -> None:
         assert log.head(key(1)).last_user is None
 
 
-def test_a_group_holds_several_batches_of_one_aggregate(path: Path) -> None:
+def test_a_commit_group_can_hold_several_batches_of_one_aggregate(path: Path) -> None:
     with opened(path) as log:
         group = Group()
         for seq in (1, 2, 3):
@@ -87,7 +87,7 @@ def test_aggregates_are_created_one_after_another_and_after_a_restart(path: Path
                 assert [number] == [one.client_seq for one in log.batches(key(number))[0].events]
 
 
-def test_positions_continue_after_a_restart(path: Path) -> None:
+def test_feed_positions_continue_after_a_restart(path: Path) -> None:
     for round in range(1, 4):
         with opened(path) as log:
             log.write(key(round), 1)
@@ -241,7 +241,7 @@ def test_a_filter_that_matches_nothing_ends_its_page_with_a_cursor(
         assert [101, 201, None] == cursors
 
 
-def test_a_point_lookup_reads_no_other_payload(path: Path) -> None:
+def test_a_lookup_of_one_sequence_reads_no_other_payload(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 101), clients=(B,))
         log.fill(key(1), seqs=range(1, 101), value=b"mine")
@@ -294,7 +294,7 @@ def test_filtering_by_metadata_equals_filtering_by_events(path: Path) -> None:
             assert found
 
 
-def test_a_page_contains_nothing_above_the_requested_head(path: Path) -> None:
+def test_a_page_contains_nothing_above_the_requested_version(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
         head = log.head(key(1))
@@ -357,7 +357,7 @@ def test_a_tombstone_and_its_flags_survive_a_restart(path: Path) -> None:
         assert tombstone == log.head(key(1))
 
 
-def test_a_first_version_survives_later_writes_and_a_restart(path: Path) -> None:
+def test_a_trimmed_aggregates_first_version_survives_later_writes_and_a_restart(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 11))
         log.trim(key(1), 5)
