@@ -230,7 +230,9 @@ async def test_an_effect_from_before_latest_wins_was_removed_wakes_its_successor
 
 
 @postgres_only
-async def test_a_cancellation_with_an_old_snapshot_still_wakes_the_next_effect(app_db):
+async def test_cancelling_in_a_repeatable_read_transaction_still_wakes_the_next_ordered_effect(
+    app_db,
+):
     shop = Shop(app_db)
     charge, shop.statuses["/charge/7/1"] = shop.effect(**IN_ORDER, retries=0), 401
     async with shop:

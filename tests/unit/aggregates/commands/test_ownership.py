@@ -68,7 +68,9 @@ async def test_the_ownership_read_is_limited_to_one_client_id_and_sequence() -> 
     assert filters.from_version == 1
 
 
-async def test_a_matching_event_id_returns_its_version_and_fingerprint() -> None:
+async def test_the_ownership_check_returns_the_version_and_fingerprint_of_a_matching_event() -> (
+    None
+):
     owner = await Script(_page(_batch(4, 7, MINE))).owner()
     assert isinstance(owner, OwnEvent)
     assert owner.version == 4
