@@ -88,6 +88,24 @@ class Server:
         """Return whether the database was unavailable during the last ``seconds``."""
         return time.monotonic() - self.failed_at_s < seconds
 
+    async def wait_for_responses(self) -> None:
+        """Wait until each of Landed's statements in progress has ended or has missed its deadline.
+
+        ``has_failed_within`` then also knows about a database that has gone silent.
+        """
+        pending = [
+            (one, one.expires_at_s)
+            for one in _WATCHDOG.deadlines.copy()
+            if one.server is self and one.seconds <= self.timeout_s
+        ]
+        while pending:
+            pending = [
+                (one, at_s)
+                for one, at_s in pending
+                if one in _WATCHDOG.deadlines and one.expires_at_s == at_s
+            ]
+            await asyncio.sleep(_TICK_S)  # an expiry restarts its deadline before it is recorded
+
 
 _SERVERS: Final[WeakKeyDictionary[Dialect, Server]] = WeakKeyDictionary()
 
@@ -224,22 +242,28 @@ def limit_idle_time(conn: Connection) -> str:
     )
 
 
+CLAIM_ALIAS: Final = "claimed_task"
+"""Identifies a claim by the beginning of its text, which is all that PostgreSQL reports."""
 _END_STUCK_SESSIONS: Final = text("""
 SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a
 WHERE a.datname = pg_catalog.current_database() AND a.usename = current_user
-  AND a.state = 'active' AND a.wait_event = 'ClientRead' AND a.query NOT ILIKE 'COPY %'
+  AND a.state = 'active' AND CASE a.wait_event
+    WHEN 'ClientRead' THEN a.query NOT ILIKE 'COPY %'
+    WHEN 'ClientWrite' THEN a.query LIKE :claim
+  END
   AND a.state_change < pg_catalog.clock_timestamp() - :idle_ms * interval '1 ms'
   AND EXISTS (
     SELECT FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_class c ON c.oid = l.relation
     WHERE l.pid = a.pid AND c.relname LIKE 'landed\\_%'
   )
-""").bindparams(bindparam("idle_ms", type_=Integer))
+""").bindparams(bindparam("idle_ms", type_=Integer), claim=f"%SELECT {CLAIM_ALIAS}.%")
 
 
 def end_stuck_sessions(conn: Connection) -> None:
     """End this role's sessions that hold Landed's locks, and lost their client within a statement.
 
-    None of PostgreSQL's timeouts applies between the preparation of a statement and its execution.
+    None of PostgreSQL's timeouts applies between the preparation of a statement and its execution, or
+    while a large result is being sent. Application code may read a result slowly, so only claims are ended then.
     """
     if conn.dialect.name == "postgresql":
         conn.execute(_END_STUCK_SESSIONS, {"idle_ms": round(server_of(conn.engine).idle_s * 1000)})

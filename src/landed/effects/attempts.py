@@ -579,12 +579,16 @@ def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
 
 
 def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
-    """Return the ids of effects still sending five seconds after their deadline, oldest first."""
+    """Return the ids of effects still sending five seconds after their deadline, oldest first.
+
+    Those that a transaction has locked are left out, so that they delay no others.
+    """
     rows = db.conn.execute(
         select(effects.c.effect_id)
         .where(is_overdue(db.now))
         .order_by(effects.c.send_deadline)
         .limit(limit)
+        .with_for_update(skip_locked=True, key_share=True)
     )
     return list(rows.scalars())
 

@@ -631,12 +631,13 @@ def is_expired(now_us: ColumnElement[int]) -> ColumnElement[bool]:
 
 
 def expired(db: AppConnection, *, limit: int) -> list[UUID]:
-    """Return the ids of effects still waiting to be sent after their deadline, earliest first."""
+    """Return the ids of unlocked effects still waiting to be sent after their deadline, earliest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
         .where(is_expired(db.now))
         .order_by(effects.c.not_after)
         .limit(limit)
+        .with_for_update(skip_locked=True, key_share=True)
     )
     return list(rows.scalars())
 

@@ -22,7 +22,8 @@ from landed._internal.errors import StorageError
 from landed._internal.fences import FenceText, expires_text, fence_text
 from landed._internal.instrumentation import SpanUpdater, continue_trace
 from landed._internal.keys import UnreadablePayload
-from landed.db.connection import AppConnection, is_outage
+from landed.db.connection import AppConnection, is_lock_timeout, is_outage
+from landed.db.database import Options
 from landed.db.tables import attempts as attempt_rows
 from landed.effects import attempts, evidence
 from landed.effects.attempts import (
@@ -79,6 +80,8 @@ class PendingOutcome:
     is_resend: bool
     is_late: bool = False
     """The attempt was already stored as timed out. Storing this outcome twice does no harm."""
+    is_blocked: bool = False
+    """A transaction may have locked the effect, for example to cancel it. No other outcome waits for it."""
     done: asyncio.Future[AttemptEnd] = field(
         default_factory=lambda: asyncio.get_running_loop().create_future()
     )
@@ -118,6 +121,7 @@ class AttemptCompleter:
         self._write_alone = write_alone
         self._waiting: list[PendingOutcome] = []
         self._writing: asyncio.Task[None] | None = None
+        self._blocked: set[asyncio.Task[None]] = set()
         self._shutdown_s: float | None = None
 
     def begin_shutdown(self) -> None:
@@ -182,8 +186,13 @@ class AttemptCompleter:
     async def _write_group(self, group: Sequence[PendingOutcome]) -> None:
         ended: Sequence[AttemptEnd] = ()
         if len(group) > 1:
-            with suppress(Exception):  # the error recurs below, for the outcome that caused it
+            try:
                 ended = await self._write(group)
+            except Exception as e:  # noqa: BLE001  # it recurs for the outcome that caused it
+                if is_lock_timeout(e):
+                    for one in group:
+                        self._write_apart(one)
+                    return
         if ended:
             for one, end in zip(group, ended, strict=True):
                 one.resolve(end)
@@ -197,9 +206,23 @@ class AttemptCompleter:
         except asyncio.CancelledError:
             raise
         except BaseException as e:  # noqa: BLE001  # raised in the waiting task
-            one.resolve(e)
+            if is_lock_timeout(e) and not one.is_blocked:
+                self._write_apart(one)
+            else:
+                one.resolve(e)
         else:
             one.resolve(end)
+
+    def _write_apart(self, one: PendingOutcome) -> None:
+        def on_done(task: asyncio.Task[None]) -> None:
+            self._blocked.discard(task)
+            if one.outcome is None:  # the event loop is closing
+                one.resolve(asyncio.CancelledError())
+
+        one.is_blocked = True
+        task = asyncio.create_task(self._write_one(one, is_retry=True), name="landed blocked end")
+        self._blocked.add(task)
+        task.add_done_callback(on_done)
 
 
 # --- Attempts
@@ -211,6 +234,8 @@ _Call = Callable[..., Coroutine[Any, Any, AttemptOutcome]]
 _END_TRIES: Final = 5
 _END_PAUSE_S: Final = 0.2
 _END_PAUSE_MAX_S: Final = 1.0
+_BLOCKED: Final[Options] = {"by_key": True, "lock_wait_s": 0.05}
+"""A short wait, so that blocked outcomes do not fill the connection pool."""
 
 
 class Attempts:
@@ -520,9 +545,10 @@ class Attempts:
                     return AttemptEnd(found, was_late=False)
             return self._written(db, [waiting])[0]
 
+        options: Options = _BLOCKED if waiting.is_blocked else {"by_key": True}
         for tries in count(1):
             try:
-                ended = await worker_context.database.transact(_work, by_key=True)
+                ended = await worker_context.database.transact(_work, **options)
             except StorageError as e:
                 worker_context.on_event(
                     "attempt.end_failed",
@@ -530,7 +556,8 @@ class Attempts:
                 )
                 is_retry = True
                 is_retryable = tries < _END_TRIES or is_outage(e)
-                if not is_retryable or not self._ends.should_retry():
+                is_first_block = is_lock_timeout(e) and not waiting.is_blocked
+                if is_first_block or not is_retryable or not self._ends.should_retry():
                     raise
                 await asyncio.sleep(min(_END_PAUSE_MAX_S, _END_PAUSE_S * tries))
             else:

@@ -333,9 +333,8 @@ class QueueRunner(ABC, Generic[T]):
 
     async def _release_abandoned(self) -> None:
         claims = list(self._abandoned)
-        release = partial(queue.release, claims=claims, may_have_run=True)
-        await self.database.transact(lambda db: release(db.conn), is_atomic=False)
-        del self._abandoned[: len(claims)]
+        release = partial(queue.release_abandoned, claims=claims)
+        self._abandoned[: len(claims)] = await self.database.transact(release, is_atomic=False)
 
 
 async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) -> Claimed:

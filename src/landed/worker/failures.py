@@ -26,7 +26,7 @@ from landed._internal.task_errors import (
     PayloadMismatchError,
     ScheduleMismatchError,
 )
-from landed.db.connection import AppConnection, jittered_us
+from landed.db.connection import AppConnection, is_lock_timeout, jittered_us
 from landed.db.database import Database
 from landed.db.types import is_storable, storable
 from landed.worker import history, incidents, queue, tasks
@@ -94,6 +94,8 @@ class LoadedTask(Struct, frozen=True):
     """On the monotonic clock."""
     build_call: Callable[[], Call]
     """Decodes the argument again."""
+    locked_until_ms: float = 0.0
+    """Until this monotonic time, a statement of its disconnected attempt may keep it locked."""
 
     @property
     def row(self) -> tasks.TaskRow:
@@ -339,8 +341,12 @@ class FailureRecorder:
         return jittered_us(settings.backoff_us, attempts, settings.backoff_max_us, self._rng)
 
     async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
-        try:
-            await self._database.transact(write)
-        except StorageError as e:
-            self._on_event("handling.unrecorded", {"why": str(e)})
-            self._abandon([task.claim], e)
+        while True:
+            try:
+                await self._database.transact(write)
+            except StorageError as e:
+                if is_lock_timeout(e) and self._database.monotonic_ms() < task.locked_until_ms:
+                    continue
+                self._on_event("handling.unrecorded", {"why": str(e)})
+                self._abandon([task.claim], e)
+            return

@@ -87,6 +87,13 @@ _READ: Final = f"SELECT {DURABLE}" + "".join(
 _CLOCK: Final = str(DATABASE_CLOCK)
 _SAVEPOINT: Final = "landed_handler"
 _IS_MARKED: Final = "SELECT WHERE pg_catalog.current_setting('landed.is_marked') = 'true'"
+# A transaction is recognized by its age, because a pooler hides the id of its process.
+_EXECUTING: Final = text("""
+SELECT 1 FROM pg_catalog.pg_stat_activity
+WHERE datname = pg_catalog.current_database() AND backend_xid IS NOT NULL
+  AND state = 'active' AND wait_event_type IS DISTINCT FROM 'Client'
+  AND abs(extract(epoch FROM pg_catalog.clock_timestamp() - xact_start) - CAST(:age_s AS float8)) < 2
+""")
 _WRITE: Final = text(
     "SELECT pg_catalog.set_config('role', :role, :is_local),"
     " pg_catalog.set_config('search_path', :search_path, :is_local)"
@@ -172,6 +179,11 @@ class Invocation:
             deadline.extend(self.timeout_s)
             self.deadline = deadline
         return transaction, self.has_started
+
+    def is_executing(self, db: AppConnection) -> bool:
+        """Return whether PostgreSQL is running one of its statements, and not waiting for a lost client."""
+        age_s = time.monotonic() - self.due_s + self.timeout_s
+        return db.conn.execute(_EXECUTING, {"age_s": age_s}).first() is not None
 
 
 class HandlerTransaction(CallTransaction):
@@ -746,13 +758,17 @@ class HandlerRunner(QueueRunner[LoadedTask]):
                 return await self._failures.defer(
                     task, f"The database requested a retry of the transaction: {error}"
                 )
-        if self._is_infrastructure(task, attempt, error, is_timeout=is_timeout):
+        if await self._is_infrastructure(task, attempt, error, is_timeout=is_timeout):
             return await self._failures.record_outage(task, error)
         if is_timeout:
+            # PostgreSQL continues the statement of a disconnected attempt, for up to its timeout.
+            if self.database.is_postgres and await self.database.read(attempt.is_executing):
+                until_ms = self.database.monotonic_ms() + attempt.timeout_s * 1000
+                task = replace(task, locked_until_ms=until_ms)
             return await self._failures.record_timeout(task, attempt.timeout_s, started_ms)
         return await self._failures.record_error(task, error, started_ms)
 
-    def _is_infrastructure(
+    async def _is_infrastructure(
         self, task: LoadedTask, attempt: Invocation, error: BaseException, *, is_timeout: bool
     ) -> bool:
         """Return whether a failure was caused by an outage of the database, and not by the task."""
@@ -762,7 +778,9 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         if task.claim.claims - task.row.attempts > _OUTAGES_MAX:
             return False
         if is_timeout:
-            return self.database.server.has_failed_within(attempt.timeout_s + _GRACE_S)
+            server = self.database.server
+            await server.wait_for_responses()  # the timeout can end before an outage is detected
+            return server.has_failed_within(time.monotonic() - attempt.due_s + attempt.timeout_s)
         return is_outage(error)
 
     async def renew(self) -> None:

@@ -37,6 +37,7 @@ from sqlalchemy import (
 from sqlalchemy.dialects.postgresql import JSONB
 
 from landed.db.connection import AppConnection, is_postgres
+from landed.db.deadlines import CLAIM_ALIAS
 from landed.db.statements import (
     ID,
     NUMBER,
@@ -233,6 +234,7 @@ def _build_claim(parts: StatementParts) -> Select[Any]:
         *(column(name, tasks.c[name].type) for name in _CLAIMED),
         *(column(f"receipts_{one.name}", one.type) for one in receipts.c),
         *(column(f"effects_{one.name}", one.type) for one in effects.c),
+        name=CLAIM_ALIAS,
     )
     skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)", TEXT)
     return select(claimed, skip_flush)
@@ -417,14 +419,24 @@ def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Cla
     ]
 
 
-def release(conn: Connection, claims: Sequence[Claim], *, may_have_run: bool = False) -> None:
-    """Release this worker's leases on tasks, so any worker can take them.
+def release(conn: Connection, claims: Sequence[Claim]) -> None:
+    """Release this worker's leases on tasks that have not started, so any worker can take them.
 
-    The tasks keep their place in the queue. Unless they may have run, the claim is not counted. If they
-    may have, they did not kill this worker, so their expired leases are forgotten.
+    The tasks keep their place in the queue, and the claim is not counted.
     """
     if claims:
-        _RELEASE.execute(conn, uncounted=int(not may_have_run), **_held(claims))
+        _RELEASE.execute(conn, **_held(claims))
+
+
+def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
+    """Release leases on tasks that may have run, without waiting. Return those whose rows are locked.
+
+    They did not kill this worker, so their expired leases are forgotten.
+    """
+    _RELEASE_UNLOCKED.execute(db, **_held(claims))
+    rows = _LEASES.execute(db, ids=[claim.task_id for claim in claims])
+    leases = {(row.task_id, row.lease_token) for row in rows}
+    return [claim for claim in claims if (claim.task_id, claim.token) in leases]
 
 
 def find_leases(db: AppConnection, task_ids: list[UUID]) -> set[tuple[UUID, UUID]]:
@@ -502,7 +514,7 @@ def _is_held(parts: StatementParts) -> ColumnElement[bool]:
     return and_(parts.among(tasks.c.task_id, "ids"), parts.among(tasks.c.lease_token, "tokens"))
 
 
-def _build_renew(parts: StatementParts) -> Update:
+def _update_unlocked(parts: StatementParts) -> Update:
     is_chosen = _is_held(parts)
     if parts.is_postgres:
         # This lock does not conflict with a running task's. A skipped row is being finished or changed,
@@ -511,7 +523,7 @@ def _build_renew(parts: StatementParts) -> Update:
         unlocked = unlocked.with_for_update(skip_locked=True, key_share=True)
         ids = func.array(unlocked.correlate(None).scalar_subquery())
         is_chosen = tasks.c.task_id == any_(ids)
-    return update(tasks).where(is_chosen).values(lease_until=parts.at + parts["lease_us"])
+    return update(tasks).where(is_chosen)
 
 
 _LOCK_HELD: Final = Prepared(
@@ -519,23 +531,20 @@ _LOCK_HELD: Final = Prepared(
 )
 _FINISH: Final = Prepared(lambda parts: delete(tasks).where(_is_held(parts)))
 _RELEASE: Final = Prepared(
-    lambda parts: (
-        update(tasks)
-        .where(_is_held(parts))
-        .values(
-            claims=tasks.c.claims - parts["uncounted"],
-            expired_leases=tasks.c.expired_leases * parts["uncounted"],
-            **NO_LEASE,
-        )
-    ),
-    uncounted=NUMBER,
+    lambda parts: update(tasks).where(_is_held(parts)).values(claims=tasks.c.claims - 1, **NO_LEASE)
+)
+_RELEASE_UNLOCKED: Final = Prepared(
+    lambda parts: _update_unlocked(parts).values(expired_leases=0, **NO_LEASE)
 )
 _LEASES: Final = Prepared(
     lambda parts: select(*tasks.c["task_id", "lease_token"], tasks.c.lease_until < parts.at).where(
         parts.among(tasks.c.task_id, "ids")
     )
 )
-_RENEW: Final = Prepared(_build_renew, lease_us=NUMBER)
+_RENEW: Final = Prepared(
+    lambda parts: _update_unlocked(parts).values(lease_until=parts.at + parts["lease_us"]),
+    lease_us=NUMBER,
+)
 
 
 # --- Changing the schedules of effects, and placeholders ------------------------------------------

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache, partial
 from typing import Any, Final
 from uuid import UUID
 
@@ -38,6 +39,7 @@ from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed.db import markers
 from landed.db.connection import AppConnection, is_among, is_postgres
+from landed.db.deadlines import limit_idle_time
 from landed.db.statements import (
     BYTES,
     ID,
@@ -348,11 +350,14 @@ def lock_last_idle(
     if not is_postgres(db.conn.dialect):
         # SQLite has no FOR UPDATE, and its driver begins a transaction only to write.
         db.conn.execute(delete(tasks).where(false()))
-    row: Any = _LAST_IDLE.execute(db, domain=domain, key=key, after_us=after_us).first()
+    statement = _prepare_last_idle(
+        limit_idle_time(db.conn) if is_postgres(db.conn.dialect) else "NULL"
+    )
+    row: Any = statement.execute(db, domain=domain, key=key, after_us=after_us).first()
     return None if row is None else (row[0], bool(row[1]))
 
 
-def _build_last_idle(parts: StatementParts) -> Select[*tuple[Any, ...]]:
+def _build_last_idle(idle_limit: str, parts: StatementParts) -> Select[*tuple[Any, ...]]:
     other = tasks.alias("other")
     last = select(other.c.task_id).where(
         other.c.order_key == parts["key"],
@@ -363,13 +368,16 @@ def _build_last_idle(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     last = last.order_by(other.c.order_seq.desc()).limit(literal_column("1"))
     return (
         select(tasks.c.key, tasks.c.not_before > parts.at + parts["after_us"])
+        .add_columns(literal_column(idle_limit, TEXT))
         .where(tasks.c.task_id == last.scalar_subquery(), _IS_QUEUED, tasks.c.lease_token.is_(None))
         .where(parts.with_fresh_plan("key") if parts.is_postgres else true())
         .with_for_update(skip_locked=True, of=tasks)
     )
 
 
-_LAST_IDLE: Final = Prepared(_build_last_idle, domain=TEXT, key=TEXT, after_us=NUMBER)
+@cache
+def _prepare_last_idle(idle_limit: str) -> Prepared:
+    return Prepared(partial(_build_last_idle, idle_limit), domain=TEXT, key=TEXT, after_us=NUMBER)
 
 
 def lock_followers(conn: Connection, task_id: UUID) -> list[UUID]:

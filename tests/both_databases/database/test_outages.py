@@ -9,8 +9,8 @@ import asyncio
 import inspect
 import threading
 import time
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from datetime import timedelta
 from typing import Any
 
@@ -26,12 +26,16 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ConfigurationError, Landed, ReceivedEvent
 from landed.idempotency import Capabilities
 from landed.providers import StandardWebhooks
+from landed.worker.dispatcher import QueueRunner
 from tests.support import postgres
 from tests.support.faulty_proxy import FaultyProxy, Link
 
 TIMEOUT_S = 2
 SECRET = "whsec_" + "c2FtcGxl" * 4
 NOTE = text("INSERT INTO notes VALUES (:note)")
+SLEEPING = (
+    "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"
+)
 DRIVERS = ["psycopg", "psycopg_async", "asyncpg"]
 
 
@@ -58,8 +62,12 @@ class Shop:
             lambda _: self.letters.append(1) or httpx.Response(200)
         )
 
+        self.may_send = asyncio.Event()
+
         @landed.effect(post)
-        async def mail(api, note: str):
+        async def mail(api, note: str, waits: bool = False):
+            if waits:
+                await self.may_send.wait()
             return await api.post("/letters")
 
         async def run_async(db: AsyncSession, note: str, seconds: float = 0) -> None:
@@ -78,6 +86,8 @@ class Shop:
 
         run_, paid_ = (run_async, paid_async) if self.is_async else (run, paid)
         self.mail, self.job = mail, landed.job(name="job", retries=0, timeout=3600)(run_)
+        self.brief = landed.job(name="brief", retries=0, timeout=2)(run_)
+        self.debounced = landed.job(name="debounced", debounce=True)(run_)
         self.hooks.on("paid", retries=0, timeout=5)(paid_)
         self.app.post("/orders")(landed.once(run_))
         self.app.include_router(landed.key_router(Capabilities(key_retention_s=60)))
@@ -94,12 +104,19 @@ class Shop:
             f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{self.name}'"
         )
 
-    async def enqueue(self, task: Any, *args: Any, **kwargs: Any) -> None:
-        """Enqueue on a connection that does not pass the proxy."""
+    @contextmanager
+    def session(self) -> Iterator[Session]:
+        """Yield a session whose connection does not pass the proxy."""
         engine = create_engine(self.cluster.url(self.name))
-        with Session(engine) as db, db.begin():
-            task.later(db, *args, **kwargs)
-        engine.dispose()
+        try:
+            with Session(engine) as db:
+                yield db
+        finally:
+            engine.dispose()
+
+    async def enqueue(self, task: Any, *args: Any, **kwargs: Any) -> Any:
+        with self.session() as db, db.begin():
+            return task.later(db, *args, **kwargs)
 
     async def order(self, note: str) -> httpx.Response:
         return await self.http.post(
@@ -176,9 +193,7 @@ def start(postgres_cluster: postgres.Cluster, monkeypatch: pytest.MonkeyPatch):
 async def test_work_resumes_after_a_silent_failover(start, driver, caplog):
     async with start(driver) as shop:
         await shop.enqueue(shop.job, "long", seconds=1)
-        await until(
-            lambda: shop.query("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
-        )
+        await until(lambda: shop.query(SLEEPING))
         shop.proxy.is_stalled = True
         shop.proxy.silence()
         shop.end_sessions()
@@ -266,6 +281,76 @@ async def test_a_task_that_a_lost_worker_still_locks_delays_no_other(start):
         await shop.wait_for_notes("other")
         shop.end_sessions()  # as its idle timeout will
         await shop.wait_for_notes("lost")
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
+async def test_a_timeout_that_ends_before_the_outage_is_detected_costs_no_attempt(
+    start, driver, monkeypatch
+):
+    monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "5")
+    async with start(driver) as shop:
+        database = shop.landed.worker()._database
+        # With idle connections, the worker does not need a new one to record the timeout.
+        sleep = text("SELECT pg_sleep(0.2)")
+        await asyncio.gather(*(database.read(lambda db: db.conn.scalar(sleep)) for _ in range(5)))
+        await shop.enqueue(shop.brief, "brief", seconds=1)
+        await until(lambda: shop.query(SLEEPING))
+        shop.proxy.silence()
+        await shop.wait_for_notes("brief")
+
+
+async def test_an_abandoned_task_that_the_application_has_locked_delays_no_other(
+    start, monkeypatch
+):
+    abandoned, abandon = [], QueueRunner.abandon
+    monkeypatch.setattr(QueueRunner, "abandon", lambda *args: abandoned.append(abandon(*args)))
+    async with start("psycopg") as shop:
+        job = await shop.enqueue(shop.job, "locked", seconds=1)
+        await until(lambda: shop.query(SLEEPING))
+        with shop.session() as db:
+            waiting = asyncio.create_task(
+                asyncio.to_thread(shop.job.reschedule, db, job, after=timedelta(0))
+            )
+            await until(lambda: shop.query(SLEEPING.replace("PgSleep", "transactionid")))
+            shop.query(SLEEPING.replace("1", "pg_terminate_backend(pid)"))
+            assert await waiting
+            await until(lambda: abandoned)
+            await shop.enqueue(shop.job, "other")
+            await shop.wait_for_notes("other")
+        await shop.wait_for_notes("locked")
+        assert shop.query("SELECT sum(attempts) FROM landed.landed_finished_tasks") == [0]
+
+
+@pytest.mark.parametrize("count", [1, 2])
+async def test_an_outcome_whose_effect_the_application_has_locked_delays_no_other(start, count):
+    async with start("asyncpg") as shop:
+
+        def has(state: str, count: int) -> bool:
+            return shop.query("SELECT state FROM landed.landed_effects").count(state) == count
+
+        effects = [await shop.enqueue(shop.mail, str(n), waits=True) for n in range(count)]
+        await until(lambda: has("sending", count))
+        with shop.session() as db:
+            assert not shop.mail.cancel(db, effects[0])
+            shop.may_send.set()
+            await until(lambda: len(shop.letters) == count)
+            await shop.enqueue(shop.mail, "other")
+            await until(lambda: has("confirmed", count))
+        await until(lambda: has("confirmed", count + 1))
+        await shop.wait_for_notes()
+
+
+async def test_a_debounced_job_runs_although_a_caller_has_vanished(start):
+    async with start("psycopg") as shop:
+        await shop.enqueue(shop.debounced, "job", after=timedelta(days=1))
+        with shop.session() as db:
+            assert not shop.debounced.later(db, "job", after=timedelta(days=1)).created
+            unlocked = "SELECT 1 FROM landed.landed_tasks WHERE kind = 'job' FOR UPDATE SKIP LOCKED"
+            assert not shop.query(unlocked)
+            await until(lambda: shop.query(unlocked))
+            db.invalidate()
+        await shop.enqueue(shop.debounced, "job")
+        await shop.wait_for_notes("job")
 
 
 async def test_a_lock_ends_if_its_holder_vanishes_within_a_statement(start):
@@ -388,11 +473,13 @@ async def test_a_busy_pool_is_not_mistaken_for_an_unresponsive_database(
 
 
 @pytest.mark.parametrize(
-    ("fault", "runs_max"), [("own_cause", 1), ("overdue", 1), ("second_session", 11 * 5)]
+    ("fault", "runs_max"),
+    [("own_cause", 1), ("overdue", 1), ("late_statement", 1), ("second_session", 11 * 5)],
 )
 async def test_a_failure_of_the_job_itself_opens_an_incident(
-    postgres_cluster, tmp_path, fault, runs_max
+    postgres_cluster, tmp_path, monkeypatch, fault, runs_max
 ):
+    monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", str(TIMEOUT_S))
     name = postgres_cluster.create()
     if fault == "second_session":
         engine = create_engine(f"sqlite:///{tmp_path}/db", connect_args={"timeout": 0})
@@ -401,12 +488,15 @@ async def test_a_failure_of_the_job_itself_opens_an_incident(
     landed, runs = Landed("shop", engine), []
     prefix = "landed." * (engine.dialect.name == "postgresql")
 
-    @landed.job(retries=0, timeout=1 if fault == "overdue" else 30)
+    @landed.job(retries=0, timeout={"overdue": 1, "late_statement": 3}.get(fault, 30))
     def job(db: Session) -> None:
         runs.append(1)
         if fault == "overdue":  # after the server's idle timeout, and before the worker's own
             time.sleep(1.3)
             return
+        if fault == "late_statement":  # the server continues the second one after the timeout
+            db.execute(text("SELECT pg_sleep(2.5)"))
+            db.execute(text("SELECT pg_sleep(60)"))
         try:
             with engine.begin() as other:
                 other.execute(text("CREATE TABLE notes AS SELECT 1 / 0"))

@@ -11,12 +11,14 @@ from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any
 
+import psycopg
 import pytest
-from sqlalchemy import Connection, create_engine, text
+from sqlalchemy import Connection, create_engine, event, text
 from sqlalchemy.orm import Session
 
 from landed import Landed
 from landed._internal.task_errors import PayloadMismatchError, RetryTransactionError
+from landed.db import deadlines
 from landed.worker import queue
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
@@ -233,3 +235,28 @@ async def test_a_worker_that_lost_its_lease_merges_no_debounced_job(app_db: AppD
         await running
         await shop.runner.run_once()
         assert shop.runs == [7, 7]
+
+
+async def test_a_claim_ends_if_its_worker_stops_reading_the_result(app_db: AppDb, monkeypatch):
+    monkeypatch.setattr(deadlines.Server, "idle_s", 0)
+    sent: list[Any] = []
+
+    def capture(conn: Connection) -> None:
+        event.listen(conn, "before_cursor_execute", lambda *given: sent.append(given[2:4]))
+        worker_lives.claim(app_db.on(conn), queue="handle", owner="frozen", limit=1)
+
+    async with shop_with_job(app_db, "READ COMMITTED") as shop:
+        app_db.transact(capture)
+        shop.call("later", 7)
+        larger = "UPDATE landed.landed_tasks SET body = repeat('x', 16000000)::bytea"
+        app_db.transact(lambda conn: conn.exec_driver_sql(larger))
+        is_stuck = _WAITING.replace("wait_event_type = 'Lock'", "wait_event = 'ClientWrite'")
+        with shop.engine.connect() as frozen:
+            driver = frozen.connection.driver_connection
+            driver.pgconn.send_query(psycopg.ClientCursor(driver).mogrify(*sent[-1]).encode())
+            try:
+                await until(lambda: scalar(app_db, is_stuck))
+                app_db.transact(deadlines.end_stuck_sessions)
+                await until(lambda: not scalar(app_db, is_stuck))
+            finally:
+                frozen.invalidate()
