@@ -24,7 +24,7 @@ from landed.effects.reconciler import Reconciler
 from landed.effects.sending import Attempts
 from landed.effects.transitions import TABLE, Trigger
 from landed.idempotency.guard import Guard
-from landed.inbox import receipts, signatures
+from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.ops import approvals, erasure, incident_text, releases, resolution
 from landed.ops.replays import execution
@@ -116,6 +116,36 @@ def unsupported_is_ignored(swap: Swap) -> None:
 )
 def no_incident_is_opened(swap: Swap) -> None:
     swap(incidents, "open_incident", lambda db, incident: None)
+
+
+@_rule("A volatile field may differ in a repeat", "it is compared", "incident_is_true")
+def volatile_is_compared(swap: Swap) -> None:
+    swap(classification, "_without", lambda document, paths: document)
+
+
+@_rule("Every change notice is handled", "a repeat is a duplicate", _ENDS)
+def notice_is_a_duplicate(swap: Swap) -> None:
+    swap.edit(provider.notice, "secrets.token_hex(12)", "0")
+
+
+@_rule("The notices about one object are handled in order", "they have no key", "order_is_kept")
+def notices_are_unordered(swap: Swap) -> None:
+    swap.edit(source.Source._order_key, 'event.id.rpartition("/")[0]', "None")
+
+
+@_rule("A message is read again after an outage of decode=", "it is quarantined", _ENDS)
+def decode_outage_is_final(swap: Swap) -> None:
+    swap(broker, "_is_outage", lambda error: False)
+
+
+@_rule("A redelivered tombstone is a duplicate", "it gets a new id", "task_commits_once")
+def tombstone_is_repeated(swap: Swap) -> None:
+    swap.edit(broker.Inbox._read_tombstone, "{message.sent_us}", "{secrets.token_hex()}")
+
+
+@_rule("Catching up continues where it stopped", "it reads only the last minute", _ENDS)
+def catch_up_skips(swap: Swap) -> None:
+    swap.edit(catch_up.CatchUpLoop._begin, "range(claimed.done_s", "range(self._until_s - 60")
 
 
 # --- Handlers and jobs

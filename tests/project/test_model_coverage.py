@@ -23,7 +23,7 @@ from tests.project.test_rules import ROOT
 from tests.simulation.shop import generator
 from tests.simulation.shop.invariants import INVARIANTS
 from tests.simulation.shop.operating import ACTIONS
-from tests.simulation.shop.scenario import Data, Deploy, Enqueue
+from tests.simulation.shop.scenario import Data, Deliver, Deploy, Enqueue
 
 REGISTRATIONS: dict[str, Any] = {
     "app": Landed,
@@ -46,7 +46,6 @@ ALWAYS_PASSED = {
 }
 _ADMISSION = "It rejects a delivery before anything is stored"
 _HTTP = "It affects only the HTTP exchange, which tests/both_databases/effects/generated covers"
-_STRIPE = "It needs Stripe, which the model does not use. test_catch_up.py has a generated test"
 NOT_GENERATED = {
     "app.log": "The event log has its own simulation",
     "app.auto_migrate": "It affects only the creation of tables",
@@ -57,7 +56,6 @@ NOT_GENERATED = {
     "source.max_body_bytes": _ADMISSION,
     "source.rate_limit": _ADMISSION,
     "source.max_event_age": _ADMISSION,
-    "source.catch_up": _STRIPE,
     "handler.versions": "It acts like another event type, and the model's provider has no versions",
     "outbox.secret": "It needs an HTTP sink",
     "outbox.options": "It needs a broker or an HTTP sink",
@@ -72,7 +70,6 @@ NOT_GENERATED = {
 }
 COMMANDS_NOT_RUN = {
     "incidents": "It applies the dashboard's actions",
-    "catch-up": _STRIPE,
     "explain": "It only reads",
     "retention": "It only reads",
     "alert-rules": "It uses no database",
@@ -91,6 +88,8 @@ def generated() -> dict[str, set[str]]:
             used["steps"].add(type(step).__name__)
             if isinstance(step, Enqueue):
                 used["later"] |= {one.name for one in fields(step) if getattr(step, one.name)}
+            if isinstance(step, Deliver):
+                used["deliveries"].add(f"{scenario.app.sender} {step.flaw}")
             if isinstance(step, Deploy) and step.change != "rollback":
                 apps.append(generator.apply(apps[-1], step) or apps[-1])
         for app in apps:
@@ -122,6 +121,13 @@ def test_the_model_test_generates_every_option_of_later() -> None:
     }
     assert "after" in options
     assert options <= generated()["later"]
+
+
+def test_the_model_test_generates_every_sender_and_flaw() -> None:
+    assert generated()["deliveries"] >= {
+        *(f"{sender} altered" for sender in ("webhooks", "notices", "stripe", "broker")),
+        *("stripe missed", "broker garbled"),
+    }
 
 
 def test_the_model_test_generates_every_kind_of_step() -> None:

@@ -33,14 +33,12 @@ from landed import (
     Tenants,
     Tombstoned,
 )
-from landed.providers import StandardWebhooks
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.scenario import App, Function
+from tests.simulation.shop.senders import item_of
 from tests.simulation.shop.world import FINAL_AFTER_S, World
 
-SECRET: Final = b"the signing secret of the webhooks"
-SOURCE: Final = "orders"
 _ENCRYPTION_KEY: Final = base64.b64encode(b"k" * 32).decode()
 _INSERT: Final = text("INSERT INTO journal VALUES (:fact)")
 
@@ -148,12 +146,7 @@ class Shop:
             encryption_keys=[_ENCRYPTION_KEY] if app.options.get("encryption_keys") else None,
             second_operator=bool(app.options.get("second_operator")),
         )
-        self._source = self.landed.webhooks(
-            StandardWebhooks(f"whsec_{base64.b64encode(SECRET).decode()}"),
-            name=SOURCE,
-            tenant="{tenant}" if has_tenants else None,
-            **app.source,
-        )
+        self._source = world.senders.register(self.landed, app)
         self._apis = {name: self._create_api(name, options) for name, options in app.apis.items()}
         for function in sorted(app.functions, key=lambda one: one.kind != "effect"):
             getattr(self, f"_add_{function.kind}")(function)
@@ -239,7 +232,9 @@ class Shop:
         self._world.enter(work, retries=function.options.get("retries"))
         yield self.record(db, "ran", work, **details)
         # A replay runs a handler again for the same cause.
-        cause = function.id if work.kind == "handler" else self._history.record("cause").number
+        cause: object = function.id, details.get("notice")
+        if work.kind != "handler":
+            cause = self._history.record("cause").number
         for id in function.then:
             if id in self.tasks:
                 yield from self.enqueue(db, work.of(id), cause)
@@ -251,7 +246,8 @@ class Shop:
 
     def _add_handler(self, function: Function) -> None:
         def handle(event: ReceivedEvent, db: Any) -> Calls:
-            yield from self._commit(db, function, _work(function.id, event.object["item"]))
+            work = _work(function.id, item_of(event))
+            yield from self._commit(db, function, work, notice=event.headers.get("delivery"))
 
         options, event = dict(function.options), ReceivedEvent
         if mode := options.get("when"):

@@ -34,6 +34,7 @@ from tests.simulation.shop.scenario import (
     Scenario,
     Wait,
 )
+from tests.simulation.shop.senders import TOMBSTONES
 from tests.simulation.shop.world import KEY_TTL_S, PROVIDER_FAULTS, SINK_FAULTS
 
 HOUR: Final = 3600
@@ -63,7 +64,7 @@ _EPISODES: Final = ("enqueue", "wait", "heal", *sorted({e for t in _THEMES.value
 def generate(seed: int) -> Scenario:
     generator = _Generator(seed)
     app = generator.app
-    return _add_controls(Scenario(app, tuple(generator.steps()), seed))
+    return _choose_sender(_add_controls(Scenario(app, tuple(generator.steps()), seed)))
 
 
 def _add_controls(scenario: Scenario) -> Scenario:
@@ -104,6 +105,53 @@ def _add_controls(scenario: Scenario) -> Scenario:
             )
             steps.insert(rng.randint(0, len(steps)), repeat)
     return replace(scenario, app=app, steps=tuple(steps))
+
+
+def _choose_sender(scenario: Scenario) -> Scenario:
+    """Give some scenarios with events another sender, or repeats that differ in a second field."""
+    rng, app = Random(f"sender {scenario.seed}"), scenario.app
+    if rng.random() >= 0.5 or not any(isinstance(step, Deliver) for step in scenario.steps):
+        return scenario
+    sender = rng.choice(("webhooks", *("notices", "stripe", "broker") * 2))
+    source = {name: value for name, value in app.source.items() if name != "volatile"}
+    if sender == "webhooks" or (sender == "stripe" and "volatile" in app.source):
+        source["volatile"] = ("data.note" if sender == "webhooks" else "data.object.note",)
+    if sender == "stripe":
+        source["catch_up"] = 300
+    has_times = {"notices": False, "stripe": True}.get(sender, app.has_event_times)
+    app = replace(app, sender=sender, source=source, has_event_times=has_times)
+    if sender == "broker" and rng.random() < 0.85:
+        then = tuple(one.id for one in app.functions if one.kind == "effect" and rng.random() < 0.4)
+        app = app.with_function(Function("h90", type="tombstone", then=then))
+    steps = [one for step in scenario.steps for one in _adapt(step, sender, rng)]
+    # A schedule finds only the events since a worker first ran it.
+    return replace(scenario, app=app, steps=(Wait(1), *steps))
+
+
+def _adapt(step: Data, sender: str, rng: Random) -> Iterator[Data]:
+    """Yield what a step becomes with a sender."""
+    if isinstance(step, Replay) and step.kind == "backfill" and sender in ("notices", "broker"):
+        step = replace(step, kind="reprocess")  # they have no export that could be deduplicated
+    if isinstance(step, Restore) and sender == "stripe":
+        step = Restore(catches_up=rng.random() < 0.5)
+    if not isinstance(step, Deliver):
+        yield step
+        return
+    target = {"stripe": "events", "broker": "registry"}.get(sender)
+    if target and rng.random() < 0.25:
+        yield Fail(target, "outage", rng.choice((1, 2, 5)))
+    if sender == "stripe" and not step.flaw and rng.random() < 0.5:
+        yield from (replace(step, flaw="missed"), *[Wait(900, 2)] * (rng.random() < 0.4))
+    elif sender == "broker" and step.flaw == "forged":
+        yield replace(step, flaw="garbled")
+        return
+    else:
+        yield step
+    if sender == "broker" and rng.random() < 0.5:
+        tombstone = replace(step, item=TOMBSTONES + step.item, flaw="")
+        yield from [tombstone] * rng.choice((1, 2))
+    if step.flaw != "forged" and rng.random() < (0.3 if target else 0.7):
+        yield replace(step, flaw=rng.choice(("", "changed", "altered")))
 
 
 def repair(app: App) -> App:

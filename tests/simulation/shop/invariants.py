@@ -66,6 +66,10 @@ class Oracle:
         self._find = self._history.find
         self._first = self._history.first
 
+    @property
+    def _has_notices(self) -> bool:
+        return self._deployment.processes[0].shop.app.sender == "notices"
+
     # --- Safety: checked on the whole history. Each method yields the violations of its invariant
 
     def check_history(self) -> None:
@@ -116,7 +120,9 @@ class Oracle:
         yield from (f"{key} committed {count} times" for key, count in counts.items() if count > 1)
 
     def _causes(self, work: Work, *, with_lost: bool = False) -> int:
-        """Return how many separate jobs or messages the application has requested."""
+        """Return how many separate jobs or messages the application has requested, or notices have come."""
+        if work.kind == "handler" and self._has_notices:
+            return len(self._find("delivered", work.of("event")))
         found = self._find("enqueued", work, with_lost=with_lost)
         repeats = len(self._find("duplicated", work.of("event")))
         causes = {
@@ -132,6 +138,7 @@ class Oracle:
                 if work.kind == "handler":
                     allowed += sum(f.kind in ("rerun", "event") for f in self._find("replayed"))
                     allowed += len(self._find("duplicated", work.of("event")))
+                    runs = self._runs_by_notice(work)[-1]
                 elif work.kind == "done":  # an operator can repeat a rejected effect
                     allowed += len(self._find("retried", _effect_of(work))) * bool(
                         self._find("rejected", _effect_of(work))
@@ -140,6 +147,13 @@ class Oracle:
                     allowed = self._causes(work) + len(self._find("duplicated", work.of("event")))
                 if len(runs) > allowed:
                     yield f"{work} committed {len(runs)} times, not {allowed}"
+
+    def _runs_by_notice(self, work: Work) -> list[list[Fact]]:
+        """Return a handler's runs for each change notice, the fewest first. Other events have one list."""
+        runs = defaultdict(list)
+        for fact in self._find("ran", work):
+            runs[fact.notice].append(fact)
+        return sorted(runs.values(), key=len)
 
     def _pending_job_is_unique(self) -> Iterator[str]:
         for work in self._history.works("enqueued", "job"):
@@ -310,11 +324,28 @@ class Oracle:
                 is_reversed = (one.version or one.number) > (other.version or other.number)
                 if is_reversed and not self._may_overtake(first, one, second, other, sent):
                     yield f"{first.work} {verb} before {second.work}"
+        for work in self._history.works("ran", "handler") if self._has_notices else ():
+            prompt = [str(f.delivery) for f in self._notices_for(work)]
+            ran = [
+                n for n in dict.fromkeys(f.notice for f in self._find("ran", work)) if n in prompt
+            ]
+            if ran != sorted(ran, key=int):
+                yield f"{work} handled its notices in the order {ran}"
         position = {f.id: f for f in reversed(self._find("enqueued")) if f.id and f.order}
         ids = dict.fromkeys(fact.id for fact in self._find("consumed") if fact.id in position)
         for first, second in combinations([position[id] for id in ids], 2):
             if first.order == second.order and first.number > second.number:
                 yield f"{first.work} arrived before {second.work}"
+
+    def _notices_for(self, work: Work) -> list[Fact]:
+        """Return the acknowledged notices that a handler must run for, without an operator."""
+        return [
+            fact
+            for fact in self._find("acknowledged_event", work.of("event"))
+            if not fact.is_quarantined
+            and work.function in fact.handlers
+            and self._deployment.has_always_had(work.function, fact)
+        ]
 
     def _may_overtake(self, first: Fact, one: Fact, second: Fact, other: Fact, sent: Any) -> bool:
         """Return whether the guides allow the newer work ``first`` to take effect before ``second``."""
@@ -426,11 +457,14 @@ class Oracle:
                 yield done
         for work in self._history.works("acknowledged_event"):
             fact = self._first("acknowledged_event", work)
-            is_first = self._first("delivered", work).number == fact.number - 1
+            is_first = self._first("delivered", work).number == fact.delivery
             if fact.is_quarantined and is_first and not self._find("deployed"):
                 yield work
             elif not fact.is_quarantined and (is_first or not self._find("deployed")):
                 yield from (work.of(id) for id in fact.handlers if had(id, fact))
+        # Stripe's list has every event, also those that were never delivered or that a restore has lost.
+        for fact in () if self._find("deployed") else self._find("listed"):
+            yield from [fact.work] if fact.is_quarantined else map(fact.work.of, fact.handlers)
 
     def _is_erased(self, work: Work) -> bool:
         return bool(self._find("erased"))
@@ -451,6 +485,9 @@ class Oracle:
                 *(f for f in self._find("cancelled", work) if f.result),
             ]
             return bool(discarded) or any(fact.number > debounced[-1].number for fact in ends)
+        if work.kind == "handler" and self._has_notices:
+            ran = {fact.notice for fact in self._find("ran", work)}
+            return sum(str(f.delivery) not in ran for f in self._notices_for(work)) <= discarded
         runs = len(self._find("ran", work))
         runs += len({fact.handle for fact in self._find("cancelled", work) if fact.result})
         return bool(discarded) or runs >= (self._causes(work) if work.kind == "job" else 1)
@@ -552,24 +589,36 @@ class Oracle:
         for work in self._abandoned(incidents):
             fail("default_retries_outlast_an_outage", f"{work} waits for an operator")
         for work in self._history.works("acknowledged_event"):
-            facts = self._find("acknowledged_event", work)
-            is_shown = any(fact.kind == "conflict" for fact in self._find("shown", work))
-            is_plain = not any(f.is_quarantined or not f.handlers for f in facts)
-            if "volatile" in self._deployment.app.source:  # it lists the field that changes
-                if is_shown:
-                    fail(
-                        "incident_is_true", f"{work} differs in a volatile field, and is a conflict"
-                    )
-            elif (
-                len({f.flaw for f in facts}) > 1
-                and is_plain
-                and not is_shown
-                and not self._is_erased(work)
-            ):
-                fail("work_ends_or_has_an_incident", f"{work} had two payloads, and no incident")
+            self._check_repeats(work)
+        for work, *_ in self._deployment.world.senders.unread:
+            fail("work_ends_or_has_an_incident", f"{work} is still at the broker")
+        is_shown = any(
+            one["kind"] == "quarantined" and not one["is_identified"] for one in incidents
+        )
+        if self._find("garbled") and not (is_shown or self._find("erased")):
+            fail("work_ends_or_has_an_incident", "a message that cannot be decoded has no incident")
         for incident in incidents:
             if incident["kind"] in ("stalled", "approved"):
                 fail("replay_is_complete", f"{incident['subject']} {incident['summary']}")
+
+    def _check_repeats(self, work: Work) -> None:
+        """Check that an event has a conflict if, and only if, its deliveries differ in a field that counts."""
+        app, fail = self._deployment.app, self._history.fail
+        same = (None, "changed") if "volatile" in app.source else (None,)
+
+        def count_payloads(facts: list[Fact]) -> int:
+            payloads = {None if fact.flaw in same else fact.flaw for fact in facts}
+            return 1 if self._has_notices else len(payloads)
+
+        acknowledged, delivered = (self._find(v, work) for v in ("acknowledged_event", "delivered"))
+        is_shown = any(fact.kind == "conflict" for fact in self._find("shown", work))
+        if is_shown and count_payloads(delivered) == 1:
+            fail("incident_is_true", f"{work} is a conflict, but no field that counts differs")
+        # A listed event may have another API version, so it is not compared.
+        is_plain = not any(f.is_quarantined or not f.handlers for f in acknowledged)
+        is_compared = is_plain and not delivered[0].is_listed and not self._is_erased(work)
+        if is_compared and count_payloads(acknowledged) > 1 and not is_shown:
+            fail("work_ends_or_has_an_incident", f"{work} had two payloads, and no incident")
 
     def _skipped(self, replay: Fact) -> list[Work]:
         """Return the handlers that a rerun should have run again, and has not."""

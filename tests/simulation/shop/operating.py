@@ -9,6 +9,7 @@ from typing import Any, Final
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Work
 from tests.simulation.shop.scenario import Operate
+from tests.simulation.shop.senders import can_handle
 
 Json = dict[str, Any]
 
@@ -48,7 +49,7 @@ _NEED_A_HANDLER: Final = ("release", "accept-both")
 _CAN_REPEAT: Final = ("mark-failed", "mark-failed-only", "accept-both", "approve")
 _FUNCTION: Final = re.compile(r"\b([edjht]\d+)(?:_\d+)?\b")
 _ITEM: Final = re.compile(r"\bi(\d+)\b")
-_HANDLE: Final = re.compile(r"job_[0-9a-f]+|[0-9a-f]{8}-[0-9a-f-]{27}")
+_HANDLE: Final = re.compile(r"job_[0-9a-f]+|[0-9a-f]{64}|[0-9a-f]{8}-[0-9a-f-]{27}")
 
 
 class Operator:
@@ -91,7 +92,8 @@ class Operator:
         if item := _ITEM.search(subject):
             return Work(functions[-1] if functions else "event", tenant, int(item[1]))
         ids = _HANDLE.findall(subject)
-        return self._history.names.get(ids[0]) if ids else None
+        work = self._history.names.get(ids[0]) if ids else None
+        return work.of(functions[-1]) if work and work.kind == "event" and functions else work
 
     async def activity(self) -> list[Json]:
         """Return every listed item, with its ``work``."""
@@ -282,34 +284,3 @@ class Operator:
             if second[0] != 200 or second[1].get("results") != first[1].get("results") or grown:
                 self._history.fail("action_applies_once", f"{body['action']}: {second} {grown}")
         return first
-
-
-def event_of(work: Work) -> Json:
-    """Return the type and the data of the webhook about an item. Some are unsupported or invalid."""
-    item = work.item
-    type = {0: "order.refunded", 7: "order.viewed"}.get(item % 12, "order.paid")
-    mode = "plan" if item % 3 == 0 else "card"
-    data = {"item": f"i{item}", "user": work.customer, "tenant": work.tenant, "mode": mode}
-    return {"type": type, "data": data | {mode: None if item % 10 == 5 else "valid"}}
-
-
-def handlers_of(app: Any, work: Work) -> list[Any]:
-    """Return the handlers that a release runs for an event."""
-    event = event_of(work)
-    return [
-        one
-        for one in app.functions
-        if one.kind == "handler"
-        and one.type == event["type"]
-        and one.options.get("when") in (None, event["data"]["mode"])
-    ]
-
-
-def can_handle(app: Any, work: Work) -> bool:
-    """Return whether a release accepts an event instead of quarantining it."""
-    event = event_of(work)
-    if not any(one.kind == "handler" and one.type == event["type"] for one in app.functions):
-        return event["type"] in app.source.get("ignore", ())
-    is_valid = event["data"][event["data"]["mode"]] is not None
-    strict = [one for one in handlers_of(app, work) if one.is_strict and "when" in one.options]
-    return is_valid or not strict

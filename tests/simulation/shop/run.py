@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import base64
-import hmac
 import json
 import logging
 import re
@@ -23,20 +21,15 @@ from landed import ConfigurationError, LandedError
 from landed.testing import invariants as check_records
 from tests.simulation.shop import generator
 from tests.simulation.shop import scenario as steps
-from tests.simulation.shop.application import SECRET, SOURCE, Calls, activate, arguments_of, moment
+from tests.simulation.shop.application import Calls, activate, arguments_of, moment
 from tests.simulation.shop.databases import Database
 from tests.simulation.shop.deployment import POLL_S, Deployment, Process, StuckError
 from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.invariants import Oracle
 from tests.simulation.shop.machine import Killed, Machine
-from tests.simulation.shop.operating import (
-    FINAL_STATES,
-    Operator,
-    can_handle,
-    event_of,
-    handlers_of,
-)
+from tests.simulation.shop.operating import FINAL_STATES, Operator
 from tests.simulation.shop.scenario import CUSTOMERS, TENANTS, App, Scenario
+from tests.simulation.shop.senders import SOURCE
 
 _FLOWING_MAX_S: Final = 60
 _PROMPT_S: Final = 15
@@ -99,7 +92,6 @@ class Run:
         self._oracle = Oracle(self._deployment)
         self._previous: App | None = None
         self._backup: tuple[Fact, Any, App] | None = None
-        self._deliveries: dict[tuple[Work, str], bytes] = {}
 
     async def run(self) -> History:
         history, deployment, logger = self._history, self._deployment, logging.getLogger("landed")
@@ -234,47 +226,36 @@ class Run:
 
     # --- The outside world
 
-    def _sign(self, work: Work, flaw: str = "") -> tuple[dict[str, str], bytes]:
-        """Return the headers and the body of a delivery. A redelivery has the same body."""
-        if (work, "") not in self._deliveries:
-            event = event_of(work)
-            if self._scenario.app.has_event_times:
-                event["timestamp"] = moment(self._history.now_s()).isoformat()
-            self._deliveries[work, ""] = json.dumps(event).encode()
-        body = self._deliveries[work, ""]
-        if flaw == "changed":
-            body = body.replace(b'"mode"', b'"note": 1, "mode"')
-        id, at = f"evt-i{work.item}", str(int(self._history.now_s()))
-        secret = b"guessed" if flaw == "forged" else SECRET
-        token = base64.b64encode(hmac.digest(secret, f"{id}.{at}.".encode() + body, "sha256"))
-        headers = {"id": id, "timestamp": at, "signature": f"v1,{token.decode()}"}
-        headers = {f"webhook-{name}": value for name, value in headers.items()}
-        return headers | {"content-type": "application/json"}, body
-
     async def _deliver(self, step: steps.Deliver) -> None:
-        process, history = self._process(step.process), self._history
+        process, senders = self._process(step.process), self._world.senders
         for item in range(step.item, step.item + step.count):
             work, app = self._work("event", item, step.tenant), process.shop.app
-            headers, body = self._sign(work, step.flaw)
             if step.flaw != "forged":
                 self._oracle.excuse_if_redelivered_too_late(work)
-                history.record_stored("delivered", work, flaw=step.flaw or None)
-            sending = process.client.post(f"/{SOURCE}", content=body, headers=headers)
-            response = await self._deployment.call(process, sending)
-            if response.is_success == (step.flaw == "forged"):
-                status = response.status_code
-                history.fail("only_authentic_events_are_accepted", f"{work} {step.flaw}: {status}")
-            elif response.is_success:
-                history.record_stored(
-                    "acknowledged_event",
-                    work,
-                    flaw=step.flaw or None,
-                    is_quarantined=not can_handle(app, work),
-                    handlers=[one.id for one in handlers_of(app, work)],
-                    order=("event", work.tenant, work.customer)
-                    if "order_by" in app.source
-                    else None,
-                )
+                if app.sender == "stripe":
+                    senders.add_to_list(app, work)
+            if app.sender == "broker":
+                senders.publish(app, work, step.flaw)
+            elif step.flaw != "missed":
+                await self._send_webhook(process, work, step.flaw)
+        for _ in range(_PROMPT_S):
+            if senders.unread:
+                await self._deployment.flow(0.3)
+
+    async def _send_webhook(self, process: Process, work: Work, flaw: str) -> None:
+        history, senders, app = self._history, self._world.senders, process.shop.app
+        headers, body = senders.sign(app, work, flaw)
+        if flaw != "forged":
+            delivered = history.record_stored("delivered", work, flaw=flaw or None)
+            headers["delivery"] = str(delivered.number)
+        sending = process.client.post(f"/{SOURCE}", content=body, headers=headers)
+        response = await self._deployment.call(process, sending)
+        if response.is_success == (flaw == "forged"):
+            history.fail(
+                "only_authentic_events_are_accepted", f"{work} {flaw}: {response.status_code}"
+            )
+        elif response.is_success:
+            senders.acknowledge(app, delivered)
 
     async def _fail(self, step: steps.Fail) -> None:
         self._world.faults[step.target] += [step.fault] * step.times
@@ -356,7 +337,8 @@ class Run:
     @contextmanager
     def _export(self) -> Iterator[str]:
         """Yield a file with the events that Landed has acknowledged, as a provider exports them."""
-        deliveries = [self._sign(work) for work in self._history.works("acknowledged_event")]
+        sign, app = self._world.senders.sign, self._deployment.app
+        deliveries = [sign(app, work) for work in self._history.works("acknowledged_event")]
         lines = [json.dumps({"headers": h, "body": body.decode()}) for h, body in deliveries]
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "events.jsonl").write_text("".join(f"{line}\n" for line in lines))
@@ -396,7 +378,7 @@ class Run:
         fact = self._history.record("backup")
         self._backup = fact, self._database.back_up(), self._deployment.app
 
-    async def _restore(self, _step: object) -> None:
+    async def _restore(self, step: steps.Restore) -> None:
         if self._backup is None:
             return
         fact, backup, app = self._backup
@@ -407,6 +389,8 @@ class Run:
         self._history.record("restored")
         self._machine.skip(120)
         await self._command("restore", "--reason", "disk failure", "--yes", app=app)
+        if step.catches_up and app.sender == "stripe":
+            await self._deployment.run_command("catch-up", SOURCE, app=app)
         self._previous = None
         await self._deployment.restart(app)
 
@@ -470,6 +454,9 @@ class Run:
         await self._retire_old_releases()
         if self._history.find("paused"):
             await self._resume(steps.Resume())
+        for _ in range(_PROMPT_S):
+            if self._world.senders.unread:
+                await deployment.flow(1)
         incidents = await self._recover()
         oracle.check_recovery(incidents)
         if incidents and oracle.has_blocked_work(incidents):

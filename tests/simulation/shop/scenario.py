@@ -74,6 +74,8 @@ class App(Data):
     options: dict[str, Any] = field(default_factory=dict)
     is_async: bool = False
     has_event_times: bool = True
+    sender: str = "webhooks"
+    """Where events come from. See ``senders.py``."""
 
     def get(self, id: str) -> Function | None:
         return next((one for one in self.functions if one.id == id), None)
@@ -137,12 +139,13 @@ class Reschedule(Data):
 
 @data
 class Deliver(Data):
-    """Send a webhook. The item determines the event, so a repeated step is a redelivery."""
+    """Send a webhook or a message. The item determines the event, so a repeated step is a redelivery."""
 
     item: int
     count: int = 1
     flaw: str = ""
-    """``"forged"``, or ``"changed"`` for another payload under the event's id."""
+    """``"forged"``; ``"changed"`` or ``"altered"`` for another payload under the event's id; ``"missed"`` for an
+    event that is only in Stripe's list; or ``"garbled"`` for a message that cannot be decoded."""
     tenant: int = 0
     process: int = 0
 
@@ -233,6 +236,9 @@ class BackUp(Data):
 @data
 class Restore(Data):
     """Restore the last backup, and follow the runbook."""
+
+    catches_up: bool = False
+    """Run ``landed catch-up``. Otherwise the schedule finds Stripe's lost events."""
 
 
 @data

@@ -16,6 +16,7 @@ import httpx
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.machine import Machine
+from tests.simulation.shop.senders import Senders
 
 KEY_TTL_S: Final = 3600
 LOOKUP_LAG_S: Final = 100
@@ -59,6 +60,7 @@ class World:
         self.calls = 0
         self._machine = machine
         self._history = history
+        self.senders = Senders(machine, history, self._next_fault)
         self._late: list[_Request] = []
         self._responses: dict[str, tuple[float, int, Any]] = {}
         self._executed: dict[str, Fact] = {}
