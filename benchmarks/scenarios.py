@@ -101,6 +101,30 @@ def libraries(bench: Bench) -> Iterator[Row]:
 
 
 @scenario
+def bulk(bench: Bench) -> Iterator[Row]:
+    """Jobs per second that one transaction enqueues with later_many, and with a loop over later."""
+    counts = {"Landed": bench.size(100_000, 5000), "loop": bench.size(5000, 500)}
+    apps = {side: bench.deploy("Landed").start_queue("job") for side in counts}
+
+    def enqueue(side: str) -> Sample:
+        app, count = apps[side], counts[side]
+        with app.deployment.meter(count) as meter:
+            if side == "loop":
+                app.enqueue("job", count, batch=count)
+            else:
+                app.call(
+                    "add_many", kind="job", first=app.deployment.new_keys(count)[0], count=count
+                )
+        return meter.rate()
+
+    for app in apps.values():
+        app.enqueue("job", 20)
+    samples = bench.interleave({side: side for side in counts}, enqueue)
+    title = f"`later_many` of {counts['Landed']:,} jobs, against a loop of {counts['loop']:,}"
+    yield Row(title, "per s", samples, "loop", at_least=5)
+
+
+@scenario
 def django(bench: Bench) -> Iterator[Row]:
     """Jobs per second that each insert a row with Django's ORM."""
     classes = {"Landed": "LandedDjango", "procrastinate": "ProcrastinateDjango"}

@@ -102,6 +102,11 @@ class LandedQueue(Queue):
             for key in keys:
                 await self.functions[kind].later(db, key, ms=ms, **delay)
 
+    async def add_many(self, kind: str, first: int, count: int) -> None:
+        async with sessions.begin() as db:
+            calls = [(key, 0) for key in range(first, first + count)]
+            await self.functions[kind].later_many(db, calls)
+
     async def start(self) -> None:
         self.worker = self.landed.worker()
         self.running = asyncio.create_task(self.worker.run())
