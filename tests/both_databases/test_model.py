@@ -58,6 +58,10 @@ FOUND = {
     "a quarantined event has a conflict": Scenario(
         App(), (Deliver(101), Deliver(101, flaw="changed"), Operate(choice=2))
     ),
+    "only one of two conflicts in an incident has a handler": Scenario(
+        App((Function("h1"),)),
+        (Deliver(107, 2), Deliver(107, 2, flaw="changed"), Operate(choice=3)),
+    ),
     "a resend is rejected after its key has expired": Scenario(
         App((Function("e1", RESENT, api="bank"),), BANK),
         (Fail("bank", "lose"), Fail("bank", "reject"), Enqueue("e1"), Wait(7200)),

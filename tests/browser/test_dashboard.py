@@ -142,7 +142,7 @@ def test_one_click_retries_every_event_after_a_fix(tmp_path: Path, visit: Visit)
         expect(incident).to_contain_text("The oldest one succeeded.")
         press(incident, "Retry all 20")
         for page in (ann, bob):
-            expect(card(page, "failed paid")).to_contain_text("ann retried it")
+            expect(card(page, "failed paid")).to_contain_text("ann retried them")
         expect(ann.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
         ann.reload()
         expect(ann.get_by_role("heading", level=1)).to_have_text("No open incidents")

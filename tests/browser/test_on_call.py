@@ -23,7 +23,9 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_a_group(
 ) -> None:
     def save(page: Page, name: str) -> None:
         page.emulate_media(color_scheme="light")
-        page.screenshot(path=tmp_path / f"{name}.png", full_page=True)
+        page.screenshot(
+            path=tmp_path / f"{name}.png", full_page=not page.get_by_role("dialog").count()
+        )
 
     shop = Shop(tmp_path, second_operator=True)
     with served(shop) as url:
@@ -68,7 +70,7 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_a_group(
             expect(group.get_by_label("Second approver")).to_have_count(0)
             save(page, "4-decision" if page is ann else "5-second-operator")
             press(group, again)
-        expect(group).to_contain_text("bob marked it as failed and retried it")
+        expect(group).to_contain_text("bob marked them as failed and retried them")
         retried = card(bob, "2 effects were not executed")
         expect(retried).to_contain_text("0 of 2 are done")
         save(bob, "6-resolved")

@@ -267,7 +267,7 @@ def accept(
     if not isinstance(arrival.disposition, AcceptedEvent):
         raise ActionRejectedError(
             f"The conflicting payload of event {receipt_id} cannot be handled by the current "
-            f"handlers: {arrival.disposition}"
+            f"handlers: {', '.join(map(str, arrival.disposition))}"
         )
     db.conn.execute(insert(receipts).values(values))
     store_payload(db.conn, own_id, arrival)

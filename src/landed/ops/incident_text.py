@@ -86,6 +86,12 @@ PAST_TENSE: Final[Mapping[str, str]] = {
 }
 """The phrase that follows the operator's name, by action."""
 
+
+def past_tense(action: str, count: int) -> str:
+    """Return the phrase that follows the name of an operator who applied an action to ``count`` items."""
+    return PAST_TENSE[action].replace(" it", " them" if count > 1 else " it")
+
+
 RESOLUTIONS: Final[Mapping[str, str]] = {
     "retry": "retry",
     "approve": "approve",

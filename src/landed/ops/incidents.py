@@ -51,6 +51,7 @@ from landed.ops.incident_text import (
     Subjects,
     format_texts,
     moment,
+    past_tense,
 )
 from landed.ops.replays.plans import BACKFILL
 from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
@@ -288,7 +289,7 @@ class Decision(NamedTuple):
         reason = (
             "" if self.reason == PAST_TENSE[self.action] else self.reason
         )  # no reason was required
-        return {**document, "resolution": PAST_TENSE[self.action], "reason": reason}
+        return {**document, "resolution": past_tense(self.action, self.of), "reason": reason}
 
 
 def resolve_command(name: str, option: Json, program: str = "landed") -> str:

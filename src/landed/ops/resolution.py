@@ -42,7 +42,7 @@ from landed.ops.audit import (
     release_quarantine,
 )
 from landed.ops.effect_actions import EffectToChange
-from landed.ops.incident_text import PAST_TENSE, moment
+from landed.ops.incident_text import PAST_TENSE, moment, past_tense
 from landed.ops.incidents import VERB, ExternalIncidents, IncidentList, Json
 from landed.ops.replays import plans
 from landed.ops.timeline import subjects_named, tenants_of
@@ -350,7 +350,11 @@ def _afterwards(
             "by": request.actor,
             "subject": before["subject"],
         }
-        end = {**info, "resolution": PAST_TENSE[request.action], "reason": request.reason}
+        end = {
+            **info,
+            "resolution": past_tense(request.action, before["count"]),
+            "reason": request.reason,
+        }
         closed = {**before, "description": ""}  # it may quote a payload, and the result is audited
         return {**closed, "version": incident_list.now_us, "timeline": None, "ended": end}
     if request.action == "retry-first":
@@ -462,37 +466,35 @@ class _Resolver:
             effect_actions.cancel(self._db, part, target)
 
     def _events(self, ids: Sequence[UUID], do: str) -> None:
-        if do == "release":
-            self._release(ids)
-            return
-        for id in ids:
-            if do == "reject":
-                reject_quarantine(self._db, self._part(str(id)), id)
-            else:
-                if do == "accept-both":
-                    source_config, routes = self._source_config(id)
-                    quarantine.accept(self._db, id, source_config=source_config, routes=routes)
-                # Only the conflict: the event may also be in quarantine.
-                actor, reason = self._action.actor, self._action.reason
-                close_subjects(self._db, [id], by=actor, note=reason, only="receipt_conflict")
+        """Resolve quarantined or conflicting events.
 
-    def _release(self, ids: Sequence[UUID]) -> None:
-        """Release events from quarantine, so that their handlers run.
-
-        An event that is rejected again stays in quarantine. If all are rejected, the first error is
-        raised.
+        An event that the handlers do not accept stays in the incident. If that is true of all, the
+        first error is raised.
         """
         errors = []
         for id in ids:
-            source_config, routes = self._source_config(id)
+            needs_handlers = do in ("release", "accept-both")
+            source = self._source_config(id) if needs_handlers else None
             try:
-                release_quarantine(
-                    self._db, self._part(str(id)), id, source_config=source_config, routes=routes
-                )
+                self._event(id, do, source)
             except ActionRejectedError as e:
+                if not needs_handlers:
+                    raise
                 errors.append(e)
         if errors and len(errors) == len(ids):
             raise errors[0]
+
+    def _event(self, id: UUID, do: str, source: tuple[SourceConfig, Routes] | None) -> None:
+        db, part = self._db, self._part(str(id))
+        if do == "reject":
+            reject_quarantine(db, part, id)
+        elif source is not None and do == "release":
+            release_quarantine(db, part, id, source_config=source[0], routes=source[1])
+        else:
+            if source is not None:
+                quarantine.accept(db, id, source_config=source[0], routes=source[1])
+            # Only the conflict: the event may also be in quarantine.
+            close_subjects(db, [id], by=part.actor, note=part.reason, only="receipt_conflict")
 
     def _source_config(self, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
         source = self._db.conn.execute(

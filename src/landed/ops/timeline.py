@@ -348,8 +348,10 @@ class _TimelineLoader:
             TimelineEntry(
                 row["requested_at"],
                 "The effect was enqueued",
-                f"{effect.function}, by {(row['function'] or 'the application').partition('/')[0]}, "
-                f"{row['cause_kind']} {unscoped(row['cause_id'])}",
+                f"{effect.function}, by {(row['function'] or 'the application').partition('/')[0]}"
+                # The id of the application's own transaction means nothing to an operator.
+                + f", {row['cause_kind']} {unscoped(row['cause_id'])}"
+                * (row["cause_kind"] != "local"),
             )
             for row in causes
         ]

@@ -17,7 +17,7 @@ const duration = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : secon
 
 const KINDS = { function: "Function", api: "API", source: "Source", outbox: "Outbox" };
 const NOTES = {
-  pause: "Within two seconds, no worker starts its work. Running attempts finish, and new work stays queued. An effect is still cancelled at its deadline.",
+  pause: "All workers stop starting its work within two seconds. Running attempts finish, and new work stays queued. An effect is still cancelled at its deadline.",
   resume: "Workers start its queued work, oldest first.",
 };
 
