@@ -35,7 +35,8 @@ def reference_pattern(reference: str) -> re.Pattern[bytes] | None:
     kind, slash, key = reference.partition("/")
     if slash and kind and key:
         name, value = _escaped(kind), _escaped(key)
-        spelled.append(rb'"' + name + rb'(_?id)?"\s*:\s*"?' + value + rb"(?![\w-]|\.\w)")
+        # The quotes are escaped in JSON that is inside a string, as in an envelope of Amazon SNS.
+        spelled.append(rb'"' + name + rb'(_?id)?\\?"\s*:\s*(?:\\?")?' + value + rb"(?![\w-]|\.\w)")
     return re.compile(b"|".join(spelled), re.IGNORECASE) if spelled else None
 
 

@@ -86,7 +86,8 @@ def _erase(
 
     Without --yes, this only shows a preview. All stored payloads are searched. Digests are
     retained, so duplicates are still detected. Unfinished work keeps its payload, so run the
-    command again when it has finished.
+    command again when it has finished. With --yes, the exit code is 1 if data was left, or if
+    payloads could not be searched.
 
     Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
     """
@@ -120,7 +121,8 @@ def _erase(
     if caller is not None:
         remarks.append("An aggregate's events keep their caller until that aggregate is erased")
     if is_confirmed:
-        is_whole = not any(map(found.get, ("needed", "unreadable", "kept", "is_too_short")))
+        gaps = ("needed", "unreadable", "binary", "kept", "is_too_short")
+        is_whole = not any(map(found.get, gaps)) and STILL_IN_FILE not in remarks
         return CommandResult(
             found, [f"Erased the data in {summary}", *remarks], is_success=is_whole
         )
@@ -220,9 +222,9 @@ def _in_database(
     if tenant is not None and given:
         remarks.append("Stored responses that mention the subject are included for all tenants")
     if mentions.binary:
-        found["binary"] = mentions.binary
+        found["binary"] = len(mentions.binary)
         remarks.append(
-            f"Binary events: {mentions.binary:,} did not match, but numbers and compressed data "
+            f"Binary events: {found['binary']:,} did not match, but numbers and compressed data "
             "in them cannot be searched. Erase such an event by its id"
         )
     if unreadable:

@@ -78,8 +78,8 @@ class Mentions:
     """The unfinished ones among them, whose payloads are still needed."""
     unreadable: int = 0
     """The number of payloads that could not be searched because their encryption key is missing."""
-    binary: int = 0
-    """The number of binary events that did not match, but may have the subject in another encoding."""
+    binary: set[UUID] = field(default_factory=set)
+    """The binary events that did not match, but may have the subject in another encoding."""
 
     @property
     def ids(self) -> set[UUID]:
@@ -114,8 +114,9 @@ def find_mentions(
                     found.add(row[owner])
     if tenant is not None:
         found.update(subjects_named(conn, f"{tenant}:{reference}", limit=None, is_certain=True))
-        own = {id for id, owner in tenants_of(conn, found | origins).items() if owner == tenant}
-        found, origins = found & own, origins & own
+        owners = tenants_of(conn, found | origins | mentions.binary)
+        own = {id for id, owner in owners.items() if owner == tenant}
+        found, origins, mentions.binary = found & own, origins & own, mentions.binary & own
     mentions.effects = _among(conn, effects.c.effect_id, found)
     mentions.receipts = _among(conn, receipts.c.receipt_id, found)
     mentions.messages = _among(conn, all_tasks.c.task_id, found)
@@ -129,6 +130,8 @@ def find_mentions(
     _add_consequences(conn, mentions)
     mentions.receipts |= _among(conn, receipts.c.receipt_id, origins)  # some may have been deleted
     mentions.needed = set(_needed(conn, mentions))
+    is_event_id = reference.strip().lower() in map(str, mentions.receipts)
+    mentions.binary = set() if is_event_id else mentions.binary - mentions.receipts
     return mentions
 
 
@@ -259,7 +262,7 @@ def _search(
             if isinstance(text, bytes) and sought.search(text):
                 yield row, column
             elif column is receipts.c.body and isinstance(text, bytes) and BINARY.search(text):
-                mentions.binary += 1
+                mentions.binary.add(row["receipt_id"])
         after = [literal(rows[-1][one.name], one.type) for one in ids]
         rows = conn.execute(query.where(tuple_(*ids) > tuple_(*after))).mappings().all()
 

@@ -668,11 +668,18 @@ async def test_an_erasure_finds_binary_strings_and_reports_what_it_cannot_search
     broker = Memory(*(Message(body, id=str(n)) for n, body in enumerate(bodies)))
     async with Warehouse(app_db, broker, type="placed", decode=lambda _: {}) as shop:
         await shop.work()
-    words = ["erase", "ann@example.com", "--yes", "--reason", "requested"]
-    await asyncio.to_thread(run, [*words, "--database", str(app_db.url)])
+
+    async def erase(*words: str) -> int:
+        options = ["--yes", "--reason", "requested", "--database", str(app_db.url)]
+        return await asyncio.to_thread(run, ["erase", *words, *options])
+
+    assert await erase("ann@example.com") == 1
     assert "Binary events: 1" in capsys.readouterr().out
     with app_db.engine.connect() as conn:
-        assert set(conn.scalars(select(receipts.c.body))) == {None, bodies[1]}
+        ids = dict(conn.execute(select(receipts.c.body, receipts.c.receipt_id)).all())
+    assert set(ids) == {None, bodies[1]}
+    assert await erase("ann@example.com", "--tenant", "acme") == 0, "it has no binary events"
+    assert await erase(str(ids[None])) == 0, "an event's id names no other event"
 
 
 @on_sqlite

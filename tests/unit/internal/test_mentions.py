@@ -49,6 +49,13 @@ def test_a_binary_string_is_found_by_its_length_prefix(size: int, factor: int) -
     assert not finds(name, json.dumps([name + "b"]))
 
 
+@pytest.mark.parametrize("value", [77, "77"])
+def test_a_field_is_found_in_json_that_is_inside_a_string(value: object) -> None:
+    envelope = json.dumps({"Message": json.dumps({"order_id": value})})
+    assert finds("order/77", envelope)
+    assert not finds("order/7", envelope)
+
+
 def test_cbor_without_a_control_byte_counts_as_binary() -> None:
     assert BINARY.search(b"\xa1eemailoann@example.org")
     assert not BINARY.search("é, \N{GRINNING FACE}".encode())
