@@ -24,6 +24,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from landed._internal.asgi import with_full_path
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, LandedError, Rejected
+from landed._internal.fingerprint import NotExactError, parse_json
 from landed.idempotency.key_store import is_anonymous, name_of
 from landed.log.aggregates.base import Aggregate, add_metadata, fold, validate_arguments
 from landed.log.aggregates.records import Address, Names
@@ -122,7 +123,7 @@ class QueuedNumbers(FromBrowser):
 # --- Serves the JavaScript client next to its routes, so that their versions always match.
 
 _KIND: Final = "text/javascript; charset=utf-8"
-_COMMENTS: Final = re.compile(r"/\*\*.*?\*/|^\s*//[^\n]*\n", re.DOTALL | re.MULTILINE)
+_COMMENTS: Final = re.compile(r"/\*\*.*?(?:\*/|\Z)|^ *//[^\n]*\n", re.DOTALL | re.MULTILINE)
 """Comments are stripped to reduce the download size."""
 
 
@@ -355,12 +356,13 @@ class Gateway:
             build = partial(_entry, sent, named, _identity(caller), is_tried=sent.seq <= body.tried)
             entry = build(bytes(sent.data))
             try:
+                data = _data(sent)
                 if named.address is not None:
                     entry = build(
                         validate_arguments(named.address.kind, sent.type, bytes(sent.data))
                     )
                 if self._check is not None:
-                    await _value(self._check(caller, body.name, sent.type, _data(sent)))
+                    await _value(self._check(caller, body.name, sent.type, data))
             except Rejected as error:
                 if error.retryable:
                     raise
@@ -542,10 +544,10 @@ def _entry(
 
 
 def _data(sent: SentEvent) -> Any:
+    """Parse an event's data strictly. It is stored as it is, and every later reader must accept it."""
     try:
-        return msgspec.json.decode(sent.data)
-    # an unpaired surrogate, or nested too deeply
-    except (msgspec.DecodeError, RecursionError) as e:
+        return parse_json(bytes(sent.data))
+    except NotExactError as e:
         raise Rejected("invalid_event", str(e)) from None
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import json
+from uuid import uuid4
 
 import pytest
 from fastapi import FastAPI
@@ -39,6 +41,32 @@ def test_the_gateway_accepts_only_json_up_to_one_mebibyte():
         assert http.post(path, content=b"{}").status_code == 415
         assert http.post(path, json={}).status_code == 400
         assert http.post(path, json=["x" * 1_100_000]).status_code == 413
+
+
+@pytest.mark.parametrize(
+    ("data", "landed"),
+    [
+        pytest.param(
+            b'[1e+21, 0.1, {"a": "\\u0000"}, %b]' % (b"[" * 50 + b"]" * 50), 1, id="valid"
+        ),
+        pytest.param(b"[" * 300 + b"]" * 300, 0, id="too deep"),
+        pytest.param(b'{"$defaulted": 1e999}', 0, id="infinite"),
+        pytest.param(b'{"a": 1, "a": 2}', 0, id="repeated member"),
+        pytest.param(b'"\xff"', 0, id="not UTF-8"),
+    ],
+)
+def test_an_event_that_a_reader_could_not_decode_is_rejected(data, landed):
+    """Guards against one user's event that stops an aggregate's loads, streams or handlers for good."""
+    event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": "HERE"}
+    body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
+    with client() as http:
+        found = http.post(
+            "/landed/offline/events",
+            content=json.dumps(body).encode().replace(b'"HERE"', data),
+            headers={"content-type": "application/json"},
+        ).json()
+    assert found["landed"] == landed
+    assert landed or found["rejected"]["code"] == "invalid_event"
 
 
 @pytest.mark.real_loop
