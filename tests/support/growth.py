@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import gc
+import sys
 import time
 import tracemalloc
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
+from uuid import UUID
 
 FACTOR = 16
 """The large input is this many times the small one, so quadratic work grows 256 times."""
@@ -33,6 +35,11 @@ def distinct(unit: str, before: str = "", after: str = "") -> Make:
         return (before + "".join(unit.replace("#", f"{n:06}") for n in numbers) + after).encode()
 
     return make
+
+
+def colliding_id(number: int) -> UUID:
+    """Return a different UUID for each number, all with the same hash."""
+    return UUID(int=(number + 1) * sys.hash_info.modulus)
 
 
 JSON = {

@@ -99,6 +99,7 @@ _NOT_REUSED: Final = httpx.Limits(max_connections=None, max_keepalive_connection
 ACCEPT_ENCODING: Final = "gzip, deflate"
 """httpx would add Brotli and Zstandard if they are installed, and cannot limit their output."""
 _LAYERS_MAX: Final = 2
+_CONTENT_TYPE_CHARS_MAX: Final = 256
 
 
 @functools.cache
@@ -346,12 +347,18 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
             body = _inflate(body, self._limit + 1)
             if len(body) > self._limit:
                 raise ResponseTooLargeError(response, self._limit)
-        return httpx.Response(
+        decoded = httpx.Response(
             response.status_code,
             headers=headers,
             stream=httpx.ByteStream(body),
             extensions=response.extensions,
         )
+        # Python takes quadratic time to parse a long header, and to decode Punycode. With a "*", a
+        # parameter can spell that name in parts.
+        kind = headers.get("content-type", "").lower()
+        if len(kind) > _CONTENT_TYPE_CHARS_MAX or "punycode" in kind or "*" in kind:
+            decoded.encoding = "utf-8"
+        return decoded
 
 
 def _inflate(data: bytes, size_max: int) -> bytes:

@@ -5,9 +5,10 @@ import gzip
 import json
 import re
 import sys
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, closing
 from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 from uuid import UUID, uuid4
 
 import httpx
@@ -19,15 +20,20 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, providers
 from landed._internal.config import mask_urls
+from landed.effects.transport import BufferingTransport, ConnectionPools
 from landed.inbox import Message
 from landed.inbox.admission import read_provider_events
 from landed.inbox.classification import find_differences
 from landed.inbox.provider import Provider
 from landed.inbox.registry import sources_of
+from landed.log.browser.stream import ClientPosition, Subscription, _StreamState
 from landed.log.model import Appended, Write
+from landed.log.offline.models import plan_repair
+from landed.log.protocol.messages import WatchChanges
+from landed.log.server.state import Watches
 from landed.worker.failures import format_traceback
 from tests.support import forked, growth
-from tests.support.growth import assert_linear, assert_linear_in_headers, repeat
+from tests.support.growth import assert_linear, assert_linear_in_headers, colliding_id, repeat
 from tests.unit.log.server.harness import running
 from tests.unit.log.server.peer import CLIENT, dial, event, key, write
 
@@ -240,6 +246,23 @@ def test_cost_of_a_providers_response_is_linear_and_bounded(landed):
         runner.run(stack.aclose())
 
 
+def test_cost_of_a_responses_text_is_linear():
+    def text(kind: str, body: bytes = b"a") -> str:
+        headers, stream = {"content-type": f"text/plain; {kind}"}, httpx.ByteStream(body)
+        fake = httpx.MockTransport(lambda _: httpx.Response(200, headers=headers, stream=stream))
+        pools = ConnectionPools("A test", transport=fake)
+        transport = BufferingTransport(pools, reuse=False, max_response_bytes=2**20)
+        response = transport.handle_request(httpx.Request("GET", "https://a.example"))
+        response.read()
+        return response.text
+
+    assert text("charset=ISO-8859-1", b"\xe9") == "\xe9"
+    shapes = growth.HEADERS | {"semicolons in a string": repeat(";", 'a="')}
+    assert_linear(lambda kind: text(kind.decode()), shapes, growth.HEADER_BYTES)
+    for kind in ("charset=PunyCode", "charset*0=puny; charset*1=code"):
+        assert text(kind, b"a-99") == "a-99", "Punycode takes quadratic time"
+
+
 def test_cost_of_an_error_that_quotes_a_response_is_linear():
     def format(text: bytes) -> None:
         mask_urls(text.decode("latin-1"))
@@ -332,6 +355,26 @@ def test_cost_of_a_browser_request_is_linear():
         assert client.get(f"/landed/offline/events?name={'a' * 201}&after=0").status_code == 400
         users.append(None)
         assert post(b"not JSON") == post(b"not JSON", "recover") == 401
+
+
+def test_cost_of_ids_with_equal_hashes_is_linear():
+    def repair(ids: list[UUID]) -> None:
+        plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0)
+
+    def stream(ids: list[UUID]) -> None:
+        events = [event(1, b"{}")._replace(event_id=id) for id in ids]
+        state = _StreamState(None, [Subscription("a", key(1), ClientPosition(0))], None)
+        state._batch("a", SimpleNamespace(version=1, server_ms=1, user_id=None, events=events))
+
+    def watch(ids: list[UUID]) -> None:
+        watches = Watches(SimpleNamespace(position=0, submit=lambda *_: None), loop, 0)
+        wanted = [WatchChanges(ids=frozenset({id})) for id in ids]
+        for watcher in [watches.begin(one, list, "ann", None) for one in wanted]:
+            watches.end(watcher)
+
+    with closing(asyncio.new_event_loop()) as loop:
+        for run in (repair, stream, watch):
+            assert_linear(run, {run.__name__: lambda n: list(map(colliding_id, range(n)))}, 640)
 
 
 def test_cost_of_a_log_request_is_linear():

@@ -43,8 +43,9 @@ async def trim_history(
         await log.write(Write(names.client_id, (part,)), timeout_s=_TIMEOUT_S)
 
     # Erasure finds stored responses through the events, so it needs another way to those of these.
-    requests = {one.event_id for batch in history[:-1] for one in batch.events if one.event_id}
-    mentions = [event_of(AggregateKey(key.org, key.type, id), b"") for id in sorted(requests)]
+    ids = (one.event_id for batch in history[:-1] for one in batch.events if one.event_id)
+    requests = {AggregateKey(key.org, key.type, id) for id in ids}
+    mentions = [event_of(request, b"") for request in sorted(requests)]
     for at in range(0, len(mentions), _EVENTS_MAX):
         await append(names.mentions(key), mentions[at : at + _EVENTS_MAX])
     await append(names.trims(key), [event_of(key, b"%d" % keep_from)])

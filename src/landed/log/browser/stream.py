@@ -295,14 +295,15 @@ class _StreamState:
     def _batch(self, name: str, batch: Batch) -> bytes:
         first = self._positions[name].first or batch.version
         self._positions[name] = ClientPosition(batch.version, batch.server_ms, first)
-        seen: set[object] = set()
+        seen: set[str] = set()  # not UUIDs, which a sender can choose with equal hashes
         events = []
         for event in batch.events:
             type, data = _decode_event(event.value)
             # The events of one server-side request share an id, but clients need unique ids.
-            is_own_id = event.event_id is not None and event.event_id not in seen
-            seen.add(event.event_id)
-            id = str(event.event_id) if is_own_id else f"{batch.version}.{event.event_seq}"
+            id = str(event.event_id)
+            if event.event_id is None or id in seen:
+                id = f"{batch.version}.{event.event_seq}"
+            seen.add(id)
             ms = event.event_ms or batch.server_ms
             events.append({"id": id, "type": type, "ms": ms, "data": data})
         header = {"name": name, "version": batch.version, "at": batch.server_ms}

@@ -275,14 +275,16 @@ def plan_repair(
             as a duplicate, or 0 if it reported none.
     """
     highest_seq = max(reported, *owners) if owners else reported
-    there = set(owners.values())
+    there = {
+        id.bytes for id in owners.values() if id
+    }  # a sender can choose UUIDs with equal hashes
     synced: list[int] = []
     renumber: list[int] = []
     stuck_at: int | None = None
     is_moving = False
     for entry in entries:
         seq = entry.client_seq
-        if entry.event_id in there:
+        if entry.event_id.bytes in there:
             synced.append(seq)
         elif is_moving or seq in owners or (seq <= highest_seq and not entry.is_attempted):
             is_moving = True

@@ -7,7 +7,6 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, Protocol
-from uuid import UUID
 
 from landed._internal.instrumentation import EventCallback
 from landed.log.ids import AggregateKey
@@ -493,7 +492,9 @@ class Watches:
         self._unfiltered_max = unfiltered_max
         self._engine = engine
         self._loop = loop
-        self._by_id: defaultdict[UUID | None, dict[_Owner, dict[Watcher, None]]] = defaultdict(dict)
+        self._by_id: defaultdict[bytes | None, dict[_Owner, dict[Watcher, None]]] = defaultdict(
+            dict
+        )
         """Watches by aggregate id and owner. Those without an id filter are under ``None``."""
         self._owners: dict[str, _Owner] = {}
         self._all: dict[Watcher, _Owner] = {}
@@ -580,7 +581,7 @@ class Watches:
         affected: dict[_Owner, None] = {}
         for found in response.entries:
             entry = _Entry(found.position, found.key, found.kind, found.version)
-            for id_ in (found.key.id, None):
+            for id_ in (found.key.id.bytes, None):
                 for owner, watchers in self._by_id.get(id_, {}).items():
                     owner.enqueue(entry, watchers)
                     affected[owner] = None
@@ -593,8 +594,9 @@ def _names_in(wanted: WatchChanges) -> int:
     return sum(len(names or ()) for names in (wanted.orgs, wanted.types, wanted.ids))
 
 
-def _ids_of(wanted: WatchChanges) -> Iterable[UUID | None]:
-    return (None,) if wanted.ids is None else wanted.ids
+def _ids_of(wanted: WatchChanges) -> Iterable[bytes | None]:
+    """Return bytes, because a client can choose UUIDs with equal hashes."""
+    return (None,) if wanted.ids is None else [id.bytes for id in wanted.ids]
 
 
 # --- State shared by all sessions of a server.
