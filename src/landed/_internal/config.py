@@ -144,7 +144,7 @@ def dev_token() -> str:
 
 HIDDEN: Final = "***"
 _SECRET: Final = re.compile(r"pass(?!file)|pwd|secret|token|key|sig", re.IGNORECASE)
-_FIELD: Final = re.compile(r"(?P<name>\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'?|(?:\\.|\S)*)")
+_FIELD: Final = re.compile(r"\b(?P<name>\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'?|(?:\\.|\S)*)")
 
 
 def redacted(address: str) -> str:
@@ -213,8 +213,8 @@ INVALID_URL: Final = (
 )
 """It does not quote the URL or the parser's error, because either may contain the password."""
 _CONNECTION_FIXES: Final = {
-    r'password|role ".*" does not exist': "Check the user and the password.",
-    r'database ".*" does not exist': "Create the database, or check its name.",
+    r'password|role "[^"]*" does not exist': "Check the user and the password.",
+    r'database "[^"]*" does not exist': "Create the database, or check its name.",
     r"unable to open database file|file is not a database": "Check the path and its permissions.",
     r"invalid connection option|unexpected keyword": "Remove that option from the database URL.",
 }

@@ -279,7 +279,8 @@ class HeldAtomic(ExitStack):
             with self._deadline(), unwatched():
                 yield self.conn
         except DBAPIError as e:
-            if not re.search(f"no such table.*{keys.name}|{keys.name}.* not exist", str(e.orig)):
+            line = str(e.orig).partition("\n")[0]
+            if keys.name not in line or not ("no such table" in line or " not exist" in line):
                 raise
             raise ConfigurationError(
                 f'The table {keys.name} does not exist. Add "landed.django" to INSTALLED_APPS, and '
