@@ -66,12 +66,15 @@ def create_app(url: str | None = None) -> Flask:
         db.commit()
         return {"order": order}
 
-    @app.after_request
-    def add_pid(response: Any) -> Any:
-        response.headers["pid"] = os.getpid()
-        return response
-
     shop.landed.init_app(app)
+    serve = app.wsgi_app
+
+    def add_pid(environ: Any, start: Any) -> Any:
+        """Not an ``after_request`` function, because those do not run for a scrape."""
+        pid = ("pid", str(os.getpid()))
+        return serve(environ, lambda status, headers, *rest: start(status, [*headers, pid], *rest))
+
+    app.wsgi_app = add_pid
     return app
 
 
