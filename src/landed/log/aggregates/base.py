@@ -24,6 +24,7 @@ from landed.log.aggregates.declarations import (
     check_constructor,
     check_initial_values,
     check_no_clock,
+    check_no_set_pop,
     constructor_error,
 )
 from landed.log.aggregates.values import (
@@ -55,6 +56,11 @@ _STORED: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _MEMBER: Final[Callable[[msgspec.Raw], Any]] = msgspec.json.Decoder(str | int).decode
 _METADATA: Final = ("$id", "$tenant", "$caller", "$correlation", "$order")
 """The optional members of a stored event. Its key in the log has the id and tenant only as a hash."""
+_COPY: Final = "$copy"
+"""Marks the last event of a write that put an object such as a constant list into the state.
+
+Each command works on a copy. Unless a replay does so too, a later event changes the constant itself.
+"""
 HASH_MARK: Final = b"\xa6\x6e"
 
 
@@ -320,6 +326,10 @@ class Aggregate:
         version = state.pop("version") + bool(self._pending_events)
         return {"id": state.pop("id"), "version": version, **state}
 
+    def __iter__(self) -> Iterator[Any]:
+        """Yield the items of ``as_dict``. FastAPI would otherwise respond with the private attributes."""
+        return iter(self.as_dict().items())
+
     @classmethod
     def __get_pydantic_core_schema__(cls, _kind: Any, schema_of: Callable[[Any], Any]) -> Any:
         """Return the Pydantic schema, so that a route can be annotated with ``-> Card``."""
@@ -573,6 +583,7 @@ def split_event(stored: bytes) -> StoredEvent:
         ValueError: The event was not written through an aggregate class.
     """
     members = _STORED.decode(stored)
+    members.pop(_COPY, None)
     metadata = [_MEMBER(members.pop(name)) if name in members else None for name in _METADATA]
     ((name, data),) = members.items()
     return StoredEvent(name, data, *metadata)
@@ -621,7 +632,9 @@ def fold(state: Aggregate, stored: bytes) -> None:
     """
     try:
         for name, data in _STORED.decode(stored).items():
-            if name not in _METADATA:
+            if name == _COPY:  # it follows the event
+                vars(state).update(copy_attributes(attributes_of(state)))
+            elif name not in _METADATA:
                 arguments = decode_arguments(type(state), name, data)
                 state._apply(state._type_of(name), arguments)
     except msgspec.DecodeError as e:
@@ -665,7 +678,7 @@ def replay_decision(before: A, decided: A) -> A:
 
     ``before`` is the aggregate before the handler ran, and ``decided`` is the copy that the handler
     changed. Applying the new events to a copy of ``before`` must give the same state as
-    ``decided``.
+    ``decided``. If both hold the same object, the last new event is marked with ``_COPY``.
 
     Returns:
         The aggregate with the new events applied. It shares no mutable object with ``decided``.
@@ -678,7 +691,8 @@ def replay_decision(before: A, decided: A) -> A:
         replayed, context = copy_of(before), Context()  # a later replay has no request either
         for stored in decided._pending_events:
             context.run(fold, replayed, stored)
-    if name := find_difference(attributes_of(decided), attributes_of(replayed)):
+    shared: list[Any] = []
+    if name := find_difference(attributes_of(decided), attributes_of(replayed), shared):
         raise ConfigurationError(
             f"{type(decided).__name__}.{name} differs from the result of replaying the "
             "events, so nothing was written. Change it only in methods decorated with "
@@ -687,6 +701,9 @@ def replay_decision(before: A, decided: A) -> A:
             "(pass them as arguments), catching an exception raised by an event, or an upcast= function "
             "that changes arguments already in the current format."
         )
+    if shared and (events := decided._pending_events):
+        events[-1] = b'%b,"%b":1}' % (events[-1][:-1], _COPY.encode())
+        return copy_of(replayed)
     return replayed
 
 
@@ -776,6 +793,7 @@ def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
     _, *parameters = inspect.signature(method).parameters.values()
     where = f"{cls.__name__}.{method.__name__}"
     check_no_clock(where, method)
+    check_no_set_pop(where, method, cls._mutable)
     try:
         hints = typing.get_type_hints(method, include_extras=True)
         for parameter in parameters:

@@ -7,6 +7,7 @@ import inspect
 import time
 from collections.abc import Callable, Iterator, Mapping
 from datetime import date, datetime
+from itertools import pairwise
 from types import CodeType, ModuleType
 from typing import Any, Final
 
@@ -56,6 +57,24 @@ def check_no_clock(where: str, method: Callable[..., None]) -> None:
             raise ConfigurationError(
                 f"The event {where} calls {value.__name__}(), so every replay would give another "
                 "state. Read the clock in the command, and pass the value as an argument."
+            )
+
+
+def check_no_set_pop(where: str, method: Callable[..., None], initial: Mapping[str, Any]) -> None:
+    """Raise ``ConfigurationError`` if an event method takes an arbitrary element of a set.
+
+    The replay before a write misses that, because the order changes only with the process.
+    """
+    for one, following in pairwise(dis.get_instructions(inspect.unwrap(method))):
+        is_set = one.opname == "LOAD_ATTR" and isinstance(initial.get(one.argval), set)
+        if (
+            is_set
+            and following.opname in ("LOAD_ATTR", "LOAD_METHOD")
+            and following.argval == "pop"
+        ):
+            raise ConfigurationError(
+                f"The event {where} calls {one.argval}.pop(), which takes another element of the set "
+                "after a restart. Choose the element in the command, and pass it as an argument."
             )
 
 

@@ -53,13 +53,16 @@ def _is_flat(value: Any) -> bool:
     return type(value) in (list, set) and _EXACT.issuperset(map(type, value))
 
 
-def find_difference(left: Mapping[str, Any], right: Mapping[str, Any]) -> str | None:
+def find_difference(
+    left: Mapping[str, Any], right: Mapping[str, Any], shared: list[Any] | None = None
+) -> str | None:
     """Compare two aggregate states, and return the name of an attribute that differs, or None.
 
     The comparison is stricter than ``==``. It also checks types, the order of dict keys, the
-    factory of a ``defaultdict``, and which attributes refer to the same object.
+    factory of a ``defaultdict``, and which attributes refer to the same object. An object that
+    is part of both states is appended to ``shared``, unless it is its own copy.
     """
-    comparison = _Comparison()
+    comparison = _Comparison([] if shared is None else shared)
     for name in {**left, **right}:
         if name not in left or name not in right or not comparison.is_same(left[name], right[name]):
             return name
@@ -67,7 +70,8 @@ def find_difference(left: Mapping[str, Any], right: Mapping[str, Any]) -> str | 
 
 
 class _Comparison:
-    def __init__(self) -> None:
+    def __init__(self, shared: list[Any]) -> None:
+        self._shared = shared
         # The objects are held so that the ids of temporary ones are not reused.
         self._partner_of_left: dict[int, Any] = {}
         self._partner_of_right: dict[int, Any] = {}
@@ -88,6 +92,8 @@ class _Comparison:
         if id(left) in self._partner_of_left or id(right) in self._partner_of_right:
             return self._partner_of_left.get(id(left)) is right
         self._partner_of_left[id(left)], self._partner_of_right[id(right)] = right, left
+        if left is right and copy.deepcopy(left) is not left:
+            self._shared.append(left)
         return left is right or self._has_same_content(left, right)
 
     def _has_same_content(self, left: Any, right: Any) -> bool:
