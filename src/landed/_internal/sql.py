@@ -9,7 +9,8 @@ _WRITE: Final = re.compile(
     re.DOTALL | re.IGNORECASE,
 )
 _TARGET: Final = re.compile(
-    r'\s*(?:(?:insert|merge|replace)(?:\s+or\s+\w+)?\s+into|update(?:\s+or\s+\w+|\s+only)?)\s+((?:"[^"]*"|[\w.$])+)',
+    r"\s*(?:(?:insert|merge|replace)(?:\s+or\s+\w+)?\s+into|update(?:\s+or\s+\w+)?|delete\s+from)"
+    r'(?:\s+only)?\s+((?:"[^"]*"|[\w.$])+)',
     re.IGNORECASE,
 )
 
@@ -20,7 +21,7 @@ def bare_name(table: str) -> str:
 
 
 def find_target(statement: object) -> str | None:
-    """Return the ``bare_name`` of the table that a plain INSERT or UPDATE writes to, or None."""
+    """Return the ``bare_name`` of the table that a plain INSERT, UPDATE or DELETE writes to, or None."""
     found = _TARGET.match(str(statement))
     return None if found is None else bare_name(found[1])
 

@@ -322,6 +322,7 @@ async def test_a_projection_function_cannot_run_a_command(app_db):
     [
         lambda db: db.add(Total(id=1)),
         lambda db: db.execute(update(Total).values(id=2)),
+        lambda db: db.execute(delete(Total)),
         lambda db: db.execute(text('INSERT OR IGNORE INTO main."Totals" VALUES (1)')),
     ],
 )
