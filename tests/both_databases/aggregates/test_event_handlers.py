@@ -344,6 +344,19 @@ async def test_a_new_handler_receives_no_older_events(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_restarted_process_opens_the_log_inside_a_write_transaction(app_db):
+    async with recording(app_db) as cards:
+        await cards.do(issue, "a", 5)
+    restarted = Cards(app_db)
+    restarted.record(Card.redeemed)
+    restarted.landed.runtime.prepare()
+    with app_db.engine.begin() as conn:
+        conn.execute(note("holds the write lock"))
+        assert (await restarted.landed.aggregates.get(Card, "a")).cents == 5
+    await restarted.__aexit__()
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 async def test_events_written_after_a_restore_are_handled(app_db, tmp_path):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
     async with Cards(app_db) as cards:

@@ -327,7 +327,11 @@ class AggregateHandlers:
                 "server does not provide one. Use `landed log serve`, PostgreSQL or SQLite "
                 "as the log."
             ) from None
-        await runtime.database.transact(partial(_start_cursor, info))
+        # The caller may hold SQLite's write lock, so only the first deployment asks for it.
+        stored = await runtime.database.read(lambda db: receipts.load(db.conn, SOURCE))
+        _check_same_log(cursor := _decode_cursor(stored), info)
+        if cursor.log is None:
+            await runtime.database.transact(partial(_start_cursor, info))
 
     async def start_in_test(self, database: Database) -> None:
         """Make handlers start at the current end of the log, at the beginning of a test.
