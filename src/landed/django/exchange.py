@@ -136,6 +136,10 @@ class Exchange:
         once, responder, responses = self.call.once, self._responder, []
         session = _SessionState(self._raw, None)
 
+        def rewind() -> None:
+            rewind_body(self._raw)
+            session.begin_run()
+
         def record(response: Any) -> StoredResponse:
             responses.append(responder.render(response))
             return responder.to_stored(responses[-1], self._checked)
@@ -161,7 +165,7 @@ class Exchange:
                 self.call.given,
                 lambda r: record(responder.finalize(r)),
                 render_error,
-                before_run=functools.partial(rewind_body, self._raw),
+                before_run=rewind,
             )
         except Rejected as rejection:
             self._roll_back_request()
@@ -556,6 +560,7 @@ class _SessionState:
         self._data = copy.deepcopy(dict(session.items())) if is_modified else None
         self._messages = getattr(getattr(request, "_messages", None), "_queued_messages", [])
         self._count = len(self._messages)
+        self._has_run = False
 
     @property
     def _session(self) -> Any:
@@ -574,6 +579,20 @@ class _SessionState:
         if self._is_in_block and self._session.modified and self._session.session_key:
             with suppress(UpdateError):  # the session middleware reports it
                 self._session.save()
+
+    def begin_run(self) -> None:
+        """Discard the changes of a command's earlier run, such as a cart that it has popped."""
+        session, has_run, self._has_run = self._session, self._has_run, True
+        if not has_run:
+            return
+        del self._messages[self._count :]
+        # A new key means that the stored session has been replaced already.
+        if isinstance(session, SessionBase) and session.session_key == self._key:
+            vars(session).pop("_session_cache", None)
+            session.modified = False
+            if self._data is not None:
+                session.clear()
+                session.update(copy.deepcopy(self._data))
 
     def restore(self, *, is_duplicate: bool = False) -> None:
         """Discard the view's changes after a rollback.

@@ -3,13 +3,14 @@
 # No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 import asyncio
+import copy
 import functools
 import inspect
 import types
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
 from contextlib import suppress
 from types import MemberDescriptorType, ModuleType
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, get_args
 
 from anyio import from_thread
 from fastapi import BackgroundTasks, Depends, Request, Response
@@ -594,6 +595,7 @@ class _AggregateRoute(_Route):
                 exchange.reject(rejection)
                 return Response()
             if result.is_replayed:
+                renderer.restore_session()  # the function may have run before the response was found
                 exchange.replay(result.response)
                 return Response()
             exchange.has_started, exchange.returned = True, renderer.response
@@ -604,6 +606,22 @@ class _AggregateRoute(_Route):
 
     async def _search(self, exchange: Exchange, lookup: _Lookup) -> None:
         lookup.offer(await self.once.find_response(exchange.identify(None)))
+
+
+def _add_properties(value: Any, model: Any) -> Any:
+    """Complete the dict of a returned aggregate with the properties that the response model names."""
+    if isinstance(value, list) and len(inner := get_args(model)) == 1:
+        return [_add_properties(one, inner[0]) for one in value]
+    if (aggregate := getattr(value, "__landed_aggregate__", None)) is None:
+        return value
+    missing = getattr(model, "model_fields", {}).keys() - value.keys()
+    return value | {
+        name: getattr(aggregate, name) for name in missing if _is_property(aggregate, name)
+    }
+
+
+def _is_property(owner: object, name: str) -> bool:
+    return isinstance(getattr(type(owner), name, None), property | functools.cached_property)
 
 
 class _Renderer:
@@ -620,20 +638,29 @@ class _Renderer:
             exchange.injected.status_code,
             [*exchange.injected.raw_headers],
         )
+        session = exchange.scope.get("session")  # of Starlette's SessionMiddleware
+        self._session = copy.deepcopy({**session}) if isinstance(session, dict) else None
         self.response = Response()
 
     def reset(self) -> None:
-        """Restore the request's background tasks, response status, headers and upload offsets.
+        """Restore the request's background tasks, session, response status, headers and upload offsets.
 
         Call this before running the route's function again for the same request.
         """
         injected = self._exchange.injected
         self._exchange.tasks.tasks[:] = self._tasks
         injected.status_code, injected.raw_headers[:] = self._status, self._headers
+        self.restore_session()
         form: Any = getattr(self._exchange.request, "_form", None)
         for _, value in form.multi_items() if form else ():
             if isinstance(value, UploadFile) and not value.file.closed:
                 value.file.seek(0)
+
+    def restore_session(self) -> None:
+        """Discard what the function has changed in ``request.session``."""
+        if self._session is not None and (now := self._exchange.scope["session"]) != self._session:
+            now.clear()
+            now.update(copy.deepcopy(self._session))
 
     def render(self, returned: Any) -> StoredResponse:
         response = returned if isinstance(returned, Response) else self._serialize(returned)
@@ -671,6 +698,7 @@ class _Renderer:
             content = jsonable_encoder(returned)
         else:
             adapter = _adapter(route.response_model)
+            returned = _add_properties(returned, route.response_model)
             content = adapter.dump_python(
                 adapter.validate_python(returned, from_attributes=True),
                 mode="json",

@@ -332,6 +332,11 @@ class Exchange:
         """
         self.once = once
         app, responses = flask.current_app, []
+        restore_cookie = _snapshot_cookie_session()
+
+        def rewind() -> None:
+            _rewind_body()
+            restore_cookie()
 
         def render(returned: Any) -> StoredResponse:
             responses.append(app.make_response(returned))
@@ -346,11 +351,12 @@ class Exchange:
         try:
             request = self._identify(once, caller, arguments)
             stored, is_replayed = once.run(
-                request, arguments, render, render_error, before_run=_rewind_body
+                request, arguments, render, render_error, before_run=rewind
             )
         except Rejected as rejected:
             return _problem(rejected)
         if is_replayed:
+            restore_cookie()  # the view may have run before the stored response was found
             once.count_replay()
             return _from_stored(stored)
         responses[-1].headers["Idempotent-Replayed"] = "false"
@@ -772,7 +778,7 @@ def _snapshot_cookie_session() -> Callable[[], None]:
     def restore() -> None:
         if before is not None and dict(dict.items(session)) != before:
             session.clear()
-            session.update(before)
+            session.update(copy.deepcopy(before))
 
     return restore
 

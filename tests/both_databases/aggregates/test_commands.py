@@ -4,23 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import io
+import json
 import logging
 import os
 import sys
 import threading
+from collections import OrderedDict
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import date
-from typing import Annotated, ClassVar
+from typing import Annotated, Any, ClassVar, NamedTuple
 
+import msgspec
 import pytest
-from fastapi import Depends, FastAPI, Header, UploadFile
+from fastapi import Depends, FastAPI, Header, Request, UploadFile
 from flask import Flask, request
+from flask import session as flask_session
 from pydantic import BaseModel, Field, SecretStr
 from sqlalchemy import create_engine, make_url, select
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
+from starlette.middleware.sessions import SessionMiddleware
 from starlette.testclient import TestClient
 
 from landed import Aggregate, AggregateEvent, ConfigurationError, Landed, Rejected, Tenants, event
@@ -318,6 +323,146 @@ def test_a_rerun_command_reads_the_upload_again(landed, framework):
     assert runs == [b"text", b"text"]
 
 
+@pytest.mark.parametrize("framework", ["fastapi", "flask"])
+def test_a_command_changes_the_session_once(landed, framework):
+    """A command that records no event runs twice, and so does one that is retried."""
+
+    def check_out(stock: Stock, session) -> dict:
+        session["cart"] = session.get("cart", 0) + 1
+        if stock.id == "changed":
+            stock.changed(1)
+        return {"cart": session["cart"]}
+
+    if framework == "fastapi":
+        landed.install(app := FastAPI())
+        app.add_middleware(SessionMiddleware, secret_key="secret")
+
+        @app.post("/{stock}")
+        @landed.once
+        def view(stock: Stock, request: Request) -> dict:
+            return check_out(stock, request.session)
+
+        http = TestClient(app)
+    else:
+        app = Flask("shop")
+        app.secret_key = "secret"
+
+        @app.post("/<stock>")
+        @landed.once
+        def view(stock: Stock) -> dict:
+            return check_out(stock, flask_session)
+
+        landed.init_app(app)
+        http = app.test_client()
+    paths = ["read", "changed", "changed", "last"]
+    responses = [http.post(f"/{one}", headers={"Idempotency-Key": one}) for one in paths]
+    assert [json.loads(one.text)["cart"] for one in responses] == [1, 2, 2, 3]
+
+
+@dataclass(slots=True, frozen=True)
+class SlottedLines:
+    lines: list[int]
+
+
+class StructLines(msgspec.Struct, frozen=True):
+    lines: list[int]
+
+
+class TupleLines(NamedTuple):
+    lines: list[int]
+
+
+@pytest.mark.parametrize("kind", [SlottedLines, StructLines, TupleLines, OrderedDict])
+def test_a_rerun_command_gets_the_whole_argument(landed, kind):
+    def apply(stock: Stock, order: Any) -> None:
+        lines = order["lines"] if isinstance(order, dict) else order.lines
+        while lines:
+            if (by := lines.pop()) < 0:
+                raise Rejected("negative")
+            stock.changed(by)
+
+    with pytest.raises(Rejected, match="negative"):
+        landed.run_sync(apply, key=1, stock="a", order=kind(lines=[1, -1, 1]))
+
+
+PLANS = {"free": {"rights": ["read"]}}
+
+
+class Team(Aggregate):
+    plan: dict[str, list[str]] = {}  # noqa: RUF012
+
+    @event
+    def opened(self) -> None:
+        self.plan = dict(PLANS["free"])
+
+    @event
+    def granted(self, right: str) -> None:
+        self.plan["rights"].append(right)
+
+
+def test_a_replay_does_not_change_a_constant_that_an_event_assigned(tmp_path):
+    def change_team(team: Team, right: str | None) -> None:
+        team.opened() if right is None else team.granted(right)
+
+    landed = Landed("shop", f"sqlite:///{tmp_path}/log.sqlite", caller="anonymous")
+    for key, (team, right) in enumerate([("a", None), ("b", None), ("a", "write")]):
+        landed.run_sync(change_team, key=key, team=team, right=right)
+    landed.close_sync()
+    rights = [landed.aggregates.get_sync(Team, id).plan["rights"] for id in "ab"]
+    events = [one.event for one in landed.aggregates.history_sync(Team, "a")]
+    landed.close_sync()
+    assert (rights, events) == ([["read", "write"], ["read"]], ["opened", "granted"])
+
+
+def test_an_event_cannot_take_an_arbitrary_element_of_a_set():
+    class Show(Aggregate):
+        free: set[str] = {"A1", "A2"}  # noqa: RUF012
+
+        @event
+        def booked(self) -> None:
+            self.free.pop()
+
+    with pytest.raises(ConfigurationError, match="another element of the set after a restart"):
+        Show.check()
+
+
+class Member(Aggregate):
+    failures: int = 0
+    _hash: str = ""
+
+    @event
+    def registered(self, hash: str) -> None:
+        self._hash = hash
+
+    @property
+    def has_password(self) -> bool:
+        return bool(self._hash)
+
+
+class MemberView(BaseModel):
+    version: int
+    has_password: bool = False
+
+
+def test_a_route_responds_with_an_aggregates_public_state(landed):
+    landed.install(app := FastAPI())
+
+    @app.post("/{login}", response_model=list[MemberView])
+    @landed.once
+    async def register(login: Member):
+        login.registered("secret")
+        return [login]
+
+    @app.get("/{id}")
+    async def show(id: str):
+        return await landed.aggregates.get(Member, id)
+
+    with TestClient(app) as http:
+        created = http.post("/a", headers={"Idempotency-Key": "1"})
+        assert created.json() == [{"version": 1, "has_password": True}]
+        assert http.get("/a").json() == {"id": "a", "version": 1, "failures": 0}
+
+
 def get_token(authorization: Annotated[str, Header()]) -> str:
     return authorization.removeprefix("Bearer ")
 
@@ -478,6 +623,8 @@ def test_tenants_are_erased_separately_and_removing_tenancy_is_detected(tmp_path
 DJANGO_TESTS = """
 import io
 from django.contrib.contenttypes.models import ContentType
+from django.contrib.sessions.backends.signed_cookies import SessionStore
+from django.db import transaction
 from django.http import JsonResponse
 from django.test import RequestFactory, TestCase
 from asgiref.sync import async_to_sync
@@ -516,6 +663,24 @@ class Enrolling(TestCase):
         read(post("3", {"file": io.BytesIO(b"text")}), dog="form")
         read(post("4", b"text", "text/plain"), dog="raw")
         assert runs == [b"text"] * 4, runs
+
+    def test_a_rerun_command_finds_the_session_unchanged_and_registers_no_commit_hook(self):
+        @landed.once
+        def check_out(request, dog: Dog):
+            if dog.id == "hook":
+                transaction.on_commit(print)
+            return JsonResponse({"cart": request.session.pop("cart", None)})
+
+        def post(dog):
+            request = RequestFactory().post("/", headers={"Idempotency-Key": dog})
+            (saved := SessionStore())["cart"] = 7
+            saved.save()
+            request.session = SessionStore(saved.session_key)
+            return check_out(request, dog=dog).content, dict(request.session)
+
+        assert post("read") == (b'{"cart": 7}', {})
+        with self.assertRaisesRegex(ConfigurationError, "calls on_commit"):
+            post("hook")
 """
 
 
@@ -531,4 +696,4 @@ def test_djangos_test_runner_can_drop_the_database_of_the_log(postgres_url, tmp_
     command = [sys.executable, "-m", "django", "test", "--noinput", "test_school"]
     environment = os.environ | {"DJANGO_SETTINGS_MODULE": "school_settings"}
     done = forked.run(command, timeout=120, cwd=tmp_path, env=environment)
-    assert (done.returncode, "Ran 2 tests" in done.stderr) == (0, True), done.stderr
+    assert (done.returncode, "Ran 3 tests" in done.stderr) == (0, True), done.stderr

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import copy
-import dataclasses
 import inspect
 import sys
 import typing
+from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
@@ -59,6 +59,12 @@ _CORRELATION_MAX: Final = 200
 _CREDENTIAL_HEADERS: Final = ("authorization", "api-key", "apikey", "token", "secret")
 _CREDENTIAL_MIN: Final = 16
 """Characters. Tests often send a user's name as the token."""
+_RECORD_MARKS: Final = (
+    "__dataclass_fields__",
+    "__attrs_attrs__",
+    "__struct_fields__",
+    "model_fields_set",
+)
 _THREADS: Final = ThreadPoolExecutor(40, "landed-command")
 """Not the framework's, because all of those could be waiting for a lock that the command holds."""
 
@@ -402,15 +408,27 @@ def _copy_data(value: Any) -> Any:
     """
     if type(value) in (list, tuple, set):
         return type(value)(map(_copy_data, value))
-    if type(value) is dict:
-        return {name: _copy_data(item) for name, item in value.items()}
-    is_dataclass = dataclasses.is_dataclass(value) and not isinstance(value, type)
-    if not (is_dataclass or hasattr(value, "model_fields_set")) or not hasattr(value, "__dict__"):
-        return value
-    if hasattr(value, "_sa_instance_state"):  # belongs to a session
+    kind = type(value)
+    if kind in (dict, defaultdict, OrderedDict, Counter):
+        copied = value.copy()
+        for name, item in value.items():
+            copied[name] = _copy_data(item)
+        return copied
+    if issubclass(kind, tuple) and hasattr(kind, "_make"):
+        return value._make(map(_copy_data, value))
+    is_record = any(hasattr(kind, name) for name in _RECORD_MARKS)
+    if not is_record or hasattr(value, "_sa_instance_state"):  # a row belongs to a session
         return value
     copied = copy.copy(value)
-    vars(copied).update(_copy_data(dict(vars(value))))
+    if isinstance(value, msgspec.Struct):
+        for name in value.__struct_fields__:
+            msgspec.structs.force_setattr(copied, name, _copy_data(getattr(value, name)))
+    elif hasattr(value, "__dict__"):
+        vars(copied).update(_copy_data(dict(vars(value))))
+    else:
+        for name in {name for one in kind.__mro__ for name in vars(one).get("__slots__", ())}:
+            if not name.startswith("__") and hasattr(value, name):
+                object.__setattr__(copied, name, _copy_data(getattr(value, name)))
     return copied
 
 
@@ -520,10 +538,18 @@ def build_aggregate_function(
     )
 
 
+class _AggregateFields(dict[str, Any]):
+    """The result of ``as_dict``, with the aggregate, whose properties a response model may name."""
+
+    __landed_aggregate__: Aggregate
+
+
 def _to_serializable(returned: Any) -> Any:
     """Return the value with every aggregate in it converted to a dict."""
     if isinstance(returned, Aggregate):
-        return returned.as_dict()
+        fields = _AggregateFields(returned.as_dict())
+        fields.__landed_aggregate__ = returned
+        return fields
     if isinstance(returned, dict):
         return {name: _to_serializable(value) for name, value in returned.items()}
     if isinstance(returned, list | tuple):

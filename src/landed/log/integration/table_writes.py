@@ -81,7 +81,7 @@ def forbid_table_writes(
 
 @contextmanager
 def allow_only(tables: frozenset[str] | None) -> Iterator[None]:
-    """Raise ``ConfigurationError`` if the block inserts or updates rows of other tables.
+    """Raise ``ConfigurationError`` if the block inserts, updates or deletes rows of other tables.
 
     ``tables`` has the ``bare_name`` of each. None allows all.
     """
@@ -163,6 +163,7 @@ def _watch_django() -> None:
 
     if settings.configured:
         _watch_new_django_connections()
+        _watch_django_commit_hooks()
         for connection in connections.all(initialized_only=True):
             _watch_django_connection(connection)
 
@@ -172,6 +173,26 @@ def _watch_new_django_connections() -> None:
     from django.db.backends.signals import connection_created  # noqa: PLC0415  # optional
 
     connection_created.connect(_watch_django_connection)
+
+
+@functools.cache
+def _watch_django_commit_hooks() -> None:
+    """Reject ``on_commit`` in a command, which would run the hook for each run and each retry."""
+    from django.db.backends.base.base import BaseDatabaseWrapper  # noqa: PLC0415  # optional
+
+    register = BaseDatabaseWrapper.on_commit
+
+    @functools.wraps(register)
+    def on_commit(*args: Any, **kwargs: Any) -> None:
+        if (command := _COMMAND.get()) is not None and command.is_running:
+            raise ConfigurationError(
+                f"{command.name} calls on_commit, but its events do not commit in Django's "
+                "transaction, so the function would run again for every retry. Record an event, and "
+                "do the work in a @landed.on handler."
+            )
+        register(*args, **kwargs)
+
+    BaseDatabaseWrapper.on_commit = on_commit
 
 
 def _watch_django_connection(connection: Any, **_: object) -> None:
