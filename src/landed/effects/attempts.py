@@ -514,6 +514,9 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
     The same transaction updates the queue and incidents, and enqueues the ``@effect.done``
     callbacks.
     """
+    if len({one.effect.effect_id for one in finished}) < len(finished):
+        # The group has a late outcome and that of the retry. The second depends on the first.
+        return [end_all(db, [one])[0] for one in finished]
     _CLOSE.run(db, [_closing_values(db, one) for one in finished if not one.is_newest])
     moved = _move(db, [one for one in finished if one.is_newest])
     ended = []
@@ -660,9 +663,17 @@ def _target(one: FinishedAttempt) -> _Target:
         "every outcome changes the state of an open attempt"
     )
     to = transition.to
-    if effect.has_late_success and to not in TERMINAL:
-        # An earlier attempt reported success while this one was open.
-        to, first_unknown_attempt = late_target(LateMove.CONFIRM, to), None
+    if effect.has_late_success and not isinstance(outcome, Success):
+        # An earlier attempt reported success while this one was open. That outranks even a rejection.
+        return _Target(
+            to=late_target(LateMove.CONFIRM, to),
+            first_unknown_attempt=None,
+            reason=None,
+            is_proven_unsent=False,
+            api_ref=outcome.api_ref if isinstance(outcome, Accepted) else None,
+            certainty=Certainty.PROVEN,
+            result=None,  # the earlier attempt's is already stored
+        )
     is_terminal = to in TERMINAL
     return _Target(
         to=to,

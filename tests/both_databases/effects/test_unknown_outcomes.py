@@ -152,6 +152,31 @@ def test_a_late_success_is_applied_when_the_newer_attempt_ends(app_db):
     assert end(app_db, second, Ambiguous("reset")).state is EffectState.CONFIRMED
 
 
+@pytest.mark.parametrize("commits", ["late, retry", "late+retry", "retry+late"])
+def test_a_late_success_outranks_a_failed_retry_however_they_are_grouped(app_db, commits):
+    outcomes = (Ambiguous("reset"), NotSent("refused"), RejectedByApi(b"no", "409"), Fenced("412"))
+    for number, outcome in enumerate(outcomes):
+        first = begin(app_db, enqueue(app_db, f"k{number}"))
+        abandon(app_db, first)
+        if is_final := isinstance(outcome, RejectedByApi | Fenced):
+            lookup(app_db, first.effect, Absent(Finality.QUIESCENCE))  # wrongly
+        second = begin(app_db, first.effect)
+        finished = {
+            name: ending.FinishedAttempt(
+                begun.effect, worker_lives.REPLAYS, result, worker_lives.DELAYS, begun.attempt_no
+            )
+            for name, begun, result in (("late", first, Success(b"ok")), ("retry", second, outcome))
+        }
+        for names in commits.split(", "):
+            group = [finished[name] for name in names.split("+")]
+            app_db.transact(lambda conn, group=group: ending.end_all(app_db.on(conn), group))
+        effect = now(app_db, first.effect)
+        if is_final and commits == "retry+late":  # the failure was stored first
+            assert effect.is_contradicted
+        else:
+            assert (effect.state, effect.result, effect.certainty) == ("confirmed", b"ok", "proven")
+
+
 @pytest.mark.parametrize(
     "result", [RejectedByApi(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
 )
