@@ -217,6 +217,7 @@ class Recorder:
             exchange.other_host = is_sdk and not self.api.serves(request.url)
             self._check_failover(request, exchange)
             if exchange.other_host:
+                self._check_endpoint(request, is_other_host=True)
                 self._elsewhere.append(exchange)
                 self.other_host = request.url.netloc.decode()
                 return exchange
@@ -297,8 +298,11 @@ class Recorder:
                     "earlier write may have been executed, and this one would not be deduplicated"
                 )
 
-    def _check_endpoint(self, request: httpx.Request) -> None:
-        if self._endpoint is not None and not self._endpoint.admit(request, self.api.url):
+    def _check_endpoint(self, request: httpx.Request, *, is_other_host: bool = False) -> None:
+        if (guard := self._endpoint) is None:
+            return
+        url = self.api.url
+        if guard.is_failover(request, url) if is_other_host else not guard.admit(request, url):
             self.blocked_reason = EffectReason.ENDPOINT_CHANGED
             self.blocked = (
                 f"{request.method} to {request.url.host} was not sent: its method, host or path "

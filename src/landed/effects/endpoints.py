@@ -41,11 +41,15 @@ class EndpointGuard:
         earlier = self._effect.unknown_endpoint
         return earlier is None or earlier == self.compute_digest()
 
+    def is_failover(self, request: httpx.Request, base_url: str) -> bool:
+        """Return whether a write to another host than the API's has the earlier one's method and path."""
+        return self._effect.unknown_endpoint == self._digest_of(request, base_url)
+
     def compute_digest(self) -> bytes | None:
         """Return the digest of the recorded write's endpoint, or ``None`` if there is none."""
-        if self._write is None:
-            return None
-        request, base_url = self._write
+        return None if self._write is None else self._digest_of(*self._write)
+
+    def _digest_of(self, request: httpx.Request, base_url: str) -> bytes:
         # The query is left out, because it often has a timestamp or a signature. So is the base URL,
         # because an operator may correct it during an outage.
         host, path = request.url.netloc.decode(), request.url.path

@@ -148,6 +148,38 @@ async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
     assert (len(sent), states, [one["kind"] for one in incidents]) == expected
 
 
+@on_sqlite
+async def test_an_sdk_does_not_repeat_an_earlier_attempts_write_at_another_host(
+    app: SampleApp,
+) -> None:
+    sent: list[str] = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        sent.append(str(request.url))
+        if request.url.host == "primary":
+            raise httpx.ReadError("lost")
+        return httpx.Response(200)
+
+    bank = Api("bank", "https://primary/v1", idempotency_ttl=DAY)
+    transport = bank.record(httpx.MockTransport(respond), strict=True)
+    hosts = iter(["primary", "standby"])
+
+    @app.landed.effect(bank, via=transport)
+    def pay(api, order: int):
+        with httpx.Client(transport=transport) as client:
+            client.post("https://login/token")
+            client.post(f"https://{next(hosts)}/v1/pay")
+
+    async with app, open_console(app) as console:
+        await run(app, pay, 1)
+        with app.sessions.begin() as db:
+            db.execute(update(task_rows).values(ready_at=0))
+        assert await run(app, pay, 1) == ["unknown"]
+        (incident,) = (await console.get("/api/incidents")).json()["incidents"]
+    assert sent == ["https://login/token", "https://primary/v1/pay", "https://login/token"]
+    assert incident["kind"] == "endpoint_changed"
+
+
 async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
     app: SampleApp,
 ) -> None:
