@@ -133,12 +133,18 @@ class Database:
         """Run ``work`` like ``read``, and block until it has returned."""
         return run_sync(self.engine, partial(self._run, work, is_reading=True))
 
-    async def run_handler(self, work: Work[T], *, name: str) -> T:
+    async def run_handler(self, work: Work[T], *, name: str, then: Callable[[], None]) -> T:
         """Run the transaction of a synchronous handler on a thread of its own, which may be abandoned.
 
         The caller holds ``write_lock``. The first statement of ``work`` sets the transaction's timeouts.
+        ``then`` is called on the same thread after the commit.
         """
-        run = partial(self._run, work, self.engine, is_configured=True)
+
+        def run() -> T:
+            result = self._run(work, self.engine, is_configured=True)
+            then()
+            return result
+
         return await on_thread(run, name=name)
 
     def ping(self) -> None:

@@ -34,12 +34,12 @@ from landed._internal.errors import (
 )
 from landed._internal.fingerprint import digest_parts
 from landed._internal.task_errors import RetryTransactionError
+from landed.db.listeners import copy_loaded, restore_loaded
 from landed.db.sessions import Begun, recording_sessions, request_sessions
 from landed.fastapi.boundary import BOUNDARY_KEY, Boundary, PostponedTasks
 from landed.fastapi.keys import VOLATILE_HEADER, declared_headers
 from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
-from landed.idempotency.held import copy_loaded, restore_loaded
 from landed.idempotency.locks import KeyQueue
 from landed.idempotency.models import BodyDigest, IdempotencyError, database_busy, key_in_use
 from landed.idempotency.once import OnceFunction

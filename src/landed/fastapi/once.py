@@ -27,6 +27,7 @@ from starlette.types import ASGIApp, Message
 
 from landed._internal.errors import ConfigurationError, Rejected, StorageError, is_final
 from landed._internal.process import running_loop
+from landed.db.listeners import restore_loaded
 from landed.db.sessions import recording_sessions, write_bind
 from landed.fastapi.exchange import (
     ROUTE_ATTRIBUTE,
@@ -53,7 +54,7 @@ from landed.idempotency.checks import (
     stream_error,
 )
 from landed.idempotency.guard import StoredResponse
-from landed.idempotency.held import has_written_to_sqlite, restore_loaded
+from landed.idempotency.held import has_written_to_sqlite
 from landed.idempotency.models import client_key
 from landed.idempotency.once import OnceFunction, missing_session, require_caller, unwrap_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient

@@ -192,14 +192,19 @@ def _with_app_context(base: Any, database: FlaskDatabase) -> Any:
             is_default = chosen is database.db.engines.get(None)
             return self.bind if is_default and isinstance(self.bind, Connection) else chosen
 
+        _blocks: tuple[ExitStack, ...] = ()
+
         def __enter__(self) -> Self:
-            self._exit_stack = ExitStack()
-            self._exit_stack.enter_context(database.providing(self))
-            self._exit_stack.callback(self.close)
+            block = ExitStack()
+            if not self._blocks:  # otherwise it is the application's `with db.session() as session`
+                block.enter_context(database.providing(self))
+            block.callback(self.close)
+            self._blocks = (*self._blocks, block)
             return self
 
         def __exit__(self, *error: object) -> None:
-            self._exit_stack.__exit__(*error)  # type: ignore[arg-type]
+            block, self._blocks = self._blocks[-1], self._blocks[:-1]
+            block.__exit__(*error)  # type: ignore[arg-type]
 
     return AppSession
 

@@ -223,6 +223,8 @@ class Exchange:
     ) -> Iterator[dict[str, Any]]:
         if self._waiting is not None:
             self._waiting.append(self)
+        if self._transaction is not None:  # a decorator calls the view again
+            self._transaction.check_repeatable(once.function.__name__)
         transaction, self._error = self._transaction or self._begin(once, caller, arguments), None
         try:
             with transaction.running(once.function.__name__), sharing(transaction.session):

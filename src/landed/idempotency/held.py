@@ -2,14 +2,13 @@
 
 The session keeps its connection, locks and settings. SQLAlchemy's transaction objects go through their
 normal life cycle; only the calls that would reach the driver are intercepted, on this one connection.
-All run-time patching for idempotent functions is in this module. It is synchronous: async code calls it
-through ``AsyncSession.run_sync``.
+This module is synchronous: async code calls it through ``AsyncSession.run_sync``.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from typing import Any, Final
 
@@ -20,16 +19,15 @@ from sqlalchemy import (
     RootTransaction,
     Transaction,
     event,
-    inspect,
     text,
 )
 from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction
-from sqlalchemy.orm.attributes import set_committed_value
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed.db.database import connect
 from landed.db.deadlines import deadline_for
+from landed.db.listeners import DeferredListeners
 from landed.db.sessions import ENDS_TRANSACTION, Uncommitted, write_bind, write_connection
 from landed.idempotency.locks import roll_back_keeping_lock
 from landed.worker.transactions import pin_connection
@@ -124,7 +122,7 @@ class HeldTransaction:
         elif self._is_sqlite and self._driver.isolation_level is not None:
             # In this mode sqlite3 begins a transaction at the first write, so there was one.
             self._changes_at_commit -= self._driver.in_transaction and not self.is_external
-        self._listeners = _DeferredListeners(session)
+        self._listeners = DeferredListeners(session)
         self._install(bind)
 
     # --- For Landed -----------------------------------------------------------------------------
@@ -561,25 +559,6 @@ def has_written_to_sqlite(session: Session) -> bool:
     return bool(conn.info.get(_CHANGES_AT_BEGIN, driver.total_changes) != driver.total_changes)
 
 
-def copy_loaded(sessions: Iterable[Session]) -> list[tuple[Any, dict[str, Any]]]:
-    """Return each stored object of the sessions with its unchanged attributes, for ``restore_loaded``."""
-    return [
-        (each, {name: vars(each)[name] for name in inspect(each).unmodified & vars(each).keys()})
-        for session in sessions
-        for each in session.identity_map.values()
-    ]
-
-
-def restore_loaded(copies: Iterable[tuple[Any, dict[str, Any]]]) -> None:
-    """Give objects their copied attributes again, if a commit or a rollback has expired them."""
-    for instance, values in copies:
-        state = inspect(instance)
-        for name in state.unloaded & values.keys():
-            # These collections are queries, so they have no loaded value.
-            if getattr(state.mapper.attrs[name], "lazy", None) not in ("dynamic", "write_only"):
-                set_committed_value(instance, name, values[name])
-
-
 def _transaction_of(session: Session, conn: Connection) -> Transaction | None:
     """Return the connection-level transaction or savepoint behind the session's transaction."""
     transaction = session.get_transaction()
@@ -599,66 +578,3 @@ def _owns_transaction(session: Session, conn: Connection) -> bool:
 
 def _lost_transaction() -> StorageError:
     return StorageError("The database transaction was lost, so the call's changes were not saved.")
-
-
-class _DeferredListeners:
-    """A proxy that delays a session's ``after_commit`` listeners until the database really commits.
-
-    Within an idempotent call, ``session.commit()`` sends no COMMIT, so they would run too early.
-    """
-
-    def __init__(self, session: Session) -> None:
-        self._session = session
-        self._dispatcher = session.dispatch.after_commit.for_modify(session.dispatch)
-        self.clear()
-        session.dispatch.after_commit = self  # type: ignore[attr-defined]
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._dispatcher, name)
-
-    def __call__(self, session: Session) -> None:
-        if session.get_nested_transaction() is not None:
-            return
-        self.has_commit = True
-        Uncommitted.of(session).on_commit(session)
-        if not self._dispatcher:
-            return
-        self._due.update(dict.fromkeys(self._dispatcher))
-        # Listeners expect to read objects before the commit expires them.
-        self._loaded.update({id(each): (each, dict(vars(each))) for each in session})
-        # They also queue work in session.info, which other listeners clear when a transaction ends.
-        for name, queue in session.info.items():
-            if type(queue) in (list, set, dict) and not str(name).startswith("landed."):
-                self._queues[name] = _merge_queues(self._queues.get(name), queue)
-
-    def clear(self) -> None:
-        self.has_commit = False
-        self._due: dict[Callable[[Session], None], None] = {}
-        self._loaded: dict[int, tuple[Any, dict[str, Any]]] = {}
-        self._queues: dict[Any, Any] = {}
-
-    def uninstall(self) -> None:
-        self._session.dispatch.after_commit = self._dispatcher  # type: ignore[attr-defined]
-
-    def call(self) -> None:
-        restore_loaded(self._loaded.values())
-        self._session.info.update(self._queues)
-        for listener in self._due:
-            listener(self._session)
-
-
-def _merge_queues(earlier: Any, current: Any) -> Any:
-    """Merge an earlier and a current copy of a list, set or dict from ``session.info``.
-
-    Applications queue work in ``session.info`` for their ``after_commit`` listeners. The result has
-    the items of both copies. If the current list starts with the earlier list, those items appear
-    only once.
-    """
-    if type(earlier) is not type(current):
-        return current.copy()
-    if not isinstance(current, list):
-        return earlier | current
-    was_kept = len(current) >= len(earlier) and all(
-        a is b for a, b in zip(earlier, current, strict=False)
-    )
-    return current.copy() if was_kept else earlier + current

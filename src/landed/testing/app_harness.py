@@ -404,9 +404,11 @@ class _SavepointDatabase(Database):
         with conn.begin_nested():
             return work(self.context.on(conn))
 
-    async def run_handler(self, work: Work[R], *, name: str) -> R:
+    async def run_handler(self, work: Work[R], *, name: str, then: Callable[[], None]) -> R:
         del name
-        return self.transact_sync(work)
+        result = self.transact_sync(work)
+        then()
+        return result
 
     read, read_sync = transact, transact_sync
 

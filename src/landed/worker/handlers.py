@@ -28,7 +28,7 @@ from sqlalchemy import (
     text,
 )
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
+from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
@@ -66,6 +66,7 @@ from landed.worker.transactions import (
     Tx,
     attach_tx,
     commit_session,
+    deferring_listeners,
     in_managed_transaction,
     running_since,
 )
@@ -167,11 +168,14 @@ class Invocation:
     """The monotonic time at which the timeout ends."""
     deadline: Deadline | None = None
     """The deadline of its connection, once the function has started."""
+    tx: Tx | None = None
+    """The transaction of the latest try."""
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
         if self.has_started and self.build_call is not None:
             self.call = replace(self.call, argument=self.build_call().argument)
+        self.tx = None
         transaction = self.create_transaction(db)
         self.due_s = time.monotonic() + self.timeout_s
         self.has_started = transaction.begin(self.timeout_s)
@@ -184,6 +188,11 @@ class Invocation:
         """Return whether PostgreSQL is running one of its statements, and not waiting for a lost client."""
         age_s = time.monotonic() - self.due_s + self.timeout_s
         return db.conn.execute(_EXECUTING, {"age_s": age_s}).first() is not None
+
+    def call_listeners(self) -> None:
+        """Call the ``after_commit`` listeners of the function's session, after the real commit."""
+        for call in self.tx.after_commit if self.tx else ():
+            call()
 
 
 class HandlerTransaction(CallTransaction):
@@ -275,7 +284,8 @@ async def run_in_session(
         outer = OuterTransaction(sync)
         db = database.context.on(outer.conn)
         transaction, is_new = task.begin(db)
-        attach_tx(sync, Tx(db, cause=task.call.cause, event=task.call.event, session=sync))
+        task.tx = Tx(db, cause=task.call.cause, event=task.call.event, session=sync)
+        attach_tx(sync, task.tx)
         return outer, transaction, is_new
 
     def commit(_: Session) -> None:
@@ -315,6 +325,9 @@ async def run_in_session(
         finally:
             # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
             await asyncio.shield(asyncio.ensure_future(close()))
+    if task.tx is not None and task.tx.after_commit:
+        async with asyncio.timeout(task.timeout_s):
+            await session.run_sync(lambda _: task.call_listeners())
     return is_new
 
 
@@ -362,8 +375,14 @@ async def _call(
     argument: Any,
     savepoint: str | None = None,
 ) -> None:
+    bind = handler.sessions.kw["bind"]
+    own = bind.sync_connection if isinstance(bind, AsyncConnection) else bind.sync_engine
     try:
-        with in_managed_transaction(), CommitGuard(conn, savepoint):
+        with (
+            deferring_listeners(session.sync_session, own, handler.tenants),
+            in_managed_transaction(),
+            CommitGuard(conn, savepoint),
+        ):
             await handler.function(session, argument)
             await session.run_sync(commit_session, conn)
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
@@ -427,7 +446,8 @@ class HandlerCaller:
     async def _run_on_thread(self, task: Invocation) -> bool:
         cancellation = _Cancellation()
         handle, name = partial(self._handle, task, cancellation), f"handler {task.handler.name}"
-        work = asyncio.ensure_future(self._database.run_handler(handle, name=name))
+        run = self._database.run_handler(handle, name=name, then=task.call_listeners)
+        work = asyncio.ensure_future(run)
         try:
             async with asyncio.timeout(task.timeout_s + _GRACE_S):
                 return await asyncio.shield(work)
@@ -441,8 +461,9 @@ class HandlerCaller:
         with cancellation.covering(conn):
             transaction, is_new = task.begin(db)
             if is_new:
+                task.tx = Tx(db, cause=task.call.cause, event=task.call.event)
                 with CommitGuard(conn, transaction.savepoint):
-                    _call_sync(task, Tx(db, cause=task.call.cause, event=task.call.event))
+                    _call_sync(task, task.tx)
             transaction.finish()
         if is_new:
             self._on_event("crash_point", {"point": "crash-7"})

@@ -10,9 +10,10 @@ from __future__ import annotations
 import copy
 import functools
 import inspect
+import logging
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar, cast
 from uuid import UUID
@@ -27,6 +28,7 @@ from sqlalchemy.util import await_only
 from landed._internal.errors import ConfigurationError
 from landed.db.connection import AppConnection, as_retry
 from landed.db.lineage import read_restores
+from landed.db.listeners import DeferredListeners
 from landed.db.roles import transaction_scoped_settings
 from landed.db.sessions import HANDLER_TX, WRITES, write_bind, write_connection
 from landed.db.tables import replays
@@ -35,6 +37,8 @@ from landed.worker.derived_ids import DerivedIds
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.registry import ReceivedEvent
 from landed.worker.tenants import Tenants, activate_tenant
+
+_LOGGER: Final = logging.getLogger("landed")
 
 # --- The origin of a row: live traffic or a replay
 
@@ -160,6 +164,8 @@ class Tx:
         self.db = db
         self.cause = cause
         self.event = event
+        self.after_commit: list[Callable[[], None]] = []
+        """What the worker calls once a handler's transaction is committed. These never raise."""
         if event is not None and cause.ids is not None:  # a transaction may be retried
             cause.ids.restart()
 
@@ -262,13 +268,46 @@ def _combined_class(own: Any, kind: Any) -> Any:
 
 
 @contextmanager
-def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
+def session_in(
+    tx: Tx, sessions: sessionmaker[Session], tenants: Tenants | None
+) -> Iterator[Session]:
     """Open a synchronous session in a handler's transaction, and commit it at the end of the block."""
     with sessions(bind=tx.conn, join_transaction_mode="create_savepoint") as session:
         pin_connection(session, tx.conn, sessions.kw["bind"])
         attach_tx(session, tx)
-        yield session
-        commit_session(session, tx.conn)
+        with deferring_listeners(session, sessions.kw["bind"], tenants):
+            yield session
+            commit_session(session, tx.conn)
+
+
+@contextmanager
+def deferring_listeners(
+    session: Session, bind: Engine | Connection | None, tenants: Tenants | None
+) -> Iterator[None]:
+    """Move the ``after_commit`` listeners of a handler's commits in the block to ``Tx.after_commit``.
+
+    The session has lost the handler's connection by then, and uses ``bind`` instead.
+    """
+    tx, listeners = attached_tx(session), DeferredListeners(session)
+    assert tx is not None, "attached before the handler is called"
+
+    def call() -> None:
+        session.bind = bind
+        vars(session).pop("get_bind", None)
+        session.info.pop(HANDLER_TX, None)
+        try:
+            with session, activate_tenant(tenants, tx.cause.tenant, session):
+                listeners.attach_objects()
+                listeners.call()
+        except (Exception, SystemExit):
+            _LOGGER.exception("The after_commit listeners failed. The transaction is committed.")
+
+    try:
+        yield
+    finally:
+        listeners.uninstall()
+    if listeners.is_due:  # with the handler's context variables, which include Flask's `g`
+        tx.after_commit.append(functools.partial(copy_context().run, call))
 
 
 def commit_session(session: Session, conn: Connection) -> None:
@@ -351,6 +390,7 @@ class AsyncHandler:
     function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
     sessions: async_sessionmaker[AsyncSession]
     limits: Limits
+    tenants: Tenants | None
 
     def __call__(self, *_: object) -> None:
         """Raise ``AssertionError``, because async handlers must be run with ``run_in_session``."""
@@ -390,7 +430,7 @@ def in_transaction(
             has_tenants = tenants is not None or tx.cause.tenant is not None
             await (session.run_sync(run) if has_tenants else run_async(session, argument))
 
-        return AsyncHandler(run_as_tenant, sessions, function.limits)
+        return AsyncHandler(run_as_tenant, sessions, function.limits, tenants)
     if function.is_async:
         raise _mismatch_error(function, "a synchronous", "def")
     return SyncHandler(call, sessions, function.limits, tenants)
@@ -428,7 +468,7 @@ class SyncHandler:
     def __call__(self, tx: Tx, argument: Any) -> None:
         """Call the function, and flush its session."""
         with (
-            session_in(tx, self.sessions) as session,
+            session_in(tx, self.sessions, self.tenants) as session,
             in_managed_transaction(),
             _as_tenant(self.tenants, tx, session),
         ):

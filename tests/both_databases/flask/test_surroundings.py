@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 from flask import Flask, g, got_request_exception, request
-from sqlalchemy import create_engine, text
+from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session
 
@@ -136,3 +136,98 @@ def test_a_webhook_and_a_probe_skip_both_request_hooks(small_shop):
     assert client.get("/landed/healthz").status_code == 200
     client.get("/other")
     assert seen == ["/other"]
+
+
+def test_a_decorator_may_not_call_the_view_again_after_its_commit(small_shop):
+    shop = small_shop
+
+    def twice(view):
+        return functools.wraps(view)(lambda: view() and view())
+
+    @shop.blueprint.post("/orders")
+    @twice
+    @shop.landed.once
+    def place():
+        shop.add("tea")
+        shop.db.session.commit()
+        return "placed"
+
+    app = shop.create_app()
+    app.testing = True
+    with pytest.raises(ConfigurationError, match="again after it has committed"):
+        post_twice(app)
+    assert shop.rows() == []
+
+
+def test_a_job_keeps_its_session_after_a_with_block(small_shop):
+    shop = small_shop
+
+    @shop.landed.job
+    def job():
+        with shop.db.session() as session:
+            shop.add("inside")
+            session.commit()
+        shop.add("after")
+
+    run_job(shop, job)
+    assert shop.rows() == ["inside", "after"]
+
+
+def run_job(shop, job):
+    with shop.create_app().app_context():
+        job.later(shop.db.session)
+        shop.db.session.commit()
+    shop.run("worker --once")
+
+
+@pytest.mark.parametrize("queue", ["replaced attribute", "cleared attribute", "replaced in info"])
+@pytest.mark.parametrize("kind", ["view", "job", "call in a job"])
+def test_listeners_get_the_queue_of_every_commit(small_shop, kind, queue):
+    shop, db, published = small_shop, small_shop.db, []
+
+    def find(session):
+        return session.info if queue.endswith("info") else vars(session)
+
+    @event.listens_for(db.session, "before_commit")
+    def collect(session):
+        if queue.startswith("replaced"):
+            find(session)["changes"] = {}
+        find(session).setdefault("changes", {}).setdefault(
+            "added" if queue.startswith("replaced") else object(), list(session.new)
+        )
+
+    @event.listens_for(db.session, "after_rollback")
+    def forget(session):
+        find(session).get("changes", {}).clear()
+
+    @event.listens_for(db.session, "after_commit")
+    def publish(session):
+        for rows in find(session).pop("changes").values():
+            published.extend((g.user, row.id, len(shop.rows())) for row in rows)
+
+    def work():
+        g.user = "ada"
+        for what in "ab":
+            db.session.add(shop.Row(what=what))
+            db.session.commit()
+        shop.add("dropped")
+        db.session.rollback()
+        return ""
+
+    if kind == "view":
+        shop.blueprint.post("/orders")(shop.landed.once(work))
+        post_twice(shop.create_app())
+    elif kind == "job":
+        run_job(shop, shop.landed.job(work))
+    else:
+
+        @shop.landed.once(key=lambda: 1)
+        def call(session: Session):
+            return work()
+
+        @shop.landed.job
+        def job():
+            call(db.session())
+
+        run_job(shop, job)
+    assert published == [("ada", 1, 2), ("ada", 2, 2)]

@@ -267,16 +267,19 @@ async def test_handler_gets_the_applications_connection_settings(app_db, way):
     assert app.notes() == ["1"]
 
 
-@ON_SQLITE
-async def test_a_listener_sees_one_commit_although_another_handler_fails(app_db, way):
+@EACH_WAY
+async def test_a_listener_runs_only_after_the_real_commit(app_db, way):
     app, heard = Reminding(app_db, way), []
 
     def work(db: Session, id: str) -> None:
+        events.listen(db, "after_commit", lambda _: 1 / 0)
+        events.listen(db, "after_commit", lambda _: heard.append((id, app.notes())))
+        db.execute(note(id))
+        db.commit()
         assert id != "fails"
-        events.listen(db, "after_commit", lambda _: heard.append(id))
 
     await app.handle(work, ["a", "fails"])
-    assert heard == ["a"]
+    assert heard == [("a", ["a"])]
 
 
 @EACH_WAY
