@@ -347,7 +347,7 @@ class FunctionSpec:
         """The name of the module that defines the function."""
         return getattr(self.function, "__module__", None) or ""
 
-    def call(self, session: object, *first: Any, **given: Any) -> Any:
+    def call(self, session: object, /, *first: Any, **given: Any) -> Any:
         """Call the application's function and return its result.
 
         ``session`` is the database session, which is passed only if the function takes one.

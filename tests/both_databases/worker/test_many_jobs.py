@@ -195,3 +195,20 @@ async def test_a_debounced_call_takes_the_write_lock_on_sqlite(app_db: AppDb):
             other.execute(text("PRAGMA busy_timeout = 0"))
             with pytest.raises(OperationalError, match="locked"):
                 other.execute(text("BEGIN IMMEDIATE"))
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_an_argument_may_be_named_session(app_db: AppDb):
+    app, expired = App(app_db.url, "asyncpg"), []
+
+    @app.landed.job
+    async def expire(db: AsyncSession, session: str) -> None:
+        expired.append(session)
+
+    async with app.started():
+        db = app.sessions()
+        await result_of(expire.later(db, "cs_1"))
+        await result_of(db.commit())
+        await result_of(db.close())
+        await app.landed.worker().run_until_idle()
+    assert expired == ["cs_1"]
