@@ -38,6 +38,7 @@ from landed._internal.fingerprint import digest_parts
 from landed._internal.sql import is_write
 from landed.db.sessions import Begun, recording_sessions
 from landed.flask.contexts import sharing
+from landed.flask.sessions import discard_session, find_session, guard_sessions
 from landed.idempotency import views
 from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
@@ -81,6 +82,7 @@ def install(app: flask.Flask) -> None:
         return
     app.extensions[_EXTENSION] = True
     app.wsgi_app = _TeardownMiddleware(app)
+    guard_sessions(app)
     flask.request_started.connect(_start_exchange, app)
     flask.before_render_template.connect(_observe_forms, app)
     flask.got_request_exception.connect(_roll_back_unhandled, app)
@@ -298,6 +300,8 @@ class Exchange:
                 return transaction
             response = self._replay()
         except Exception as e:
+            if getattr(e, "code", None) in views.DUPLICATE_CODES:
+                discard_session()
             response = _problem(e) if isinstance(e, Rejected) else self._replacement_for(e)
             if response is None:
                 self.close()
@@ -773,8 +777,8 @@ def _snapshot_cookie_session() -> Callable[[], None]:
     stay logged in under a user id that is later given to someone else.
     """
     # Reading flask.session would add `Vary: Cookie` to the response.
-    context = vars(unwrap_proxy(flask.globals.request_ctx))
-    session = context.get("_session", context.get("session"))
+    state, name = find_session()
+    session = state[name]
     before = copy.deepcopy(dict(dict.items(session))) if isinstance(session, dict) else None
 
     def restore() -> None:
@@ -800,6 +804,7 @@ def _to_stored(once: OnceFunction, response: Any) -> StoredResponse:
 
 
 def _from_stored(stored: StoredResponse) -> Any:
+    discard_session()
     response = flask.current_app.response_class(stored.body, stored.status, list(stored.headers))
     del response.headers["Content-Type"]
     if stored.content_type:

@@ -20,6 +20,8 @@ from landed.idempotency.once import OnceFunction
 
 PROTECTED: Final = "_landed_protected"
 """An attribute of a decorated view. ``functools.wraps`` copies it to the decorators above."""
+DUPLICATE_CODES: Final = (RejectionReason.KEY_IN_USE, RejectionReason.KEY_REUSED)
+"""The rejections of a request whose key belongs to another one."""
 _FRAMEWORKS: Final = ("django", "rest_framework", "flask")
 TEMPLATE: Final = "landed/rejected.html"
 """The application's template that replaces the default page."""

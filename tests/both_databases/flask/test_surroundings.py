@@ -4,7 +4,7 @@ import functools
 from contextlib import suppress
 
 import pytest
-from flask import Flask, g, got_request_exception, request
+from flask import Flask, g, got_request_exception, request, session
 from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session
@@ -80,6 +80,41 @@ def test_a_success_is_not_stored_if_the_commit_in_after_request_fails(small_shop
         shop.db.session.commit()
     assert [status for status, _ in post_twice(shop.app)] == [409, 200]
     assert shop.rows() == ["first", "tea"]
+
+
+@pytest.mark.parametrize("body", ["", "changed"])
+def test_a_duplicate_does_not_save_its_old_copy_of_the_session(small_shop, body):
+    shop, seen = small_shop, []
+
+    @shop.blueprint.get("/orders")
+    def fill():
+        session.permanent, session["basket"] = True, "tea"  # Flask then saves it on every request
+        return ""
+
+    @shop.blueprint.post("/orders")
+    @shop.landed.once
+    def place():
+        return session.pop("basket")
+
+    @shop.blueprint.after_request
+    def touch(response):
+        session["path"] = request.path
+        return response
+
+    shop.blueprint.teardown_request(lambda _error: seen.append(session["path"]))
+    app = shop.create_app()
+    app.secret_key = "secret"
+    first, second = app.test_client(), app.test_client()
+    first.get("/orders")
+    second.set_cookie("session", first.get_cookie("session").value)
+    assert "Set-Cookie" in first.post("/orders", headers=KEY).headers
+    duplicate = second.post("/orders", headers=KEY, data=body)
+    assert (duplicate.status_code, duplicate.headers.get("Set-Cookie")) == (
+        422 if body else 200,
+        None,
+    )
+    assert "Set-Cookie" in app.test_client().post("/orders", headers=KEY).headers, "a new session"
+    assert seen == ["/orders"] * 4
 
 
 def test_a_rejection_is_sent_and_stored_despite_a_catch_all_error_handler(small_shop):
