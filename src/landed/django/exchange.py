@@ -46,6 +46,7 @@ from landed.idempotency.models import SAFE_METHODS, IdempotencyError, RejectionR
 from landed.idempotency.once import OnceFunction, require_caller
 from landed.idempotency.transaction import IdempotentRequest, has_transient_cause, is_transient
 from landed.idempotency.views import (
+    DUPLICATE_CODES,
     expects_key,
     is_denial,
     replaces_preconditions,
@@ -60,8 +61,9 @@ ROLLED_BACK: Final = "_landed_rolled_back"
 """On a request: the name of a view whose writes were rolled back, and the exception that it raised."""
 _USED_KEY: Final = "_landed_used_key"
 """On a request: the scope and key under which a view has responded to it."""
-_DUPLICATE_CODES: Final = (RejectionReason.KEY_IN_USE, RejectionReason.KEY_REUSED)
 _GET_OBJECT: Final = "get_object"
+_MISSING: Final = (ObjectDoesNotExist, LookupError, AttributeError, TypeError)
+"""What a retry's code raises if the original request has used up its row or its entry in the session."""
 _CURRENT: Final[ContextVar[Exchange | None]] = ContextVar("landed_exchange", default=None)
 
 
@@ -120,7 +122,7 @@ class Exchange:
         self.call = call
         """The outermost decorated function's call, and after ``claim`` the handler's."""
         self._raw = unwrap_request(call.request)
-        self._responder = find_responder(call.once, call.request, call.given)
+        self._responder = find_responder(call.once, call.request, call.view, call.given)
         self.identity: IdempotentRequest | None = None
         self.is_invalid = False
         """A form has failed validation."""
@@ -190,18 +192,20 @@ class Exchange:
         _observe_forms()
         vars(self._raw).pop(ROLLED_BACK, None)  # a decorator may call the view again
         self._is_dispatch, self._session = is_dispatch, _SessionState(self._raw, once.alias)
+        self._held = HeldAtomic(once)
         vars(self._raw)[ACTIVE], token = self, _CURRENT.set(self)
         try:
-            with HeldAtomic(once) as self._held:
+            with self._held:
                 response = self._run(function)
         except Exception as e:
             has_key = bool(self.identity and self.identity.key)
-            if not isinstance(e, Rejected) and not is_transient(e, has_key=has_key):
+            is_rejection = isinstance(e, Rejected) or is_transient(e, has_key=has_key)
+            if not is_rejection or self._held.is_durable:  # then an on_commit function has failed
                 raise
             if not isinstance(e, Rejected) and self._is_in_atomic_request:
                 restart_block(self._held.db)
             self._roll_back_request()
-            self._session.restore(is_duplicate=getattr(e, "code", None) in _DUPLICATE_CODES)
+            self._session.restore(is_duplicate=getattr(e, "code", None) in DUPLICATE_CODES)
             rejection = e if isinstance(e, Rejected) else database_busy()
             return self._responder.send(self._responder.reject(rejection))
         finally:
@@ -272,7 +276,8 @@ class Exchange:
                 raise error
             return response
         if error is not None:
-            response = self._convert(error)
+            if (response := self._convert(error)) is None:
+                return None
         elif self._held.is_broken:
             self._undo()
         response = self._finish(response, error or self._error)
@@ -284,8 +289,11 @@ class Exchange:
         return response
 
     def _convert(self, error: Exception) -> Any:
-        """Return the response for the view's exception, or raise it if nothing may be committed."""
-        held, responder = self._held, self._responder
+        """Return the response for the view's exception, or ``None`` to replay.
+
+        Raise the exception if nothing may be committed.
+        """
+        held, responder, call = self._held, self._responder, self.call
         if isinstance(error, IdempotencyError) or is_transient(error):
             raise error
         has_rows = held.has_writes()
@@ -299,18 +307,35 @@ class Exchange:
         # An error handler of the application's must not commit a shape that Landed has refused.
         is_refused = isinstance(error, ConfigurationError)
         response = None if is_refused else responder.handle_in_view(error)
-        if response is None and not is_refused and (has_writes or isinstance(error, CLIENT_ERRORS)):
+        may_replace = self.identity is None and replaces_preconditions(call.once, call.caller)
+        needs_response = has_writes or may_replace or self._session.is_changed
+        if (
+            response is None
+            and not is_refused
+            and (needs_response or isinstance(error, CLIENT_ERRORS))
+        ):
             if self._is_in_atomic_request:
                 self._undo()
             if (response := responder.handle_outside(error)) is not None:
                 self._roll_back_request()
         if response is None:
+            if may_replace and isinstance(error, _MISSING) and self._finds_stored():
+                return None
             if has_rows:
                 vars(self._raw)[ROLLED_BACK] = self.call.once.stable_name, error
             raise error
         if held.is_broken:  # by DRF, under ATOMIC_REQUESTS
             self._undo()
         return response
+
+    def _finds_stored(self) -> bool:
+        """Return whether a request that crashed before its handler is a retry."""
+        try:
+            return not self._held.claim(self.call.identify(), self.call.once.wait)
+        except (Rejected, AttributeError, KeyError) as e:
+            if getattr(e, "retryable", False):
+                raise
+            return False
 
     def _finish(self, response: Any, error: Exception | None) -> Any:
         held, status = self._held, response.status_code
@@ -472,7 +497,7 @@ class Exchange:
 
     def _refuse_writes_before(self, view: Any) -> None:
         """Reject the writes of a DRF view's ``dispatch`` before its handler, except in DRF's own checks."""
-        initial, check_throttles = view.initial, view.check_throttles
+        initial = view.initial
         refusal = WriteRefusal(
             ConfigurationError(
                 f"{type(view).__name__} writes in dispatch() or initial() before its handler, so a retry "
@@ -481,18 +506,16 @@ class Exchange:
             )
         )
 
-        def authenticate(*args: Any, **given: Any) -> Any:
-            refusal.stop()
+        def check(request: Any, *args: Any, **given: Any) -> Any:
+            request._authenticate = refusal.paused()(request._authenticate)  # request.user calls it
             try:
-                return initial(*args, **given)
+                return initial(request, *args, **given)
             finally:
                 refusal.stop()
 
-        def throttle(request: Any) -> None:  # the last of DRF's checks
-            check_throttles(request)
-            refusal.is_active = True
-
-        view.initial, view.check_throttles = authenticate, throttle
+        view.initial = check
+        for name in ("perform_authentication", "check_permissions", "check_throttles"):
+            setattr(view, name, refusal.paused()(getattr(view, name)))
         self._held.enter_context(self._held.db.execute_wrapper(refusal))
 
     def _observe_object_checks(self) -> None:
@@ -538,7 +561,7 @@ class Exchange:
 
 
 def _status_of(error: Exception) -> int:
-    if isinstance(error, Http404 | ObjectDoesNotExist):
+    if isinstance(error, (Http404, *_MISSING)) and not hasattr(error, "status_code"):
         return 404
     if isinstance(error, BadRequest):
         return 400
@@ -573,6 +596,12 @@ class _SessionState:
         if not hasattr(type(session), "get_model_class") or hasattr(type(session), "cache_key"):
             return False
         return bool(router.db_for_write(session.model) == self._alias)
+
+    @property
+    def is_changed(self) -> bool:
+        """Whether the view has changed the session."""
+        is_modified = getattr(self._session, "modified", False) is True
+        return is_modified and dict(self._session.items()) != self._data
 
     def save(self) -> None:
         """Save the session with the response, so that a retry's redirect finds what it needs."""

@@ -77,10 +77,13 @@ class DjangoFunction(OnceFunction):
         with self.queue_for(request) if is_outermost else nullcontext():
             attempt, before = 1, repr(arguments) if is_retrying else None
             while True:
+                held = HeldAtomic(self)
                 try:
-                    return self._attempt(request, lambda: render(call(**arguments)), render_error)
+                    return self._attempt(
+                        held, request, lambda: render(call(**arguments)), render_error
+                    )
                 except Exception as e:
-                    if not is_transient(e):
+                    if held.is_durable or not is_transient(e):
                         raise
                     # A function that modified its arguments would get other ones on its second run.
                     if not is_outermost or before != repr(arguments) or attempt == ATTEMPTS_MAX:
@@ -102,9 +105,13 @@ class DjangoFunction(OnceFunction):
         return await run(request, arguments, render, render_error, is_retrying=is_retrying)
 
     def _attempt(
-        self, request: IdempotentRequest, call: Callable[[], Any], render_error: RenderError
+        self,
+        held: HeldAtomic,
+        request: IdempotentRequest,
+        call: Callable[[], Any],
+        render_error: RenderError,
     ) -> Result:
-        with HeldAtomic(self) as held:
+        with held:
             held.begin()
             if held.claim(request, self.wait):
                 error = None
@@ -182,6 +189,15 @@ class WriteRefusal:
         if is_write(sql) and not is_cache_or_session(context["connection"], str(sql)):
             check_may_write(context["connection"])
         return execute(sql, params, many, context)
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Allow writes within the block."""
+        was_active, self.is_active = self.is_active, False
+        try:
+            yield
+        finally:
+            self.is_active = was_active
 
     def stop(self) -> None:
         """Allow writes. If one was refused, raise ``error`` again, because the view may have caught it."""
@@ -268,6 +284,11 @@ class HeldAtomic(ExitStack):
     def owns_commit(self) -> bool:
         """Whether this is the only block."""
         return len(self.db.atomic_blocks) == 1
+
+    @property
+    def is_durable(self) -> bool:
+        """Whether the database has confirmed the commit."""
+        return self._is_committed and not self._watch.is_active
 
     # --- For KeyedTransaction -------------------------------------------------------------------
 

@@ -46,19 +46,19 @@ CLIENT_ERRORS: Final = (
 """The exceptions that Django itself converts to a 4xx response."""
 
 
-def find_responder(once: OnceFunction, request: Any, given: dict[str, Any]) -> Responder:
+def find_responder(once: OnceFunction, request: Any, view: Any, given: dict[str, Any]) -> Responder:
     """Return the responder of the framework that called a view with ``request`` and ``given``."""
     raw = unwrap_request(request)
     if raw is not request:
-        return _RestResponder(once, request, given)
-    return (_NinjaResponder if OPERATION in vars(raw) else Responder)(once, request, given)
+        return _RestResponder(once, request, view, given)
+    return (_NinjaResponder if OPERATION in vars(raw) else Responder)(once, request, view, given)
 
 
 class Responder:
     """The steps that Django takes between a view's return or exception, and its response."""
 
-    def __init__(self, once: OnceFunction, request: Any, given: dict[str, Any]) -> None:
-        self._once, self._request, self._given = once, request, given
+    def __init__(self, once: OnceFunction, request: Any, view: Any, given: dict[str, Any]) -> None:
+        self._once, self._request, self._view, self._given = once, request, view, given
         self._raw = unwrap_request(request)
 
     def finalize(self, returned: Any) -> Any:
@@ -157,16 +157,19 @@ class Responder:
             return plain
         response = Response(data, plain.status_code, content_type=plain.get("Content-Type"))
         response.headers, response.content = plain.headers, plain.content
-        response.accepted_renderer, response.renderer_context = JSONRenderer(), {}
+        response.accepted_renderer = JSONRenderer()
+        response.renderer_context = {
+            "view": self._view,
+            "args": getattr(self._view, "args", ()),
+            "kwargs": getattr(self._view, "kwargs", {}),
+            "request": getattr(self._view, "request", self._request),
+            "response": response,
+        }
         response.accepted_media_type = JSONRenderer.media_type
         return self._mark_rendered(response)
 
 
 class _RestResponder(Responder):
-    @property
-    def _view(self) -> Any:
-        return self._request.parser_context["view"]
-
     def finalize(self, returned: Any) -> Any:
         view = self._view
         if not isinstance(self._once, DjangoFunction):

@@ -174,7 +174,9 @@ class _Hook:
 
         @functools.wraps(own or getattr(owner, handler_name, once.function))
         def handler(view: Any, /, *args: Any, **given: Any) -> Any:
-            inner = own.__get__(view) if own else getattr(super(owner, view), handler_name)
+            inner = own.__get__(view) if own else getattr(super(owner, view), handler_name, None)
+            if inner is None:  # the hook is in a mixin, and this view only reads
+                return view.http_method_not_allowed(*args, **given)
             return respond(once, caller, inner, args, given, view)
 
         @functools.wraps(once.function)
@@ -384,6 +386,10 @@ def _protect_handler(once: OnceFunction, caller: Caller, view: Any, method: str)
 
     @functools.wraps(handler)
     def protected(*args: Any, **given: Any) -> Any:
+        if find_request(args, given) is None:
+            raise ConfigurationError(
+                f"{type(view).__name__} calls {name}() without the request. Write self.{name}(request)."
+            )
         return respond(once, caller, handler, args, given, view, is_handler=True)
 
     vars(protected)[PROTECTED] = True

@@ -46,6 +46,8 @@ REGRESSIONS = [
     "function-autocommit-write-own302",
     "function-autocommit-write.durable-created",
     "method-autocommit-read-return409-form",
+    "dispatch_checks-autocommit-write-created-form",
+    "dispatch_checks-atomic_requests-write-created-form",
 ]
 
 

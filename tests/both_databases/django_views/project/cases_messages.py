@@ -231,7 +231,7 @@ def test_the_suggested_fix_for_a_context_that_changes_after_the_page_was_stored_
 
 
 @pytest.mark.parametrize("write", WRITES)
-@pytest.mark.parametrize("place", ["dispatch", "initial"])
+@pytest.mark.parametrize("place", ["dispatch", "before_initial", "after_initial"])
 def test_the_suggested_fix_for_a_drf_view_that_writes_before_its_handler_works(
     follow, place, write
 ):
@@ -242,8 +242,11 @@ def test_the_suggested_fix_for_a_drf_view_that_writes_before_its_handler_works(
             return super().dispatch(request)
 
         def initial(self, request):
+            if place == "before_initial":
+                WRITES[write]()
             super().initial(request)
-            WRITES[write]()
+            if place == "after_initial":
+                WRITES[write]()
 
     class Fixed(APIView):
         def post(self, request):

@@ -15,7 +15,7 @@ from django.contrib import messages
 from django.contrib.auth.decorators import user_passes_test
 from django.contrib.auth.mixins import UserPassesTestMixin
 from django.core.exceptions import BadRequest, PermissionDenied
-from django.db import IntegrityError, connection, connections, transaction
+from django.db import IntegrityError, OperationalError, connection, connections, transaction
 from django.http import Http404, HttpResponse
 from django.shortcuts import redirect
 from django.template.response import TemplateResponse
@@ -126,6 +126,7 @@ def test_a_revoked_user_gets_no_stored_response(route, view):
         lambda _request: HttpResponse(status=409),
         lambda _request: fail(Http404()),
         lambda _request: fail(Rejected("closed")),
+        lambda _request: fail(access.OwnError(302)),
     ],
 )
 def test_a_retry_by_the_same_caller_gets_its_response_despite_a_failed_precondition(route, respond):
@@ -141,6 +142,18 @@ def test_a_failed_access_check_is_not_replayed_if_another_user_could_send_the_re
     view = on_dispatch(checking(lambda _request: fail(Http404())), name=uuid4().hex, **options)
     send = route(view.as_view())
     assert summary(send(), send()) == [FIRST, (404, None)]
+
+
+@pytest.mark.parametrize("error", [KeyError, Row.DoesNotExist])
+@pytest.mark.parametrize("caller", [{}, {"caller": "anonymous"}])
+def test_only_a_known_callers_retry_survives_missing_state_in_dispatch(route, caller, error):
+    send = route(on_dispatch(checking(lambda _request: fail(error())), **caller).as_view())
+    assert summary(send()) == [FIRST]
+    with pytest.raises(error) if caller else nullcontext():
+        assert summary(send()) == [REPLAYED]
+    for other in ({"headers": BOB}, {"key": "2"}, {"key": None}):
+        with pytest.raises(error):
+            send(**other)
 
 
 def test_a_permission_of_drf_can_hide_the_stored_response(route):
@@ -269,6 +282,10 @@ def test_authentication_runs_outside_the_atomic_block(route, name):
     class Redeem(APIView):
         authentication_classes = (Counting,)
 
+        def initial(self, request):
+            assert request.user.id == "ann"
+            super().initial(request)
+
         def post(self, request):
             add(request)
             raise Rejected("wrong_code")
@@ -367,6 +384,17 @@ def test_a_duplicate_does_not_save_its_old_copy_of_the_session(
     assert dict(browser.session) == {"order": "tea"}
 
 
+def test_a_change_to_the_session_is_not_repeated_if_middleware_responds(route, browser):
+    @landed.once
+    def add_tea(request):
+        request.session["basket"] += " tea"
+        raise access.OwnError(302)
+
+    route(add_tea)
+    assert summary(browser.post("/rows"), browser.post("/rows")) == [(302, "false"), (302, "true")]
+    assert dict(browser.session) == {"basket": "tea tea"}
+
+
 def test_a_rejection_after_a_login_keeps_the_old_session(route, browser):
     route(landed.once(lambda request: request.session.cycle_key() or fail(Rejected("sold_out"))))
     assert (browser.post("/rows").status_code, dict(browser.session)) == (409, {"basket": "tea"})
@@ -398,7 +426,10 @@ def test_middleware_prepares_each_page_once(route, is_async):
         assert (page["X-Prepared"], "Sale today" in page.text) == ("x", True)
 
 
-@pytest.mark.parametrize("error", [Http404(), BadRequest(), Rejected("not_payable", status=409)])
+@pytest.mark.parametrize(
+    "error",
+    [Http404(), BadRequest(), Rejected("not_payable", status=409), KeyError(), AttributeError()],
+)
 def test_a_retry_survives_an_object_that_its_original_closed(route, error):
     class Pay(View):
         def get_object(self):
@@ -512,6 +543,36 @@ def test_a_double_click_on_a_rejected_form_has_one_outcome(route, monkeypatch):
     monkeypatch.setattr("landed.django.responses.rejection_response", overtake)
     sent += [send(form, key=None), send(form, key=None)]
     assert summary(*sent) == [FIRST, REPLAYED, REPLAYED]
+
+
+@pytest.mark.parametrize("is_view", [False, True])
+def test_a_database_error_after_the_commit_is_raised(route, is_view):
+    def place():
+        Row.objects.create(name="tea")
+        transaction.on_commit(partial(fail, OperationalError("database is locked")))
+
+    view = landed.once(key="optional")(lambda request: place() or HttpResponse())
+    direct = partial(landed.run_sync, place, key=uuid4().hex)
+    with pytest.raises(OperationalError):
+        route(view)(key=None) if is_view else direct()
+    assert names() == ["tea"]
+
+
+def test_a_hook_in_a_mixin_does_not_make_a_page_accept_a_post(route):
+    class Saving:
+        @landed.once
+        def form_valid(self, form): ...
+
+    assert route(type("Page", (Saving, View), {}).as_view())().status_code == 405
+
+
+def test_a_handler_that_is_called_without_the_request_is_reported(route):
+    class Bare(Add):
+        def dispatch(self, _request):
+            return self.post()
+
+    with pytest.raises(ConfigurationError, match=r"Write self.post\(request\)"):
+        route(on_dispatch(Bare).as_view())()
 
 
 def test_the_log_of_a_server_error_is_not_rolled_back(route):

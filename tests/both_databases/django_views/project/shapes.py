@@ -248,6 +248,8 @@ class Application:
         class Checks(View):
             def dispatch(self, request):
                 is_empty = Row.objects.exclude(name="taken").exists()
+                if is_empty and application.shape.body == "form":
+                    raise Row.DoesNotExist  # as a query for the open basket does
                 return redirect("/basket") if is_empty else super().dispatch(request)
 
         kind, members = self.shape.kind, {}

@@ -60,7 +60,8 @@ def envelope_middleware(get_response):
     def wrap(request):
         response = get_response(request)
         if hasattr(response, "data"):
-            response.data, response._is_rendered = {"body": response.data}, False
+            path = response.renderer_context["view"].request.path
+            response.data, response._is_rendered = {path: response.data}, False
             response._post_render_callbacks.clear()
             response.render()
         return response
