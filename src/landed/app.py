@@ -1155,6 +1155,10 @@ class Landed:
         """
         from landed.dashboard import Dashboard
 
+        if auth is not None and sys.modules.get("fastapi"):
+            from landed.fastapi.setup import check_auth
+
+            check_auth(auth)
         self._is_mounted = True
         if self._gateway is not None and isinstance(self._database, str):
             return self._gateway  # a log only: there are no webhooks and no effects

@@ -7,6 +7,7 @@ from typing import Annotated
 import httpx
 import pytest
 from fastapi import Depends, FastAPI, Request
+from fastapi.security import APIKeyHeader, HTTPBasic, OAuth2PasswordBearer
 from flask import Flask
 from sqlalchemy import create_engine
 
@@ -66,3 +67,39 @@ def default(request: Request, db=Depends(object)): ...  # noqa: B008
 def test_an_auth_function_with_a_dependency_is_rejected(landed, auth):
     with pytest.raises(ConfigurationError, match=f"auth={auth.__name__} uses Depends"):
         landed.install(FastAPI(), auth=auth)
+    with pytest.raises(ConfigurationError, match=f"auth={auth.__name__} uses Depends"):
+        landed.asgi(auth=auth)
+
+
+@pytest.mark.parametrize("auth", [HTTPBasic(), OAuth2PasswordBearer("/"), APIKeyHeader(name="key")])
+def test_a_security_scheme_that_verifies_nothing_is_rejected(landed, auth):
+    with pytest.raises(ConfigurationError, match="does not verify"):
+        landed.install(FastAPI(), auth=auth)
+    with pytest.raises(ConfigurationError, match="does not verify"):
+        landed.asgi(auth=auth)
+
+
+def test_a_security_scheme_with_its_own_check_is_accepted(landed):
+    class Verifying(HTTPBasic):
+        async def __call__(self, request: Request): ...
+
+    landed.asgi(auth=Verifying())
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("has_browsers", [False, True])
+async def test_each_mount_has_its_own_access_rules(tmp_path, has_browsers):
+    """Guards against a public port that serves the dashboard of an internal one."""
+    engine = create_engine(f"sqlite:///{tmp_path}/shop.db")
+    landed = Landed("shop", engine, caller="anonymous")
+    if has_browsers:
+        landed.browser_sync(key=lambda _user, name: name)
+    mounts = [landed.asgi(only="webhooks"), landed.asgi(), landed.asgi(auth=lambda _: "ann")]
+    statuses = []
+    for mount in mounts:
+        transport = httpx.ASGITransport(mount)
+        async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
+            statuses.append((await client.get("/activity")).status_code)
+    await landed.close()
+    engine.dispose()
+    assert statuses == [404, 403, 200]

@@ -2,6 +2,7 @@
 
 # No deferred annotations, because FastAPI could not resolve those of nested functions.
 
+import copy
 import functools
 import gzip
 import hashlib
@@ -237,9 +238,13 @@ class Gateway:
         self._fallback: ASGIApp | None = None
 
     def with_fallback(self, fallback: ASGIApp) -> Self:
-        """Set the ASGI app that handles requests outside ``/offline``, and return ``self``."""
-        self._fallback = fallback
-        return self
+        """Return a copy that passes requests outside ``/offline`` to ``fallback``.
+
+        Each mount needs its own, because it has its own ``auth`` and ``only``.
+        """
+        mounted = copy.copy(self)
+        mounted._fallback = fallback
+        return mounted
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle an ASGI request."""
