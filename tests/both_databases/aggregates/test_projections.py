@@ -11,6 +11,7 @@ from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from uuid import UUID, uuid4
 
+import httpx
 import pytest
 from sqlalchemy import (
     Column,
@@ -542,6 +543,24 @@ async def test_events_that_are_written_without_a_class_can_be_projected(app_db):
     async with release:
         await release.work()
     assert release.balances() == {"tea": 1}
+
+
+@on_sqlite
+async def test_a_browser_cannot_reorder_events_by_reusing_the_id_of_a_command(app_db):
+    release = Release(app_db)
+    release.landed.browser_sync(key=lambda _user, name: Purse(name))
+    transport = httpx.ASGITransport(release.landed.asgi())
+    async with release, httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
+        await release.do(move, purse="a", cents=1)
+        await release.do(transfer, source="a", target="b", cents=2)
+        (change,) = await release.landed.aggregates.history(Purse, "b")
+        id = change.correlation_id  # without one from the request, it is the event id
+        sent = {"seq": 1, "id": id, "type": "moved", "ms": 1, "data": {"cents": 3}}
+        body = {"user": "anonymous", "device": str(uuid4()), "name": "b", "tried": 0}
+        response = await client.post("/offline/events", json={**body, "events": [sent]})
+        assert response.json()["landed"] == 1
+        await release.work()
+    assert release.lines() == [("a", 1), ("a", -2), ("b", 2), ("b", 3)]
 
 
 @on_sqlite

@@ -264,7 +264,9 @@ class _Planner:
             for entry in parts:
                 part = self._plan_entry(entry)
                 # A command may change a tenant's aggregate and a shared one.
-                if write.calls and part.calls and part.tenant != write.tenant:
+                is_other_tenant = write.calls and part.calls and part.tenant != write.tenant
+                # It writes each aggregate once, but a browser can reuse its event id.
+                if is_other_tenant or entry.key.packed in write.versions:
                     yield write
                     write = _Write()
                 write = _merge([write, part])
