@@ -29,6 +29,8 @@ from landed._internal.process import on_thread
 
 _NAT64: Final = ipaddress.IPv6Network("64:ff9b::/96")
 _GLOBAL_UNICAST: Final = ipaddress.IPv6Network("2000::/3")
+_CLOUD_SERVICES: Final = frozenset({"168.63.129.16", "192.0.0.192"})
+"""Azure's host agent and Oracle's older metadata service, which ``is_global`` may not exclude."""
 
 
 def pin_public_address(request: httpx.Request) -> httpx.Request:
@@ -75,7 +77,7 @@ def is_public(address: str) -> bool:
             ip = ipaddress.IPv4Address(ip.packed[-4:])
         elif ip not in _GLOBAL_UNICAST or ip.sixtofour or ip.teredo:
             return False
-    return ip.is_global and not ip.is_multicast
+    return ip.is_global and not ip.is_multicast and str(ip) not in _CLOUD_SERVICES
 
 
 # --- Transport

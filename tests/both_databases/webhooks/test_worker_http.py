@@ -148,7 +148,8 @@ async def test_the_calls_own_headers_cannot_be_replaced():
     "address",
     ["127.0.0.1", "10.1.2.3", "192.168.0.1", "169.254.169.254", "::1", "fe80::1%eth0", "fd00::1",
      "::ffff:10.0.0.1", "0.0.0.0", "224.0.0.1", "100.64.0.1", "nonsense", "64:ff9b::a9fe:a9fe",
-     "64:ff9b:1::a00:1", "2002:a9fe:a9fe::", "::a9fe:a9fe", "::ffff:0:a00:1", "2001::5601:5601", "fec0::1"],
+     "64:ff9b:1::a00:1", "2002:a9fe:a9fe::", "::a9fe:a9fe", "::ffff:0:a00:1", "2001::5601:5601", "fec0::1",
+     "168.63.129.16", "::ffff:168.63.129.16", "192.0.0.192"],
 )  # fmt: skip
 def test_internal_addresses_are_not_public(address):
     assert not is_public(address)
