@@ -611,7 +611,7 @@ class _AggregateRoute(_Route):
 
 def _add_properties(value: Any, model: Any) -> Any:
     """Complete the dict of a returned aggregate with the properties that the response model names."""
-    if isinstance(value, list) and len(inner := get_args(model)) == 1:
+    if isinstance(value, list | tuple) and len(inner := get_args(model)) == 1:
         return [_add_properties(one, inner[0]) for one in value]
     if (aggregate := getattr(value, "__landed_aggregate__", None)) is None:
         return value

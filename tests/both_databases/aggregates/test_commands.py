@@ -9,7 +9,7 @@ import logging
 import os
 import sys
 import threading
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -372,7 +372,23 @@ class TupleLines(NamedTuple):
     lines: list[int]
 
 
-@pytest.mark.parametrize("kind", [SlottedLines, StructLines, TupleLines, OrderedDict])
+@dataclass(slots=True)
+class InheritedLines(type("WithoutSlots", (), {})):
+    lines: list[int]
+
+
+class ExtraLines(BaseModel, extra="allow"):
+    pass
+
+
+class QueuedLines(BaseModel):
+    lines: deque[int]
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [SlottedLines, StructLines, TupleLines, OrderedDict, InheritedLines, ExtraLines, QueuedLines],
+)
 def test_a_rerun_command_gets_the_whole_argument(landed, kind):
     def apply(stock: Stock, order: Any) -> None:
         lines = order["lines"] if isinstance(order, dict) else order.lines
@@ -383,6 +399,45 @@ def test_a_rerun_command_gets_the_whole_argument(landed, kind):
 
     with pytest.raises(Rejected, match="negative"):
         landed.run_sync(apply, key=1, stock="a", order=kind(lines=[1, -1, 1]))
+
+
+@dataclass
+class Service:
+    peer: Service | None = None
+
+
+def build_services() -> Service:
+    first = Service(Service())
+    first.peer.peer = first
+    return first
+
+
+def test_a_command_takes_dependencies_that_refer_to_each_other(landed):
+    landed.install(app := FastAPI())
+
+    @app.post("/{stock}")
+    @landed.once
+    def view(stock: Stock, service: Annotated[Service, Depends(build_services)]) -> bool:
+        return service.peer.peer is service
+
+    assert TestClient(app).post("/a", headers={"Idempotency-Key": "1"}).json() is True
+
+
+def test_a_flask_command_returns_a_status_and_headers_in_a_tuple(landed):
+    app = Flask("shop")
+
+    @app.post("/<stock>/<int:status>")
+    @landed.once
+    def view(stock: Stock, status: int):
+        stock.changed(1)
+        return stock, status, [("Location", "/a")]
+
+    landed.init_app(app)
+    http = app.test_client()
+    for status in (500, 201, 201):
+        response = http.post(f"/a/{status}", headers={"Idempotency-Key": str(status)})
+        assert (response.status_code, response.location) == (status, "/a")
+    assert response.json == {"id": "a", "version": 1, "count": 1}
 
 
 PLANS = {"free": {"rights": ["read"]}}
@@ -427,7 +482,7 @@ def test_an_event_cannot_take_an_arbitrary_element_of_a_set():
 
 
 class Member(Aggregate):
-    failures: int = 0
+    keys: list[str] = []  # noqa: RUF012  # dict() takes an object with this name for a mapping
     _hash: str = ""
 
     @event
@@ -460,7 +515,7 @@ def test_a_route_responds_with_an_aggregates_public_state(landed):
     with TestClient(app) as http:
         created = http.post("/a", headers={"Idempotency-Key": "1"})
         assert created.json() == [{"version": 1, "has_password": True}]
-        assert http.get("/a").json() == {"id": "a", "version": 1, "failures": 0}
+        assert http.get("/a").json() == {"id": "a", "version": 1, "keys": []}
 
 
 def get_token(authorization: Annotated[str, Header()]) -> str:
@@ -628,6 +683,7 @@ from django.db import transaction
 from django.http import JsonResponse
 from django.test import RequestFactory, TestCase
 from asgiref.sync import async_to_sync
+from ninja import NinjaAPI, Schema
 from landed import Aggregate, ConfigurationError, Landed, event
 
 landed = Landed("school", caller="anonymous")
@@ -681,6 +737,22 @@ class Enrolling(TestCase):
         assert post("read") == (b'{"cart": 7}', {})
         with self.assertRaisesRegex(ConfigurationError, "calls on_commit"):
             post("hook")
+
+    def test_a_ninja_command_returns_a_status_and_a_property(self):
+        class Puppy(Aggregate):
+            age = property(lambda self: 3)
+
+        class PuppyView(Schema):
+            age: int = 0
+
+        @(api := NinjaAPI()).post("/{puppy}", response={200: None, 201: PuppyView})
+        @landed.once
+        def create(request, puppy: Puppy):
+            return 201, puppy
+
+        view = next(one.callback for one in api.urls[0] if one.name == "create")
+        response = view(RequestFactory().post("/", headers={"Idempotency-Key": "5"}), puppy="a")
+        assert (response.status_code, response.content) == (201, b'{"age": 3}')
 """
 
 
@@ -696,4 +768,4 @@ def test_djangos_test_runner_can_drop_the_database_of_the_log(postgres_url, tmp_
     command = [sys.executable, "-m", "django", "test", "--noinput", "test_school"]
     environment = os.environ | {"DJANGO_SETTINGS_MODULE": "school_settings"}
     done = forked.run(command, timeout=120, cwd=tmp_path, env=environment)
-    assert (done.returncode, "Ran 3 tests" in done.stderr) == (0, True), done.stderr
+    assert (done.returncode, "Ran 4 tests" in done.stderr) == (0, True), done.stderr

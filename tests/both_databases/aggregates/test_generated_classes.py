@@ -78,6 +78,13 @@ FEATURES = {
         "it._seen.add(str(len(it._seen)))",
     ),
     "private_constant": Feature(("_FEE = FEE", "fees: int = 0"), "self.fees += self._FEE"),
+    "assigned_constant": Feature(
+        ("rights: list[str] = []", "granted: int = 0"),
+        # One command must not both assign and change it, which is a documented limit.
+        # The fee makes the third release replay from the start.
+        "self.rights = self.rights or get_rights(); self.granted = len(self.rights) * rules.FEE; "
+        "self.steps > 3 and self.rights.append(item)",
+    ),
     "module_constant": Feature(
         ("taxes: int = 0",), "self.taxes += sum(rules.FEE for _ in range(n))"
     ),
@@ -135,13 +142,14 @@ class Plain:
 
 def compile_release(features: list[Feature], fee: int, base: type) -> dict[str, Any]:
     rules = ModuleType("rules")
-    vars(rules)["FEE"] = fee
+    vars(rules).update(FEE=fee, RIGHTS=["read"])
     source = SOURCE.format(
         attributes="\n    ".join(line for one in features for line in one.attributes),
         statements="\n        ".join(one.event for one in features),
     )
     namespace = {**globals(), "Base": base, "FEE": fee, "rules": rules, "clock": count(1)}
     namespace |= {"__name__": "generated"}
+    namespace["get_rights"] = (lambda: rules.RIGHTS) if base is Aggregate else rules.RIGHTS.copy
     namespace["event"] = event if base is Aggregate else lambda method: method
     exec(compile(source, "<generated>", "exec", dont_inherit=True), namespace)
     return namespace

@@ -6,6 +6,7 @@ import copy
 import functools
 import inspect
 import re
+import sys
 import typing
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -326,10 +327,6 @@ class Aggregate:
         version = state.pop("version") + bool(self._pending_events)
         return {"id": state.pop("id"), "version": version, **state}
 
-    def __iter__(self) -> Iterator[Any]:
-        """Yield the items of ``as_dict``. FastAPI would otherwise respond with the private attributes."""
-        return iter(self.as_dict().items())
-
     @classmethod
     def __get_pydantic_core_schema__(cls, _kind: Any, schema_of: Callable[[Any], Any]) -> Any:
         """Return the Pydantic schema, so that a route can be annotated with ``-> Card``."""
@@ -440,6 +437,14 @@ class Aggregate:
             return kind.method.function(self, *msgspec.structs.astuple(arguments))
         finally:
             object.__setattr__(self, "_applying", None)
+
+
+def register_with_fastapi(kind: type[Aggregate]) -> None:
+    """Make FastAPI encode a class with ``as_dict``. It would otherwise send the private attributes."""
+    encoders = sys.modules.get("fastapi.encoders")
+    by_type = getattr(encoders, "ENCODERS_BY_TYPE", None)  # None while FastAPI is being imported
+    if encoders is not None and by_type is not None and kind not in by_type:
+        by_type[kind] = lambda state: encoders.jsonable_encoder(state.as_dict())
 
 
 def _check_not_event(cls: type, name: str) -> None:
@@ -831,6 +836,8 @@ def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
             for parameter, load in loaders:
                 if (value := getattr(arguments, parameter.name)) is not parameter.default:
                     setattr(arguments, parameter.name, load_at(f".{parameter.name}", load, value))
+                elif value is not None:  # all aggregates would otherwise share the default
+                    setattr(arguments, parameter.name, copy.deepcopy(value))
             return arguments
 
         return decode_and_load if loaders else decode

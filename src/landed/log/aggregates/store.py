@@ -35,6 +35,7 @@ from landed.log.aggregates.base import (
     get_pending_events,
     get_tracker,
     parse_id,
+    register_with_fastapi,
     replay,
     replay_decision,
     split_event,
@@ -714,6 +715,7 @@ class ApplicationLog:
             Rejected: The id is blank.
         """
         self.register(kind)
+        register_with_fastapi(kind)  # here, because FastAPI may be imported after the class
         return Address(kind, parse_id(kind, id), None if kind._is_shared else self.find_tenant())
 
     @asynccontextmanager

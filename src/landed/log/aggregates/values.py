@@ -241,6 +241,22 @@ class _MismatchError(ValueError):
         return f"{self.args[0]} - at `${self.args[1]}`"
 
 
+@dataclasses.dataclass(frozen=True)
+class _Factory:
+    """A field's ``default_factory``."""
+
+    build: Callable[[], Any]
+
+    def __call__(self) -> Any:
+        return self.build()
+
+    def check_constant(self, name: str, value: Any) -> None:
+        """Raise ``ValueError`` if a stored value that lacks the field would differ in each replay."""
+        # Two readings of a clock can be equal.
+        if isinstance(value, date) or find_difference({name: value}, {name: self.build()}):
+            raise ValueError(f"Object lacks the field `{name}`, whose default is not a constant")
+
+
 class _Field(NamedTuple):
     load: Load
     default: Callable[[], Any] | None
@@ -388,6 +404,8 @@ def _load_fields(fields: Mapping[str, _Field], stored: dict[str, Any]) -> dict[s
             if default is None:
                 raise ValueError(f"Object missing required field `{name}`")
             values[name] = default()
+            if isinstance(default, _Factory):
+                default.check_constant(name, values[name])
         elif stored[name] is None and default is not None and default() is None:
             values[name] = None  # `note: str = None` is common
         else:
@@ -433,13 +451,14 @@ def _defaults_of(kind: Any) -> dict[str, Callable[[], Any] | None]:
 
 def _default_of(field: Any) -> Callable[[], Any] | None:
     if hasattr(field, "is_required"):  # Pydantic
-        return None if field.is_required() else lambda: field.get_default(call_default_factory=True)
+        get = functools.partial(field.get_default, call_default_factory=True)
+        return None if field.is_required() else _Factory(get) if field.default_factory else get
     default = field.default
     if hasattr(default, "is_required"):
         return _default_of(default)
     factory = getattr(default, "factory", getattr(field, "default_factory", dataclasses.MISSING))
     if factory is not dataclasses.MISSING:
-        return typing.cast("Callable[[], Any]", factory)
+        return _Factory(typing.cast("Callable[[], Any]", factory))
     return None if default is dataclasses.MISSING or repr(default) == "NOTHING" else lambda: default
 
 
@@ -496,7 +515,10 @@ def _build_struct_loader(annotation: Any) -> Load:
 
     def load(value: Any) -> Any:
         struct = msgspec.convert(value, annotation, str_keys=True)
-        _check_fields_kept(value, msgspec.json.decode(encode(struct)))
+        known = msgspec.json.decode(encoded := encode(struct))
+        _check_fields_kept(value, known)
+        if known != value and encoded != encode(msgspec.convert(value, annotation, str_keys=True)):
+            raise ValueError("Object lacks a field whose default is not a constant")
         return struct
 
     return load

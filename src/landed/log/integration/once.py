@@ -7,7 +7,7 @@ import copy
 import inspect
 import sys
 import typing
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
@@ -335,7 +335,7 @@ class CommandCall:
         name, arguments = command.function.__name__, self._arguments
         try:
             with forbid_table_writes(name, arguments.values(), command.store.scoped):
-                returned = command.function(**_copy_data(arguments), **aggregates)
+                returned = command.function(**_copy_data(arguments, {}), **aggregates)
                 return wait(returned) if inspect.isawaitable(returned) else returned
         except TableWriteError as e:
             self._table_write = e
@@ -401,34 +401,40 @@ def _to_ids(value: Any) -> Any:
     return value.id if isinstance(value, Aggregate) else value
 
 
-def _copy_data(value: Any) -> Any:
+def _copy_data(value: Any, records: dict[int, Any]) -> Any:
     """Copy the containers and models in a function's arguments.
 
     The function may run again after a conflict, and must not see changes from its earlier run.
+    ``records`` collects the copies by the ``id()`` of their originals, which may refer to each other.
     """
-    if type(value) in (list, tuple, set):
-        return type(value)(map(_copy_data, value))
-    kind = type(value)
+    kind, copy_item = type(value), partial(_copy_data, records=records)
+    if kind in (list, tuple, set):
+        return kind(map(copy_item, value))
+    if kind is deque:
+        return deque(map(copy_item, value), value.maxlen)
     if kind in (dict, defaultdict, OrderedDict, Counter):
         copied = value.copy()
         for name, item in value.items():
-            copied[name] = _copy_data(item)
+            copied[name] = copy_item(item)
         return copied
     if issubclass(kind, tuple) and hasattr(kind, "_make"):
-        return value._make(map(_copy_data, value))
+        return value._make(map(copy_item, value))
     is_record = any(hasattr(kind, name) for name in _RECORD_MARKS)
     if not is_record or hasattr(value, "_sa_instance_state"):  # a row belongs to a session
         return value
-    copied = copy.copy(value)
+    if id(value) in records:
+        return records[id(value)]
+    copied = records[id(value)] = copy.copy(value)
     if isinstance(value, msgspec.Struct):
         for name in value.__struct_fields__:
-            msgspec.structs.force_setattr(copied, name, _copy_data(getattr(value, name)))
-    elif hasattr(value, "__dict__"):
-        vars(copied).update(_copy_data(dict(vars(value))))
-    else:
-        for name in {name for one in kind.__mro__ for name in vars(one).get("__slots__", ())}:
-            if not name.startswith("__") and hasattr(value, name):
-                object.__setattr__(copied, name, _copy_data(getattr(value, name)))
+            msgspec.structs.force_setattr(copied, name, copy_item(getattr(value, name)))
+        return copied
+    for attributes in (getattr(copied, name, None) for name in ("__dict__", "__pydantic_extra__")):
+        if attributes:
+            attributes.update(copy_item(dict(attributes)))
+    for name in {name for one in kind.__mro__ for name in vars(one).get("__slots__", ())}:
+        if not name.startswith("__") and hasattr(value, name):
+            object.__setattr__(copied, name, copy_item(getattr(value, name)))
     return copied
 
 
@@ -543,6 +549,16 @@ class _AggregateFields(dict[str, Any]):
 
     __landed_aggregate__: Aggregate
 
+    def __contains__(self, name: object) -> bool:
+        # django-ninja looks up the fields of a schema in this way.
+        declared = getattr(type(self.__landed_aggregate__), str(name), None)
+        return super().__contains__(name) or isinstance(declared, property)
+
+    def __missing__(self, name: str) -> Any:
+        if name not in self:
+            raise KeyError(name)
+        return getattr(self.__landed_aggregate__, name)
+
 
 def _to_serializable(returned: Any) -> Any:
     """Return the value with every aggregate in it converted to a dict."""
@@ -552,6 +568,8 @@ def _to_serializable(returned: Any) -> Any:
         return fields
     if isinstance(returned, dict):
         return {name: _to_serializable(value) for name, value in returned.items()}
-    if isinstance(returned, list | tuple):
+    if isinstance(returned, tuple):  # Flask and django-ninja read a status from it
+        return getattr(type(returned), "_make", tuple)(map(_to_serializable, returned))
+    if isinstance(returned, list):
         return [_to_serializable(value) for value in returned]
     return returned
