@@ -6,20 +6,25 @@ That is the case in idempotent functions, handlers and jobs, whose transaction L
 from __future__ import annotations
 
 import logging
+from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import chain, islice
 from typing import Any, Final, NamedTuple
 
 from sqlalchemy import inspect
 from sqlalchemy.exc import InvalidRequestError
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import RelationshipProperty, Session
 from sqlalchemy.orm.attributes import set_committed_value
 
 from landed.db.sessions import Uncommitted
 
 _LOGGER: Final = logging.getLogger("landed")
 _OWN_ATTRIBUTES: Final = frozenset({*vars(Session()), "info"})
+_QUEUE_TYPES: Final = (list, deque, set, dict, defaultdict, OrderedDict)
+CALLING_LISTENERS: Final = "landed.calling_listeners"
+"""The key that is in ``session.info`` while the deferred listeners run."""
 
 _Listener = Callable[[Session], None]
 _Place = tuple[bool, Any]
@@ -32,6 +37,15 @@ class _Queue(NamedTuple):
     original: Any
     items: Any
     """A copy, because other listeners clear the original when a transaction ends."""
+    latest: Any
+    """The copy from the latest commit, whereas ``items`` may be merged from several."""
+
+    def restore(self) -> Any:
+        """Return the original if it still has these items, since other code may share it."""
+        now, items = _flatten(self.original.copy()), _flatten(self.items)
+        is_set = isinstance(self.items, set)
+        is_same = self.original == self.items if is_set else _starts_with(now, items)
+        return self.original if is_same and len(now) == len(items) else self.items
 
 
 @dataclass
@@ -40,6 +54,15 @@ class _Round:
 
     listeners: dict[_Listener, None] = field(default_factory=dict)
     queues: dict[_Place, _Queue] = field(default_factory=dict)
+
+    def call(self, session: Session) -> None:
+        for (is_info, name), queue in self.queues.items():
+            (session.info if is_info else vars(session))[name] = queue.restore()
+        for listener in self.listeners:
+            try:
+                listener(session)
+            except Exception:
+                _LOGGER.exception("An after_commit listener failed. The transaction is committed.")
 
 
 class DeferredListeners:
@@ -101,17 +124,16 @@ class DeferredListeners:
             for each in self._rounds:
                 self._outer._add(each)
             return
-        restore_loaded(self._loaded.values())
-        for each in self._rounds:
-            for (is_info, name), queue in each.queues.items():
-                (session.info if is_info else vars(session))[name] = queue.items
-            for listener in each.listeners:
-                try:
-                    listener(session)
-                except Exception:
-                    _LOGGER.exception(
-                        "An after_commit listener failed. The transaction is committed."
-                    )
+        restored = restore_loaded(self._loaded.values())
+        session.info[CALLING_LISTENERS] = True
+        try:
+            for each in self._rounds:
+                each.call(session)
+        finally:
+            session.info.pop(CALLING_LISTENERS, None)
+            for instance, names in restored:  # the values may be older than the last commit
+                if inspect(instance).persistent and instance in session:
+                    session.expire(instance, names)
 
     def _add(self, commit: _Round) -> None:
         """Add a commit to the last round, or begin another if the commit has replaced a queue."""
@@ -124,7 +146,7 @@ class DeferredListeners:
         self._rounds[-1].listeners.update(commit.listeners)
         for at, queue in commit.queues.items():
             if at in kept:
-                items = _merge(earlier[at].items, queue.items)
+                items = _merge(earlier[at], queue.items)
                 self._latest[at].queues[at] = queue._replace(items=items)
             else:
                 self._latest[at] = self._rounds[-1]
@@ -139,23 +161,31 @@ def _find_queues(session: Session) -> dict[_Place, _Queue]:
     found = {(True, name): value for name, value in session.info.items()}
     found |= {(False, name): vars(session)[name] for name in vars(session).keys() - _OWN_ATTRIBUTES}
     return {
-        at: _Queue(value, value.copy())
+        at: _Queue(value, value.copy(), value.copy())
         for at, value in found.items()
-        if type(value) in (list, set, dict) and not str(at[1]).startswith("landed.")
+        if type(value) in _QUEUE_TYPES and not str(at[1]).startswith("landed.")
     }
 
 
-def _merge(earlier: Any, current: Any) -> Any:
-    """Return the items of an earlier and a current copy of a queue.
+def _merge(earlier: _Queue, current: Any) -> Any:
+    """Return the items of a queue's earlier commits and those of its current copy.
 
-    If the current list starts with the earlier list, those items appear only once.
+    If a list still starts with the items of the latest commit, those appear only once.
     """
-    if not isinstance(current, list):
-        return earlier | current
-    was_kept = len(current) >= len(earlier) and all(
-        a is b for a, b in zip(earlier, current, strict=False)
-    )
-    return current if was_kept else earlier + current
+    if isinstance(current, set | dict):
+        return earlier.items | current
+    known = len(earlier.latest) if _starts_with(current, earlier.latest) else 0
+    merged = earlier.items.copy()
+    merged.extend(islice(current, known, None))
+    return merged
+
+
+def _starts_with(items: Any, start: Any) -> bool:
+    return len(items) >= len(start) and all(a is b for a, b in zip(start, items, strict=False))
+
+
+def _flatten(queue: Any) -> list[Any]:
+    return list(chain.from_iterable(queue.items()) if isinstance(queue, dict) else queue)
 
 
 def copy_loaded(sessions: Iterable[Session]) -> list[tuple[Any, dict[str, Any]]]:
@@ -167,11 +197,23 @@ def copy_loaded(sessions: Iterable[Session]) -> list[tuple[Any, dict[str, Any]]]
     ]
 
 
-def restore_loaded(copies: Iterable[tuple[Any, dict[str, Any]]]) -> None:
-    """Give objects their copied attributes again, if a commit or a rollback has expired them."""
+def restore_loaded(copies: Iterable[tuple[Any, dict[str, Any]]]) -> list[tuple[Any, list[str]]]:
+    """Give objects their copied attributes again, if a commit or a rollback has expired them.
+
+    Return each changed object with the names of those attributes.
+    """
+    restored = []
     for instance, values in copies:
-        state = inspect(instance)
+        state, names = inspect(instance), []
         for name in state.unloaded & values.keys():
-            # These collections are queries, so they have no loaded value.
-            if getattr(state.mapper.attrs[name], "lazy", None) not in ("dynamic", "write_only"):
-                set_committed_value(instance, name, values[name])
+            attribute, value = state.mapper.attrs[name], values[name]
+            if isinstance(attribute, RelationshipProperty):
+                if attribute.lazy in ("dynamic", "write_only"):
+                    continue  # these collections are queries, so they have no loaded value
+                if attribute.uselist and isinstance(value, dict):
+                    value = list(value.values())
+            set_committed_value(instance, name, value)
+            names.append(name)
+        if names:
+            restored.append((instance, names))
+    return restored

@@ -314,6 +314,12 @@ def commit_session(session: Session, conn: Connection) -> None:
     """Flush and commit a handler's session, whose transaction is a savepoint on ``conn``."""
     if not (session.autobegin or session.in_transaction()):
         return  # with autobegin=False, commit() would raise
+    listeners: object = session.dispatch.after_commit
+    has_commit = isinstance(listeners, DeferredListeners) and listeners.has_commit
+    if has_commit and not session.in_transaction():
+        # Another commit would show before_commit listeners a queue that is not cleared yet.
+        session.dispatch.after_commit(session)
+        return
     # The outer commit follows and releases the savepoint, so this round trip is not needed.
     vars(conn)["_release_savepoint_impl"] = lambda _name: None
     try:
