@@ -22,7 +22,7 @@ from django.db import connections, router
 from django.db.models import Model
 from django.forms import BaseForm
 from django.http import Http404
-from django.shortcuts import resolve_url
+from django.shortcuts import get_object_or_404, resolve_url
 from django.urls import NoReverseMatch
 
 from landed._internal.errors import ConfigurationError, Rejected
@@ -315,11 +315,13 @@ class Exchange:
             and (needs_response or isinstance(error, CLIENT_ERRORS))
         ):
             if self._is_in_atomic_request:
+                is_session_only = not has_writes and self._session.is_changed
                 self._undo()
+                self._is_rolled_back = not is_session_only  # Django keeps that change
             if (response := responder.handle_outside(error)) is not None:
                 self._roll_back_request()
         if response is None:
-            if may_replace and isinstance(error, _MISSING) and self._finds_stored():
+            if isinstance(error, _MISSING) and self._finds_stored():
                 return None
             if has_rows:
                 vars(self._raw)[ROLLED_BACK] = self.call.once.stable_name, error
@@ -329,9 +331,16 @@ class Exchange:
         return response
 
     def _finds_stored(self) -> bool:
-        """Return whether a request that crashed before its handler is a retry."""
+        """Return whether a request that raised before its handler receives a stored response."""
+        call = self.call
+        if (
+            self.identity is not None
+            or self._is_denied
+            or not replaces_preconditions(call.once, call.caller)
+        ):
+            return False
         try:
-            return not self._held.claim(self.call.identify(), self.call.once.wait)
+            return not self._held.claim(call.identify(), call.once.wait)
         except (Rejected, AttributeError, KeyError) as e:
             if getattr(e, "retryable", False):
                 raise
@@ -343,6 +352,8 @@ class Exchange:
         if self._is_rolled_back and status < 400 and not shows_errors:
             if not held.outer_blocks:
                 raise unrecoverable()
+            if not self._denies(response) and self._finds_stored():
+                return None
             return response  # the application's own block would have rolled back too
         if self.identity is None and not self._claim_late(response, error):
             return None if held.keyed.stored else response
@@ -367,8 +378,7 @@ class Exchange:
         held, call, status = self._held, self.call, response.status_code
         if status >= 500 or has_transient_cause(error):
             return False
-        head = StoredResponse.of_headers(status, b"", response.items())
-        if not self._is_denied and not is_denial(head, self._raw.path, _login_urls()):
+        if not self._is_denied and not self._denies(response):
             is_work = status < 400 and held.has_writes()
             may_replace = replaces_preconditions(call.once, call.caller)
             if is_work and status < 300 and not may_replace:
@@ -378,7 +388,7 @@ class Exchange:
                     identity = call.identify() if may_replace else self._identify_redirect()
                     if not held.claim(identity, call.once.wait):
                         if not may_replace:
-                            self._check_same_redirect(head)
+                            self._check_same_redirect(_head_of(response))
                         return False
                     if is_work:
                         self.identity = identity
@@ -389,6 +399,9 @@ class Exchange:
                         raise
         held.commit()
         return False
+
+    def _denies(self, response: Any) -> bool:
+        return is_denial(_head_of(response), self._raw.path, _login_urls())
 
     def _identify_redirect(self) -> IdempotentRequest:
         """Return the key for a ``dispatch`` that wrote and redirected, perhaps to turn a stranger away.
@@ -527,7 +540,9 @@ class Exchange:
         def observe_get_object(*args: Any, **given: Any) -> Any:
             before, found = len(self._checked), get_object(*args, **given)  # type: ignore[misc]
             if not args and not given:
-                self._checked[before:] = [_GET_OBJECT]
+                self._checked[before:] = [
+                    _GET_OBJECT + row for row in self._checked[before:] or [""]
+                ]
             return found
 
         def observe_check(request: Any, obj: Any) -> None:
@@ -544,24 +559,50 @@ class Exchange:
             view.check_object_permissions = observe_check
 
     def _repeat_object_checks(self, stored: StoredResponse) -> None:
-        once, caller, request, view, *_ = self.call
+        call, crashes = self.call, []
         for checked in (value for name, value in stored.headers if name == CHECKED):
-            try:
-                if checked == _GET_OBJECT:
-                    view.get_object()
-                else:
-                    label, alias, pk = json.loads(checked)
-                    found = apps.get_model(label)._base_manager.using(alias).get(pk=pk)
-                    view.check_object_permissions(request, found)
-            except Exception as e:
-                # Without callers, a 404 may be how the view hides the object from a stranger.
-                is_known = callable(caller) or request.method == "DELETE"
-                if not (is_known and once.replays_despite(_status_of(e))):
-                    raise
+            row, crash = checked.removeprefix(_GET_OBJECT), None
+            if row != checked and (crash := self._repeat(call.view.get_object)):
+                crashes.append(crash)
+            # A get_object() that needs an attribute from the handler crashes before it checks its row.
+            is_due = row and (crash or row == checked)
+            if is_due and (crash := self._repeat(functools.partial(self._check_row, row))):
+                crashes.append(crash)
+        # Only the handler's call has DRF's request. That of a decorated dispatch has Django's.
+        responder = find_responder(call.once, call.request, call.view, call.given)
+        for crash in crashes:  # last, because an error handler may mark the block for rollback
+            handled = responder.handle_in_view(crash) or responder.handle_outside(crash)
+            if handled is not None and handled.status_code < 500 and self._denies(handled):
+                raise crash
+
+    def _check_row(self, row: str) -> None:
+        label, alias, pk = json.loads(row)
+        found = get_object_or_404(apps.get_model(label)._base_manager.using(alias), pk=pk)
+        self.call.view.check_object_permissions(self.call.request, found)
+
+    def _repeat(self, check: Callable[[], object]) -> Exception | None:
+        """Run a check for a retry, and return its error if it crashed on missing state."""
+        once, caller, request, *_ = self.call
+        try:
+            check()
+        except Exception as e:
+            has_status = isinstance(e, (Rejected, *CLIENT_ERRORS)) or hasattr(e, "status_code")
+            is_crash = isinstance(e, _MISSING) and not has_status
+            # Without callers, a 404 may be how the view hides the object from a stranger.
+            is_deleted = request.method == "DELETE" and isinstance(e, ObjectDoesNotExist)
+            is_known = callable(caller) or is_deleted or (request.method == "DELETE" and has_status)
+            if not (is_known and once.replays_despite(404 if is_crash else _status_of(e))):
+                raise
+            return e if is_crash else None
+        return None
+
+
+def _head_of(response: Any) -> StoredResponse:
+    return StoredResponse.of_headers(response.status_code, b"", response.items())
 
 
 def _status_of(error: Exception) -> int:
-    if isinstance(error, (Http404, *_MISSING)) and not hasattr(error, "status_code"):
+    if isinstance(error, Http404):
         return 404
     if isinstance(error, BadRequest):
         return 400

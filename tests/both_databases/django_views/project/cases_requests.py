@@ -182,6 +182,108 @@ def test_a_denial_from_get_object_hides_the_stored_response(route):
     assert summary(send()) == [(403, None)]
 
 
+class MissingError(access.OwnError, LookupError):
+    """An error for missing state, which middleware converts."""
+
+
+class ForbiddenError(PermissionDenied, LookupError):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("error", "expected"),
+    [
+        (MissingError(403), (403, None)),
+        (ForbiddenError(), (403, None)),
+        (MissingError(404), REPLAYED),
+        (MissingError(503), REPLAYED),
+    ],
+)
+@pytest.mark.parametrize("base", [View, APIView])
+def test_missing_state_hides_the_stored_response_if_it_is_a_denial(route, base, error, expected):
+    class Guarded(base):
+        def get_object(self):
+            return fail(error) if names() else True
+
+        @landed.once
+        def post(self, request):
+            return self.get_object() and add(request)
+
+    send = route(Guarded.as_view())
+    assert summary(send(), send()) == [FIRST, expected]
+
+
+@pytest.mark.parametrize("name", ["post", "dispatch"])
+def test_a_denial_from_the_exception_handler_of_drf_hides_the_stored_response(route, name):
+    class Guarded(APIView):
+        def get_object(self):
+            return fail(Row.DoesNotExist()) if access.denied else True
+
+        def handle_exception(self, _error):
+            return HttpResponse(status=403)
+
+        def check_permissions(self, _request): ...
+
+        def post(self, request):
+            return self.get_object() and add(request)
+
+    send = route(method_decorator(landed.once, name=name)(Guarded).as_view())
+    assert summary(send(), send()) == [FIRST, REPLAYED]
+    access.denied.add("membership")
+    assert summary(send()) == [(403, None)]
+
+
+def test_a_retry_checks_the_row_of_a_get_object_that_needs_its_handler(route):
+    class Guarded(APIView):
+        def get_object(self):
+            self.check_object_permissions(self.request, self.row)
+
+        @landed.once
+        def post(self, request):
+            self.row = Row.objects.create(name="order", owner="ann")
+            self.get_object()
+            return add(request)
+
+    send = route(Guarded.as_view())
+    assert summary(send(), send()) == [FIRST, REPLAYED]
+    Row.objects.update(owner="bob")
+    assert summary(send()) == [(403, None)]
+
+
+def test_a_denial_that_crashes_is_not_replaced(route):
+    class Crashing(Mixed):
+        def handle_no_permission(self):
+            return redirect(self.request.headers["Referer"])
+
+    send = route(on_dispatch(Crashing).as_view())
+    assert summary(send(), send()) == [FIRST, REPLAYED]
+    access.denied.add("permission")
+    with pytest.raises(KeyError):
+        send()
+
+
+def test_a_stranger_who_crashes_get_object_gets_no_stored_response_of_a_delete(route):
+    class Remove(View):
+        def get_object(self):
+            return self.request.user.id.upper()
+
+        @landed.once(caller="anonymous")
+        def delete(self, request):
+            return self.get_object() and add(request)
+
+    route(Remove.as_view())
+    send, key = partial(Client().delete, "/rows"), {"Idempotency-Key": uuid4().hex}
+    assert summary(send(headers=BOB | key), send(headers=BOB | key)) == [FIRST, REPLAYED]
+    with pytest.raises(AttributeError):
+        send(headers=key)
+
+
+def test_a_redirect_from_middleware_is_replaced_under_atomic_requests(route, monkeypatch):
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    send = route(on_dispatch(checking(lambda _request: fail(access.OwnError(302)))).as_view())
+    assert summary(send(), send(), send(key="2")) == [FIRST, REPLAYED, (302, None)]
+
+
 # --- Code around the handler ----------------------------------------------------------------------
 
 
@@ -384,7 +486,12 @@ def test_a_duplicate_does_not_save_its_old_copy_of_the_session(
     assert dict(browser.session) == {"order": "tea"}
 
 
-def test_a_change_to_the_session_is_not_repeated_if_middleware_responds(route, browser):
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_a_change_to_the_session_is_not_repeated_if_middleware_responds(
+    route, browser, monkeypatch, is_atomic
+):
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", is_atomic)
+
     @landed.once
     def add_tea(request):
         request.session["basket"] += " tea"
