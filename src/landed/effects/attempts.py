@@ -47,7 +47,7 @@ from landed.db.statements import (
 from landed.db.tables import attempts, effects
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, storable
 from landed.effects import completion, restores
-from landed.effects.contracts import Contract
+from landed.effects.contracts import Ambiguity, Contract
 from landed.effects.models import (
     TERMINAL,
     Abandoned,
@@ -468,8 +468,19 @@ def _apply(
         case LateMove.CONTRADICT:
             completion.contradict(db, effect, f"attempt {attempt_no} reported success late")
         case LateMove.RECORD:
-            pass
+            if effect.state is EffectState.CONFIRMED:
+                _report_duplicate(db, effect, contract)
     return effect.state
+
+
+def _report_duplicate(db: AppConnection, effect: EffectView, contract: Contract) -> None:
+    """Open an incident if several attempts of a confirmed effect succeeded, unless that is harmless."""
+    if contract.is_same_key_safe or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+        return
+    is_success = (attempts.c.outcome == "success") | (attempts.c.late_outcome == "success")
+    query = select(func.count()).where(attempts.c.task_id == effect.effect_id, is_success)
+    if (count := db.conn.execute(query).scalar_one()) > 1:
+        completion.report_duplicate(db, effect, count)
 
 
 # --- Ending attempts
@@ -732,6 +743,9 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
             if one.effect.effect_id in moved
         ],
     )
+    for one in finished:
+        if one.effect.has_late_success and one.effect.effect_id in moved:
+            _report_duplicate(db, one.effect, one.contract)
     return moved
 
 

@@ -462,11 +462,21 @@ def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
     An example is a success that is reported for a cancelled effect. The effect's state is
     unchanged.
     """
+    _set_contradicted(db, effect)
+    note = f"the stored state is {effect.state.value}, but {what}"
+    open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
+
+
+def report_duplicate(db: AppConnection, effect: EffectView, successes: int) -> None:
+    """Flag a confirmed effect that may have been executed more than once, and open an incident."""
+    _set_contradicted(db, effect)
+    open_incident(db, effect, "duplicate", f"{successes} attempts reported success")
+
+
+def _set_contradicted(db: AppConnection, effect: EffectView) -> None:
     db.conn.execute(
         update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
     )
-    note = f"the stored state is {effect.state.value}, but {what}"
-    open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
 
 
 def _requeue(

@@ -256,6 +256,14 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         ),
         (ActionOption("acknowledge", "Acknowledge", prompt="What did you do about it?"),),
     ),
+    "duplicate": IncidentText(
+        "may have been executed twice",
+        (
+            "An attempt reported success late, and its retry succeeded too. {api} does not "
+            "deduplicate, so check there for a duplicate."
+        ),
+        (ActionOption("acknowledge", "Acknowledge", prompt="What did you do about it?"),),
+    ),
     # Handlers, jobs, done functions and outbox messages
     "failing": IncidentText(
         "failed",
@@ -497,6 +505,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     EffectReason.RETRIES_EXHAUSTED.value: "not_executed",
     EffectReason.MARKED_FAILED.value: "absent",
     EffectReason.CONTRADICTION.value: "contradiction",
+    "duplicate": "duplicate",
     "rejected": "rejected",
     QuarantineReason.HANDLER_POISON.value: "failing",
     QuarantineReason.EFFECT_PAYLOAD_CONFLICT.value: "failing",
@@ -686,7 +695,7 @@ class Subjects:
 
 def _effect_kind(stored: str, effect: EffectView, *, is_retrying: bool) -> str:
     """Return the key in ``KINDS`` for an effect's current state, which its incident may predate."""
-    if effect.is_contradicted:
+    if effect.is_contradicted and stored != "duplicate":
         return "contradiction" if effect.state in TERMINAL else "late_success"
     if effect.state in UNRESOLVED or effect.first_unknown_attempt is not None:
         return "unknown_outcome"

@@ -177,6 +177,28 @@ def test_a_late_success_outranks_a_failed_retry_however_they_are_grouped(app_db,
             assert (effect.state, effect.result, effect.certainty) == ("confirmed", b"ok", "proven")
 
 
+@pytest.mark.parametrize("order", [(1, 2), (2, 1)])
+def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, order):
+    cases = {
+        "duplicate": (worker_lives.LOOKUP_ONLY, Success(b"ok")),
+        "deduplicated": (worker_lives.REPLAYS, Success(b"ok")),
+        "retry not sent": (worker_lives.LOOKUP_ONLY, NotSent("refused")),
+    }
+    keys = {}
+    for key, (contract, retried) in cases.items():
+        first = begin(app_db, enqueue(app_db, key, contract), contract)
+        keys[str(first.effect.effect_id)] = key
+        end(app_db, first, Ambiguous("no response in time"), contract)
+        lookup(app_db, first.effect, Absent(Finality.QUIESCENCE), contract)  # wrongly
+        ends = {1: (first, Success(b"ok")), 2: (begin(app_db, first.effect, contract), retried)}
+        for number in (*order, 1):  # a late outcome may be stored twice
+            end(app_db, *ends[number], contract)
+        assert now(app_db, first.effect).state is EffectState.CONFIRMED
+    with app_db.engine.connect() as conn:
+        opened = [(keys[row["subject_id"]], row["kind"]) for row in worker_lives.open_reviews(conn)]
+    assert opened == [("duplicate", "duplicate")]
+
+
 @pytest.mark.parametrize(
     "result", [RejectedByApi(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
 )

@@ -104,6 +104,11 @@ def contradicted(make: Make) -> Make:
     return contradict
 
 
+def duplicated(conn: Connection, db: AppDb) -> None:
+    id = effect_after(Success(b""))(conn, db).effect_id  # type: ignore[attr-defined]
+    settle.report_duplicate(db.on(conn), worker_lives.seen(conn, id), 2)
+
+
 def row_that(kind: str, of: str, state: str) -> Make:
     """A row of the outbox that was not done, as its worker leaves it."""
 
@@ -187,6 +192,7 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
         "contradiction",
         contradicted(effect_after(RejectedByApi(b"", "402"), done_handlers=("collect.done",))),
     ),
+    "effect confirmed, twice": ("duplicate", duplicated),
     "effect pending, with other parameters": ("arguments_mismatch", mismatched),
     "outbox parked": ("failing", parked_row),
     "outbox parked, of an effect": ("unsettled", row_that("handler_poison", "done", "parked")),
