@@ -118,6 +118,11 @@ class Publisher(QueueRunner[task_queue.Claim]):
         self._recording = asyncio.Lock()
         self._paused_until_ms = 0.0
         self._outage: Unavailable | None = None
+        self._is_stopping = False
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Record whether the worker is shutting down. While it is, no further message is sent."""
+        self._is_stopping = is_stopping
 
     def capacity(self) -> task_queue.ClaimRequest | None:
         """Return the limit on how many messages to take from the queue now.
@@ -148,7 +153,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
     async def work(self, item: task_queue.Claim) -> None:
         """Send one message, and store whether it was delivered."""
         async with self._slots:
-            if self.is_paused(item.function):
+            is_throttled = self._outage is None and self.paused_for_s() is not None
+            if is_throttled or self._is_stopping or self.is_paused(item.function):
                 await self.release([item])
                 return
             claim: task_queue.Claim | None = item
@@ -204,6 +210,11 @@ class Publisher(QueueRunner[task_queue.Claim]):
             self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
         elif isinstance(result, Delivered):
             self._outage = None
+        elif isinstance(result, Gone):  # the next claim reads the stored pause
+            self._set_paused(self._paused | {self.queue})
+        elif isinstance(result, NotDelivered) and result.retry_after_s is not None:
+            until_ms = ended_ms + result.retry_after_s * 1000
+            self._paused_until_ms = max(self._paused_until_ms, until_ms)
         self._on_event("crash_point", {"point": "crash-10"})
         return _Sent(claim, row, result, (ended_ms - started_ms) / 1000, failure)
 
@@ -259,9 +270,6 @@ class Publisher(QueueRunner[task_queue.Claim]):
                     "seconds": one.seconds,
                 },
             )
-            if isinstance(one.result, NotDelivered) and one.result.retry_after_s is not None:
-                until_ms = self.database.monotonic_ms() + one.result.retry_after_s * 1000
-                self._paused_until_ms = max(self._paused_until_ms, until_ms)
 
     def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:
         delivered = {
@@ -300,7 +308,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                 case Undeliverable(error=error):
                     self._park(db, row, error)
                 case Gone(error=error):
-                    tasks.record_failure(db.conn, row.task_id, error)
+                    tasks.record_failure(db.conn, row.task_id, error, attempts=0)
                     task_queue.requeue(db, claim, delay_us=0)
                     self._stop(db, error)
                 case _:

@@ -206,7 +206,7 @@ class CustomSink:
         if isinstance(result, Delivered):
             # An unusual value in the proof must not fail the transaction that records a whole batch.
             return Delivered(json.loads(json.dumps(result.proof, default=str)))
-        return result
+        return result._replace(error=str(result.error))  # nor must an exception as the error
 
     async def close(self) -> None:
         """Close the application's own ``Sink``, and shut down the thread pool that calls it."""

@@ -401,6 +401,32 @@ def test_retry_after_pauses_all_messages_to_a_destination(app_db: AppDb):
         assert sorted(bus.types) == ["a", "a", "b"]
 
 
+@pytest.mark.parametrize("cause", ["retry after", "gone", "shutdown"])
+def test_claimed_messages_are_released_unsent_once_sending_must_stop(app_db: AppDb, cause: str):
+    def respond(_message: OutgoingMessage) -> SendResult:
+        loop.set_stopping(is_stopping=cause == "shutdown")
+        return {"retry after": NotDelivered("busy", 60.0), "gone": Gone("410")}.get(
+            cause, Delivered()
+        )
+
+    bus = Bus(respond)
+    with shop(app_db) as made:
+        publish(made, ("a", None), ("b", None), ("c", None))
+        loop = publisher(made, bus)
+        assert once(loop) == 3
+        assert len(bus.reached) == 1
+        assert sum(row.attempts for row in made.outbox()) == (cause == "retry after")
+        assert pump(publisher(made, Bus())) == (0 if cause == "gone" else 2)
+
+
+def test_a_sink_may_return_an_exception_as_its_error(app_db: AppDb):
+    bus = Bus(lambda message: Undeliverable(ValueError("big")) if message.type == "a" else None)
+    with shop(app_db) as made:
+        publish(made, ("a", None), ("b", None))
+        pump(publisher(made, bus))
+        assert states(made) == {"a": "parked", "b": "done"}
+
+
 def test_messages_are_published_even_if_every_wakeup_is_lost(app_db: AppDb):
     with shop(app_db) as made:
 
