@@ -22,6 +22,9 @@ COPIES = {
     "text": "replace({column}, {key}::text, ({key} + n)::text)",
     "bytea": "decode(replace(encode({column}, 'escape'), {key}::text, ({key} + n)::text), 'escape')",
     "bigint": "CASE WHEN {column} > 1e15 THEN {column} - {count} + n ELSE {column} END",
+    # The key of a handler's task is its event's ID.
+    "key": "CASE WHEN length({column}) = 36 THEN left({column}, 28) || lpad(to_hex(n), 8, '0')"
+    " ELSE replace({column}, {key}::text, ({key} + n)::text) END",
     # These must be unique, but an event's do not contain its key.
     "identity_digest": "sha256({column} || int8send(n))",
     "message_id": "CASE WHEN {column} = {key}::text THEN ({key} + n)::text ELSE n || {column} END",
@@ -59,6 +62,7 @@ def _find_task(db: psycopg.Connection, key: int) -> list[tuple[str, str]]:
     tables = [
         name
         for (name,) in db.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'landed'")
+        if name != "landed_queues"  # one row for all tasks of a queue
     ]
     rows = [row for table in tables for row in _find_rows(db, table, rf"\m{key}\M").values()]
     ids = {id for row in rows for id in UUID.findall(row)}
