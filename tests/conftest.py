@@ -117,7 +117,7 @@ SLOW = (
     "tests/both_databases/webhooks/test_on_call.py",
     "tests/both_databases/webhooks/test_operations.py",
     "tests/both_databases/webhooks/test_own_transaction.py",
-    "tests/both_databases/webhooks/test_provider_deliveries.py::test_a_malformed_member_of_a_batch_does_not_affect_the_others",
+    "tests/both_databases/webhooks/test_provider_deliveries.py::test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_events",
     "tests/both_databases/webhooks/test_receive_command.py",
     "tests/both_databases/webhooks/test_receiving_crashes.py",
     "tests/both_databases/webhooks/test_receiving_fuzz.py",

@@ -214,7 +214,9 @@ async def check_rows(shop: Shop, open_events: set[str], open_effects: set[str]) 
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))]
 )
-async def test_nothing_is_executed_twice_or_lost_and_only_open_work_remains(app_db, seed):
+async def test_random_histories_with_retention_run_all_work_once_and_keep_only_unfinished_work(
+    app_db, seed
+):
     await check_history(app_db, seed)
 
 
@@ -230,7 +232,7 @@ async def test_nothing_is_executed_twice_or_lost_and_only_open_work_remains(app_
     ],
     ids=["no markers", "no fingerprints", "ignores incidents", "retains tasks"],
 )
-async def test_the_generated_history_detects_an_injected_bug(
+async def test_the_retention_model_test_detects_an_injected_bug(
     app_db, monkeypatch, owner, name, broken
 ):
     monkeypatch.setattr(owner, name, broken)
@@ -315,7 +317,7 @@ def test_a_version_deleted_by_retention_still_supersedes_older_ones_and_cannot_b
             assert (ordering.newer_confirmed_us(conn, effect) is not None) is is_old
 
 
-def test_an_abandoned_effect_loses_its_payload_but_keeps_its_history(app_db):
+def test_retention_erases_an_abandoned_effects_payload_but_keeps_its_attempts(app_db):
     _, effect_id = handled_event(app_db)
     with app_db.engine.begin() as conn:
         conn.execute(update(tables.effects).values(reason=records.EffectReason.GIVEN_UP.value))
@@ -335,7 +337,7 @@ def store(db, id="e", **options):
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0]
 
 
-def test_a_deleted_event_that_was_ignored_is_handled_once_it_has_a_handler(app_db):
+def test_an_ignored_event_deleted_by_retention_is_accepted_if_redelivered_with_a_handler(app_db):
     store(app_db, disposition=TYPE_IGNORED)
     expire(app_db, days=2)
     assert event_ids(app_db) == []
@@ -349,7 +351,7 @@ def test_a_deleted_event_that_was_ignored_is_handled_once_it_has_a_handler(app_d
         assert (count(conn, all_tasks), count(conn, tables.receipts)) == (1, 1)
 
 
-def test_a_replay_retains_its_events_and_cannot_start_beyond_the_boundary(app_db):
+def test_an_open_replay_keeps_its_events_from_deletion_and_cannot_start_beyond_retention(app_db):
     def create(since_us):
         selection = {"since_us": since_us, "until_us": since_us + 1}
         plan = plans.ReplayPlan(
@@ -396,7 +398,9 @@ JOB = tasks.NewTask(kind="job", function="export", key="7", body=b"{}", argument
 @on_postgres
 @pytest.mark.parametrize("is_broken", [False, pytest.param(True, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("first", ["receipts", "effects", "tasks"])
-def test_a_duplicate_that_waits_for_the_deletion_of_its_row_is_not_stored(app_db, first, is_broken):
+def test_a_duplicate_that_races_with_retention_deleting_the_original_is_not_stored(
+    app_db, first, is_broken
+):
     """With ``is_broken``, the insert checks only the marker, and relies on the unique index."""
     submit = {
         "receipts": lambda db: receipts.store_receipts(db, [worker_lives.arrival("e")]),
@@ -484,7 +488,7 @@ async def test_a_retention_that_is_too_short_for_a_provider_fails_at_startup(key
     assert default.age_us == max(14, key_days) * DAY
 
 
-def test_the_guide_sets_one_period_for_work_and_responses():
+def test_the_retention_guides_example_sets_one_period_for_work_and_stored_responses():
     sessions = sessionmaker(create_engine("sqlite://"))
     page = Page("docs/guides/retention.md", Landed=Landed, sessions=sessions, timedelta=timedelta)
     page.run_sync("retention=timedelta")

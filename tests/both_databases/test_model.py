@@ -130,7 +130,7 @@ def test_a_restored_effect_that_waits_behind_an_incident_is_not_polled() -> None
     check("sqlite", 1198, 1)
 
 
-def test_a_failure_is_shrunk_to_a_script_that_reproduces_it() -> None:
+def test_a_model_test_failure_is_shrunk_to_a_script_that_reproduces_it() -> None:
     app = App((Function("e1", api="bank"), Function("j2")), {"bank": {"idempotency_ttl": 3600}})
     steps = (Deliver(101), Fail("bank", "lose"), Wait(1), Enqueue("e1", item=2))
     with fresh_key.broken():

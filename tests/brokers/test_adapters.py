@@ -95,14 +95,14 @@ async def test_the_adapter_reports_an_unreachable_broker(broker, name):
     await check_broker_outage(reader(url), sink(url))
 
 
-async def test_a_missing_destination_is_an_outage(broker, name):
+async def test_a_missing_topic_or_queue_is_reported_as_a_broker_outage(broker, name):
     options = {"request_timeout_ms": 2000} if broker.kind == "kafka" else {}
     url = broker.url(name)
     await check_broker_outage(reader(url, **options), sink(url, **options))
 
 
 @pytest.mark.parametrize("is_acknowledging", [False, True])
-async def test_a_broker_that_dies_under_an_idle_connection_is_detected(
+async def test_the_reader_and_sink_detect_a_broker_killed_while_their_connections_are_idle(
     broker, name, is_acknowledging
 ):
     async with peer_of(broker) as peer:
@@ -224,7 +224,7 @@ async def test_a_backlog_is_read_in_bounded_batches_and_reported_as_lag(broker, 
 
 
 @pytest.mark.only_on("kafka")
-async def test_a_rebalance_and_an_offset_reset_handle_nothing_twice(broker, name, tmp_path):
+async def test_a_kafka_rebalance_or_offset_reset_handles_no_message_twice(broker, name, tmp_path):
     from aiokafka import AIOKafkaConsumer, TopicPartition
 
     first, second, third = (
@@ -269,7 +269,7 @@ async def test_a_rebalance_and_an_offset_reset_handle_nothing_twice(broker, name
 
 
 @pytest.mark.only_on("nats")
-async def test_a_deleted_consumer_reads_the_stream_again_and_handles_nothing_twice(
+async def test_after_its_nats_consumer_is_deleted_the_inbox_resumes_and_handles_no_message_twice(
     broker, name, tmp_path
 ):
     service = Service(tmp_path, broker.url(name))
@@ -284,7 +284,9 @@ async def test_a_deleted_consumer_reads_the_stream_again_and_handles_nothing_twi
 
 
 @pytest.mark.only_on("nats")
-async def test_messages_that_went_to_another_reader_are_not_overtaken(broker, name):
+async def test_the_nats_reader_keeps_order_when_a_stale_reader_fetched_an_earlier_message(
+    broker, name
+):
     async with peer_of(broker) as peer:
         await peer.create(name)
         async with aclosing(reader(broker.url(name)).read("g")) as batches:
@@ -298,7 +300,9 @@ async def test_messages_that_went_to_another_reader_are_not_overtaken(broker, na
 
 @pytest.mark.only_on("nats")
 @pytest.mark.parametrize("waiting", [0, 1])
-async def test_a_consumer_that_another_inbox_has_redefined_is_not_read(broker, name, waiting):
+async def test_the_nats_reader_raises_if_another_inbox_changed_its_consumers_subject_filter(
+    broker, name, waiting
+):
     name += str(waiting)
     async with peer_of(broker) as peer:
         await peer.create(name + "other")
@@ -317,7 +321,7 @@ async def test_a_consumer_that_another_inbox_has_redefined_is_not_read(broker, n
 
 
 @pytest.mark.only_on("nats")
-async def test_messages_of_a_work_queue_stream_are_removed_once_read(broker, name):
+async def test_messages_of_a_nats_work_queue_stream_are_removed_once_read(broker, name):
     async with peer_of(broker) as peer:
         await peer.create(name + "other")
         js = peer.client.jetstream()
@@ -330,7 +334,9 @@ async def test_messages_of_a_work_queue_stream_are_removed_once_read(broker, nam
 
 
 @pytest.mark.only_on("kafka")
-async def test_aborted_transactions_are_skipped_and_compressed_batches_are_read(broker, name):
+async def test_the_kafka_reader_skips_aborted_transactions_and_reads_compressed_batches(
+    broker, name
+):
     from aiokafka import AIOKafkaProducer
 
     async with peer_of(broker) as peer:
@@ -350,7 +356,7 @@ async def test_aborted_transactions_are_skipped_and_compressed_batches_are_read(
 
 
 @pytest.mark.only_on("rabbitmq")
-async def test_a_message_that_reaches_no_queue_is_not_delivered_unless_the_url_allows_it(
+async def test_an_unroutable_rabbitmq_message_counts_as_delivered_only_with_unroutable_drop(
     broker, name
 ):
     url = broker.url("amq.topic")
@@ -359,7 +365,7 @@ async def test_a_message_that_reaches_no_queue_is_not_delivered_unless_the_url_a
 
 
 @pytest.mark.only_on("rabbitmq")
-async def test_a_broker_queue_with_another_consumer_is_not_read(broker, name):
+async def test_reading_a_rabbitmq_queue_that_has_another_consumer_raises(broker, name):
     async with peer_of(broker) as peer:
         await peer.create(name)
     async with aclosing(reader(broker.url(name)).read("g")) as first:
@@ -369,7 +375,7 @@ async def test_a_broker_queue_with_another_consumer_is_not_read(broker, name):
 
 
 @pytest.mark.only_on("kafka", "rabbitmq", "nats", slow=True)
-async def test_memory_does_not_grow_with_the_backlog(broker, name):
+async def test_a_broker_readers_memory_stays_bounded_with_a_large_backlog(broker, name):
     """The backlog has 96 MB. ``make bench`` measures a whole worker with a million messages."""
     async with peer_of(broker) as peer:
         await peer.create(name)

@@ -169,7 +169,7 @@ class Chaos:
         }
 
 
-async def test_no_message_is_lost_duplicated_or_reordered(
+async def test_no_message_is_lost_duplicated_or_reordered_by_worker_database_and_broker_crashes(
     broker, crashing_cluster, name, tmp_path, request
 ):
     chaos = Chaos(broker, crashing_cluster, name, tmp_path)

@@ -21,7 +21,9 @@ COMMANDS = {
 
 
 @pytest.mark.parametrize("application", list(COMMANDS))
-async def test_a_worker_reserves_each_order_once(broker, name, tmp_path, application):
+async def test_the_example_stock_worker_handles_a_duplicated_order_message_once(
+    broker, name, tmp_path, application
+):
     with closing(sqlite3.connect(tmp_path / "stock.sqlite")) as conn:
         conn.executescript(
             "CREATE TABLE items (sku text PRIMARY KEY, reserved int); INSERT INTO items VALUES ('tea', 0)"

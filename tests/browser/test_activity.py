@@ -33,7 +33,9 @@ def press(page: Page, name: str) -> None:
 
 
 @pytest.mark.slow
-def test_filters_and_pages_are_kept_in_the_url(shop: Bookshop, visit: Visit) -> None:
+def test_the_activity_page_keeps_filters_and_pagination_in_the_url(
+    shop: Bookshop, visit: Visit
+) -> None:
     shop.schedule_reviews(*(f"p{number}" for number in range(53)))
     page = visit(f"{shop.url}activity?tenant=nobody")
     expect(page.get_by_text("Nothing matches these filters.")).to_be_visible()
@@ -62,7 +64,9 @@ def test_filters_and_pages_are_kept_in_the_url(shop: Bookshop, visit: Visit) -> 
 
 
 @pytest.mark.slow
-def test_the_list_refreshes_and_retries_by_keyboard(shop: Bookshop, visit: Visit) -> None:
+def test_the_activity_list_refreshes_itself_and_a_job_can_be_retried_by_keyboard(
+    shop: Bookshop, visit: Visit
+) -> None:
     shop.broken.add("21")
     page = visit(f"{shop.url}activity?key=order/21&kind=job")
     expect(page.get_by_text("Nothing matches these filters.")).to_be_visible()
@@ -117,7 +121,7 @@ def test_bulk_cancel_reports_an_effect_that_was_sent_after_its_selection(
     assert (len(responses), shop.captured.count("31"), shop.captured.count("32")) == (2, 0, 1)
 
 
-def test_hostile_text_is_only_ever_shown_as_text(shop: Bookshop, visit: Visit) -> None:
+def test_the_dashboard_escapes_html_in_untrusted_text(shop: Bookshop, visit: Visit) -> None:
     """The policy is bypassed, so that it cannot hide a missing escape."""
     markup = HOSTILE[0] + HOSTILE[1]
     page = visit(f"{shop.url}activity", bypass_csp=True)
@@ -155,7 +159,9 @@ def test_hostile_text_is_only_ever_shown_as_text(shop: Bookshop, visit: Visit) -
 
 
 @pytest.mark.slow
-def test_every_view_is_accessible(shop: Bookshop, visit: Visit) -> None:
+def test_the_activity_and_workers_pages_pass_accessibility_checks(
+    shop: Bookshop, visit: Visit
+) -> None:
     shop.lost.add("51")
     shop.declined.add("52")
     for order in ("51", "52", "53"):

@@ -27,7 +27,9 @@ def press(place: Locator, name: str) -> None:
     place.get_by_role("button", name=name, exact=True).click()
 
 
-def test_first_of_two_concurrent_resolutions_wins(shop: Shop, visit: Visit) -> None:
+def test_the_first_of_two_operators_resolving_the_same_incident_wins(
+    shop: Shop, visit: Visit
+) -> None:
     """Guards against a card that is charged again because a second operator did not see the first decision."""
     shop.ask(77)
     ann, bob = visit(shop.url), visit(shop.url, who="bob")
@@ -49,7 +51,9 @@ def test_first_of_two_concurrent_resolutions_wins(shop: Shop, visit: Visit) -> N
     assert shop.charged.count("/charges/77") == 1
 
 
-def test_a_resolution_whose_response_is_lost_is_applied_once(shop: Shop, visit: Visit) -> None:
+def test_resolving_an_incident_applies_once_when_the_page_retries_after_lost_responses(
+    shop: Shop, visit: Visit
+) -> None:
     """Guards against a page that breaks the promise of the product that it belongs to."""
     shop.ask(78)
     page = visit(shop.url)
@@ -77,7 +81,7 @@ def test_a_resolution_whose_response_is_lost_is_applied_once(shop: Shop, visit: 
     assert (len(keys), len(set(keys))) == (5, 1)
 
 
-def test_everything_can_be_done_by_keyboard(shop: Shop, visit: Visit) -> None:
+def test_an_incident_can_be_resolved_by_keyboard_alone(shop: Shop, visit: Visit) -> None:
     """Guards against a focus that is lost when buttons change, and a way back that is not there."""
     shop.ask(79)
     page = visit(shop.url)
@@ -97,7 +101,9 @@ def test_everything_can_be_done_by_keyboard(shop: Shop, visit: Visit) -> None:
     expect(incident.locator(".outcome")).to_be_focused()
 
 
-def test_a_blocked_device_event_is_listed_and_resumed(shop: Shop, visit: Visit) -> None:
+def test_the_dashboard_lists_a_devices_rejected_event_and_lets_an_operator_retry_it(
+    shop: Shop, visit: Visit
+) -> None:
     """Guards against a blocked device that goes unnoticed."""
     shop.till.sell(5521, 5522, 5523)
     page = visit(shop.url)
@@ -116,7 +122,9 @@ def test_a_blocked_device_event_is_listed_and_resumed(shop: Shop, visit: Visit) 
     assert shop.till.left() == 0
 
 
-def test_one_click_retries_every_event_after_a_fix(tmp_path: Path, visit: Visit) -> None:
+def test_an_operator_retries_all_failed_events_of_an_incident_with_one_click(
+    tmp_path: Path, visit: Visit
+) -> None:
     """Guards against events that a buggy release leaves behind, and a page that is dead after a restart."""
     buggy = Shop(tmp_path)
     with served(buggy) as url:
@@ -148,7 +156,7 @@ def test_one_click_retries_every_event_after_a_fix(tmp_path: Path, visit: Visit)
         expect(ann.get_by_role("heading", level=1)).to_have_text("No open incidents")
 
 
-def test_the_pages_are_accessible(
+def test_the_dashboard_pages_pass_accessibility_checks(
     tmp_path: Path, visit: Visit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against pages that a phone, a keyboard or a screen reader cannot use, in all their states."""

@@ -34,7 +34,7 @@ def press(page: Page, name: str) -> None:
     expect(button).not_to_have_attribute("aria-disabled", "true")
 
 
-def test_the_demo_shows_a_duplicate_transfer_without_landed_and_one_with_it(
+def test_a_lost_response_duplicates_a_demo_deposit_without_landed_but_not_with_landed(
     demo: str, visit: Visit
 ) -> None:
     """Guards against a first page that only describes the behavior: both services are real."""

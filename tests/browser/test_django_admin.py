@@ -61,7 +61,9 @@ def log_in(page: Page, name: str) -> None:
     page.get_by_role("link", name="Incidents").click()
 
 
-def test_a_viewer_is_offered_no_actions_and_sees_djangos_commands(admin_url, visit: Visit) -> None:
+def test_a_read_only_admin_user_sees_manage_py_commands_and_no_action_buttons(
+    admin_url, visit: Visit
+) -> None:
     log_in(page := visit(admin_url), "vic")
     page.get_by_role("link", name="as a full page").click()
     incident = page.get_by_role("article").filter(has_text="order/7")

@@ -21,7 +21,7 @@ def from_package(route: Route) -> None:
     route.fulfill(path=file) if file.exists() else route.abort()
 
 
-def test_the_api_docs_page_places_an_order_and_its_repeat_is_a_replay(
+def test_repeating_a_request_from_the_fastapi_docs_page_returns_the_stored_response(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against API docs that omit the key, so that every request from them is rejected."""

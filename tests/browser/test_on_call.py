@@ -18,7 +18,7 @@ def card(place: Page | Locator, title: str) -> Locator:
     return place.get_by_role("article", name=title)
 
 
-def test_operators_pause_an_effect_read_a_traceback_and_resolve_a_group(
+def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incidents(
     tmp_path: Path, visit: Visit
 ) -> None:
     def save(page: Page, name: str) -> None:

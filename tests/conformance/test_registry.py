@@ -13,6 +13,6 @@ def test_a_conformance_requirements_name_reads_as_a_sentence() -> None:
         assert len(each.sentence.split()) >= 3, each.name
 
 
-def test_requirements_list_the_test_controls_that_they_use() -> None:
+def test_every_engine_test_control_is_used_by_a_conformance_requirement() -> None:
     pulled = {control for each in all_requirements() for control in each.controls}
     assert pulled == set(EngineControl)

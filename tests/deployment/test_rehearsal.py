@@ -17,7 +17,9 @@ pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.mark.parametrize("stack", [FASTAPI, FLASK, DJANGO], ids=["fastapi", "flask", "django"])
-def test_nothing_acknowledged_is_lost_and_no_effect_is_executed_twice(machine, stack, request):
+def test_a_deploy_failover_and_restore_lose_no_acknowledged_work_and_repeat_no_effect(
+    machine, stack, request
+):
     shop = Rehearsal(machine, stack)
     shop.start()
     with psycopg.connect(shop.database.url("app")) as conn, pytest.raises(InsufficientPrivilege):
@@ -43,7 +45,7 @@ def test_nothing_acknowledged_is_lost_and_no_effect_is_executed_twice(machine, s
     request.node.user_properties.append(("summary", summary))
 
 
-def test_the_rehearsal_fails_without_the_restore_command(machine):
+def test_restoring_a_backup_without_running_the_restore_command_repeats_an_effect(machine):
     shop = Rehearsal(machine, FASTAPI)
     shop.start()
     with pytest.raises(AssertionError, match=r"executed twice|receipts of other orders"):

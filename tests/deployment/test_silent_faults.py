@@ -85,7 +85,9 @@ class FaultyShop(Rehearsal):
     [(FASTAPI, "asyncpg"), (FLASK, "pgbouncer"), (DJANGO, "pgbouncer")],
     ids=["fastapi-asyncpg", "flask-pgbouncer", "django-pgbouncer"],
 )
-def test_the_shop_finishes_its_work_after_each_silent_network_fault(machine, stack, route, request):
+def test_the_application_finishes_its_work_after_each_silent_network_fault(
+    machine, stack, route, request
+):
     shop = FaultyShop(machine, stack, route)
     shop.start()
     for fault in (stall_proxy, lose_clients, fill_connections, reject_writes, lose_workers):
@@ -101,7 +103,9 @@ def test_the_shop_finishes_its_work_after_each_silent_network_fault(machine, sta
     request.node.user_properties.append(("summary", summary))
 
 
-def test_the_shop_gets_stuck_after_a_silent_fault_without_the_deadline(machine, monkeypatch):
+def test_the_application_hangs_after_a_silent_network_fault_without_a_short_database_timeout(
+    machine, monkeypatch
+):
     shop = FaultyShop(machine, FASTAPI, "asyncpg", timeout_s=3600)
     shop.start()
     shop.proxy.silence()

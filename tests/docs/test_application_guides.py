@@ -257,7 +257,7 @@ async def test_the_lookup_example_resolves_a_lost_response(shop):
     assert ([one.method for one in sent], states) == (["PUT", "GET", "PUT"], ["confirmed"] * 2)
 
 
-async def test_the_retention_boundary_example_rejects_an_old_event(shop):
+async def test_the_max_event_age_example_rejects_an_old_event(shop):
     page = Page("docs/guides/retention.md", **shop.names)
     await page.run("max_event_age=")
     body = b'{"id": "evt_1", "type": "paid", "created": 1000, "data": {"object": {}}}'
@@ -297,7 +297,7 @@ async def test_the_broker_examples_run(shop):
         ]
 
 
-async def test_broker_options_are_accepted_at_startup(shop, monkeypatch):
+async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, monkeypatch):
     for name in ("ORDERS_URL", "AUDIT_URL"):
         monkeypatch.setenv(name, "kafka+tls://127.0.0.1:9/orders")
     page = Page("docs/guides/brokers.md", context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
@@ -333,7 +333,7 @@ async def test_the_connection_pooler_example_runs(postgres_cluster, postgres_url
     page["engine"].dispose()
 
 
-def test_the_example_of_keys_in_your_own_transaction_runs():
+def test_the_example_of_idempotency_keys_in_a_caller_managed_transaction_runs():
     engine = create_engine("sqlite://")
     with engine.begin() as conn:
         Base.metadata.create_all(conn)

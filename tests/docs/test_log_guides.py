@@ -136,7 +136,7 @@ async def test_the_evolving_events_examples_run():
     await new.close()
 
 
-async def test_the_example_of_an_aggregate_for_browsers_runs():
+async def test_the_example_of_an_aggregate_that_browsers_write_to_runs():
     application = Landed("shop", "memory:", caller=lambda: "ann")
     page = Page("docs/guides/browser.md", **IMPORTS, landed=application)
     await page.run("class Shelf")
@@ -151,7 +151,7 @@ async def test_the_log_server_url_example_runs():
     await page["landed"].close()
 
 
-async def test_the_watch_example_runs():
+async def test_the_example_of_watching_the_log_for_events_runs():
     page = Page("docs/guides/engines.md", key=KEY)
     page.placeholders["    ..."] = "    break"
     async with await landed.connect("memory:") as log:
@@ -200,7 +200,7 @@ async def test_the_example_of_a_log_and_a_projection_on_postgres_runs(postgres_u
     assert page["found"].state == 3
 
 
-def test_the_example_of_a_projection_into_your_tables_runs():
+def test_the_example_of_a_projection_into_application_tables_runs():
     page = Page("docs/guides/projections.md")
     Path("cards.py").write_text(page.source("landed.projection("))
     rebuild = "-m landed projection rebuild balances --app cards:landed --yes"
@@ -214,7 +214,7 @@ def test_the_example_of_a_projection_into_your_tables_runs():
 
 
 @pytest.mark.real_loop
-async def test_the_example_of_a_typed_aggregate_with_a_queue_a_watch_and_a_trim_runs(capsys):
+async def test_the_example_of_queuing_watching_and_trimming_a_typed_aggregates_events_runs(capsys):
     page = Page("docs/guides/aggregate-streams.md")
     page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
     await page.run("class Meter(")

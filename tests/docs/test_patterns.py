@@ -54,7 +54,9 @@ class Providers:
         ({"charges": [LOST]}, "charging", ["reservations", "charges"]),
     ],
 )
-async def test_a_saga_compensates_only_for_a_certain_failure(shop, responses, state, executed):
+async def test_the_saga_example_compensates_only_when_a_step_definitely_failed(
+    shop, responses, state, executed
+):
     page, providers = Page("docs/guides/saga.md", **shop.names), Providers(**responses)
     await page.run("async def charged")
     async with shop.harness() as running:
@@ -67,7 +69,7 @@ async def test_a_saga_compensates_only_for_a_certain_failure(shop, responses, st
     assert providers.executed == dict.fromkeys(executed, 1)
 
 
-async def test_a_saga_survives_a_crash_at_every_boundary(tmp_path):
+async def test_the_saga_example_completes_after_a_crash_at_every_crash_point(tmp_path):
     engines, providers = [], defaultdict(lambda: Providers(charges=[402]))
 
     def make_app(run):

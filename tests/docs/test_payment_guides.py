@@ -64,7 +64,7 @@ async def test_the_mollie_example_runs(shop, monkeypatch):
     assert "/landed/mollie?landed_token=" in json.loads(writes[0].content)["webhookUrl"]
 
 
-async def test_the_examples_for_other_senders_run(shop):
+async def test_the_examples_for_other_webhook_providers_run(shop):
     page = Page("docs/guides/providers.md", **shop.names, json=json, Svix=Svix)
     await page.run("change_notices=True", has_token=lambda *_: True)
     await page.run("volatile=")

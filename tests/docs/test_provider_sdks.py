@@ -47,7 +47,7 @@ def with_forgeries(sign, event=EVENT):
 
 
 @pytest.mark.parametrize("reference", ["", "a:b", "a\\b", "a/b", "ü \\:"])
-def test_adyen_verification_agrees_with_its_sdk(reference):
+def test_adyen_signature_verification_agrees_with_the_adyen_sdk(reference):
     util = sdk("Adyen.util")
     item = adyen_item(merchantReference=reference, originalReference="9")
     for delivery, is_authentic in with_forgeries(payments.adyen, item):
@@ -59,7 +59,7 @@ def test_adyen_verification_agrees_with_its_sdk(reference):
         assert is_accepted(Adyen(SECRET), delivery) == expected == is_authentic
 
 
-def test_paddle_verification_agrees_with_its_sdk(monkeypatch):
+def test_paddle_signature_verification_agrees_with_the_paddle_sdk(monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path, str(Path(sys.prefix, "paddle"))])
     notifications = sdk("paddle_billing.Notifications")
     verifier, secret = notifications.Verifier(600), notifications.Secret(SECRET)
@@ -68,7 +68,7 @@ def test_paddle_verification_agrees_with_its_sdk(monkeypatch):
         assert is_accepted(Paddle(SECRET), delivery) == expected == is_authentic
 
 
-def test_mollie_verification_agrees_with_its_sdk():
+def test_mollie_signature_verification_agrees_with_the_mollie_sdk():
     validator = sdk("mollie.utils.webhooks.signature_validator").SignatureValidator
     for delivery, is_authentic in with_forgeries(payments.mollie):
         signature = validator.create_signature(delivery.body.decode(), SECRET)
@@ -76,7 +76,7 @@ def test_mollie_verification_agrees_with_its_sdk():
         assert is_accepted(Mollie(SECRET), delivery) == is_authentic
 
 
-def test_paypal_verification_agrees_with_its_sdk(monkeypatch):
+def test_paypal_signature_verification_agrees_with_the_paypal_sdk(monkeypatch):
     """The SDK builds the signed text. Its RSA check calls a function that pyOpenSSL has removed."""
     expected_text = sdk("paypalrestsdk").WebhookEvent._get_expected_sig
     certificates, pem = paypal.Certificates(), payments.paypal_certificate()

@@ -100,7 +100,9 @@ async def run_recipe(module, landed, url, stack, receive):
 @pytest.mark.real_loop
 @pytest.mark.filterwarnings("ignore")  # the SDKs' own warnings
 @pytest.mark.parametrize("module", RECIPES)
-async def test_a_recipe_classifies_the_providers_responses(shop, monkeypatch, module):
+async def test_each_vendor_sdk_example_maps_provider_responses_to_the_right_effect_state(
+    shop, monkeypatch, module
+):
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_MAX_ATTEMPTS"):
         monkeypatch.setenv(name, "2")
     name, arguments, when_limited = RECIPES[module]

@@ -30,7 +30,7 @@ NAMES = {
 } | {"current_user": lambda: "ann"}
 
 
-def test_the_readme_shop_runs_with_only_its_own_imports():
+def test_the_readme_shop_example_runs_without_extra_imports():
     page = Page("README.md")
     page.run_sync("def place")
     page.run_sync("def capture")
@@ -46,7 +46,7 @@ def test_the_readme_shop_runs_with_only_its_own_imports():
     page["engine"].dispose()
 
 
-def test_the_readme_aggregate_runs_with_only_its_own_imports():
+def test_the_readme_aggregate_example_runs_without_extra_imports():
     page = Page("README.md")
     page.run_sync("class Card")
     with TestClient(page["app"]) as client:
@@ -98,7 +98,7 @@ async def test_the_dependency_injection_example_runs(shop):
         assert await shop.column(Order.sku) == ["tea"]
 
 
-async def test_a_retry_does_not_depend_on_a_lagging_replica(shop):
+async def test_a_retried_request_gets_its_stored_response_despite_a_lagging_read_replica(shop):
     replica = create_async_engine("sqlite+aiosqlite:///replica.sqlite", poolclass=NullPool)
     async with replica.begin() as conn:
         await conn.run_sync(Base.metadata.create_all)
@@ -110,7 +110,7 @@ async def test_a_retry_does_not_depend_on_a_lagging_replica(shop):
         assert await shop.column(Order.sku) == ["tea", "mate"]
 
 
-async def test_guests_have_separate_keys_that_survive_a_login(shop):
+async def test_guest_users_have_separate_idempotency_keys_that_survive_a_login(shop):
     page = Page(SETUPS, **shop.names | NAMES, app=create_app(shop))
     await page.run("async def check_out")
     ann, bob = (f"basket={UUID(int=number)}" for number in (1, 2))

@@ -58,7 +58,7 @@ async def history(http, on, account):
     return (await http.get(f"{on.url}/api/accounts/{account}/history")).json()
 
 
-async def test_twelve_concurrent_duplicates_on_three_processes_commit_once(fleet):
+async def test_twelve_concurrent_duplicate_deposits_on_three_replicas_commit_once(fleet):
     account, key = uuid4(), str(uuid4())
     async with httpx.AsyncClient() as http:
         await deposit(http, fleet.replicas[0], account, 1000, "first")
@@ -77,7 +77,7 @@ async def test_twelve_concurrent_duplicates_on_three_processes_commit_once(fleet
             assert [event["amountCents"] for event in seen["events"]] == [1000, 500]
 
 
-async def test_closing_the_connection_after_sending_does_not_cancel_the_request(fleet):
+async def test_a_deposit_retried_after_the_client_disconnected_commits_once(fleet):
     account, key = uuid4(), str(uuid4())
     first, second = fleet.replicas[:2]
     body = '{"amountCents":50}'
@@ -113,7 +113,7 @@ async def test_endless_headers_are_rejected_and_not_buffered(fleet):
     writer.close()
 
 
-async def test_a_killed_replica_loses_no_stored_response(fleet):
+async def test_a_retry_gets_the_original_response_after_the_replica_that_served_it_is_killed(fleet):
     account, key = uuid4(), str(uuid4())
     victim, other = fleet.add("victim"), fleet.replicas[0]
     async with httpx.AsyncClient() as http:
@@ -138,7 +138,7 @@ async def test_a_killed_replica_loses_no_stored_response(fleet):
     assert "Traceback" not in errors
 
 
-async def test_a_replica_reports_a_log_outage_and_recovers(tmp_path):
+async def test_during_a_log_outage_a_replica_returns_503_and_is_live_but_not_ready(tmp_path):
     with (
         Fleet(tmp_path, 0) as running,
         replica(running.log.port, "lonely", "--deadline", "1", "--attempt-timeout", "0.4") as alone,
@@ -171,7 +171,9 @@ async def test_a_replica_reports_a_log_outage_and_recovers(tmp_path):
         (("--replica", "line\nfeed"), "--replica"),
     ],
 )
-def test_an_invalid_configuration_prints_a_one_line_error(flags, word, capsys):
+def test_the_accounts_service_prints_a_one_line_error_for_an_invalid_configuration(
+    flags, word, capsys
+):
     first = ["accounts", "--log", "memory:", "--client-id", CLIENT_ID, "--listen", "127.0.0.1:0"]
     assert run([*first, *flags]) == 2
     output = capsys.readouterr().err
@@ -179,7 +181,7 @@ def test_an_invalid_configuration_prints_a_one_line_error(flags, word, capsys):
     assert output.count("\n") == 1
 
 
-def test_a_port_in_use_prints_one_line(capsys):
+def test_the_accounts_service_prints_a_one_line_error_when_its_port_is_in_use(capsys):
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
@@ -203,7 +205,7 @@ def test_a_non_loopback_address_is_served_only_with_caller_authentication():
         assert open_one.stop()[0] == 0
 
 
-def test_a_missing_extra_prints_a_one_line_error():
+def test_the_accounts_service_prints_a_one_line_error_when_fastapi_is_not_installed():
     program = (
         "import sys; sys.modules['fastapi'] = None; from demo.__main__ import main as run; "
         f"sys.exit(run(['accounts', '--log', 'memory:', '--client-id', '{CLIENT_ID}']))"

@@ -66,7 +66,7 @@ async def deposit(
     )
 
 
-async def test_an_unavailable_projection_reports_not_applied_and_loses_nothing(
+async def test_a_deposit_during_a_projection_database_outage_gets_503_and_succeeds_on_retry(
     fleet: Fleet, base: Base
 ) -> None:
     account, (a, b) = uuid4(), fleet.replicas
@@ -88,7 +88,7 @@ async def test_an_unavailable_projection_reports_not_applied_and_loses_nothing(
         assert (await http.get(f"{a.url}/readyz")).status_code == 200
 
 
-async def test_sessions_killed_under_load_neither_lose_nor_duplicate_writes(
+async def test_killing_postgres_sessions_under_load_neither_loses_nor_duplicates_writes(
     fleet: Fleet, base: Base
 ) -> None:
     accounts = [uuid4() for _ in range(3)]
@@ -137,7 +137,7 @@ async def test_sessions_killed_under_load_neither_lose_nor_duplicate_writes(
                 assert seen["balanceCents"] == len(ids)
 
 
-async def test_a_rebuild_under_running_replicas_changes_no_response(
+async def test_rebuilding_the_projection_while_replicas_run_changes_no_stored_response(
     fleet: Fleet, base: Base
 ) -> None:
     account = uuid4()
@@ -157,7 +157,7 @@ async def test_a_rebuild_under_running_replicas_changes_no_response(
         ] == 52
 
 
-def test_a_replica_with_different_settings_is_rejected_and_both_values_are_named(
+def test_a_replica_whose_settings_differ_from_the_stored_ones_exits_and_prints_both_values(
     fleet: Fleet, base: Base
 ) -> None:
     first = ["accounts", "--listen", "127.0.0.1:0", "--log", f"landed://127.0.0.1:{fleet.log.port}"]
@@ -180,7 +180,7 @@ def test_a_replica_with_different_settings_is_rejected_and_both_values_are_named
         (lambda url: url.partition("?")[0] + "?host=/nowhere", "No such file"),
     ],
 )
-def test_an_unreachable_database_prints_a_one_line_error(
+def test_the_accounts_service_prints_a_one_line_error_for_an_unreachable_database(
     fleet: Fleet, base: Base, change, word
 ) -> None:
     ended = run_to_end(

@@ -137,7 +137,7 @@ ATTACKS = (
     "count", [8, pytest.param(4_096, marks=pytest.mark.long)], ids=["few", "many"]
 )
 @pytest.mark.parametrize("attack", ATTACKS)
-async def test_an_attack_is_cut_off_and_other_clients_are_served(
+async def test_the_log_server_disconnects_attackers_and_keeps_serving_other_clients(
     door: Door, attack: Callable[[Door], Awaitable[None]], count: int
 ) -> None:
     """Guards against a client that need not even be known to stop a server for all others."""
@@ -165,7 +165,9 @@ def peak_kib(pid: int) -> int:
 
 
 @pytest.mark.long
-async def test_memory_stays_below_256_mb_whatever_clients_send(tmp_path: Path) -> None:
+async def test_log_server_memory_stays_below_256_mb_with_unfinished_requests_and_unread_responses(
+    tmp_path: Path,
+) -> None:
     """Guards against clients that fill the memory with unfinished requests or unread responses."""
     large = write(1, value=bytes(15 * MIB))
     with Serving(f"sqlite:///{tmp_path}/log.db") as serving:

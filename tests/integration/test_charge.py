@@ -113,7 +113,7 @@ def problem(response):
     return response.status_code, response.json()["code"]
 
 
-def test_a_decline_is_stored_and_a_second_card_pays(shop):
+def test_a_declined_payment_is_stored_for_retries_and_a_second_card_can_pay_the_order(shop):
     order, first, second = next(shop.orders), uuid4().hex, uuid4().hex
     assert problem(shop.pay(order, None, "good")) == (400, "idempotency_key_invalid")
     assert problem(shop.pay(order, first, "declined")) == (402, "card_declined")
@@ -126,7 +126,7 @@ def test_a_decline_is_stored_and_a_second_card_pays(shop):
     assert shop.outcome(order) == ("paid", [1, 1])
 
 
-def test_a_timeout_asks_for_a_retry_and_blocks_a_second_card(shop):
+def test_a_payment_that_times_out_returns_409_pending_and_blocks_paying_with_a_second_card(shop):
     order, key = next(shop.orders), uuid4().hex
     pending = shop.pay(order, key, "slow", timeout=0.1)
     assert problem(pending) == (409, "payment_pending")
@@ -145,7 +145,7 @@ def test_concurrent_retries_share_one_charge(shop):
     assert shop.outcome(order) == ("paid", [1])
 
 
-def test_a_retry_after_a_kill_receives_the_result(shop):
+def test_a_payment_retried_after_the_server_is_killed_succeeds_with_one_charge(shop):
     order, key = next(shop.orders), uuid4().hex
     with pytest.raises(httpx.TransportError):
         shop.pay(order, key, "good", die=1)
@@ -156,7 +156,7 @@ def test_a_retry_after_a_kill_receives_the_result(shop):
     assert shop.outcome(order) == ("paid", [1])
 
 
-def test_a_waiting_request_holds_no_connection(shop):
+def test_a_request_waiting_for_its_charge_holds_no_database_connection(shop):
     shop.server.kill()  # for empty pools
     shop.server.wait(PATIENCE_S)
     shop.start_server()

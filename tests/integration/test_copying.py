@@ -183,7 +183,7 @@ def test_a_copied_log_matches_its_source_and_accepts_new_writes(kinds, new_log, 
 
 
 @pytest.mark.parametrize("kinds", [("sqlite", "postgres"), ("postgres", "sqlite")], ids="-".join)
-def test_an_interrupted_copy_resumes_and_is_unusable_until_it_completes(kinds, new_log, capsys):
+def test_an_interrupted_log_copy_resumes_and_is_unusable_until_it_completes(kinds, new_log, capsys):
     source, target = map(new_log, kinds)
     asyncio.run(filled(source))
     reached = []
@@ -209,7 +209,9 @@ def test_an_interrupted_copy_resumes_and_is_unusable_until_it_completes(kinds, n
     assert asyncio.run(look(target)) == before
 
 
-def test_a_copy_interrupted_at_its_last_step_is_complete(new_log, capsys, monkeypatch):
+def test_a_log_copy_interrupted_at_its_last_step_matches_the_source_after_a_rerun(
+    new_log, capsys, monkeypatch
+):
     source = new_log("sqlite")
     asyncio.run(filled(source))
     before = asyncio.run(look(source))
@@ -234,7 +236,9 @@ def test_a_copy_interrupted_at_its_last_step_is_complete(new_log, capsys, monkey
         assert asyncio.run(look(target)) == before
 
 
-def test_data_deleted_in_the_source_between_attempts_is_deleted_in_the_copy(new_log, capsys):
+def test_a_resumed_log_copy_drops_events_trimmed_from_the_source_since_the_interruption(
+    new_log, capsys
+):
     source, target = new_log("postgres"), new_log("sqlite")
     asyncio.run(filled(source))
     arguments = [sys.executable, "-m", "tests.integration.copy_child", "12", source, target]
@@ -256,7 +260,7 @@ def test_data_deleted_in_the_source_between_attempts_is_deleted_in_the_copy(new_
     assert sum(len(list(pack.entries())) for pack in packs) == len(kept["feed"])
 
 
-def test_a_mismatch_is_reported_with_its_position_and_no_log_is_created(
+def test_a_log_copy_that_differs_from_its_source_reports_the_positions_and_creates_no_log(
     new_log, capsys, monkeypatch
 ):
     source, target = new_log("sqlite"), new_log("sqlite")
@@ -304,7 +308,7 @@ def test_copying_never_overwrites_a_log_or_another_logs_copy(new_log, capsys):
     assert "only an incomplete copy" in err
 
 
-def test_a_log_file_in_use_is_not_copied_and_database_writers_get_a_busy_error(
+def test_log_copy_rejects_a_sqlite_source_in_use_and_blocks_writes_to_a_postgres_source(
     new_log, capsys, monkeypatch
 ):
     source = new_log("sqlite")
@@ -354,7 +358,7 @@ def test_an_invalid_copy_destination_prints_a_one_line_error(new_log, capsys, tm
         assert err.count("\n") == 1
 
 
-def test_a_request_repeated_after_the_move_gets_its_original_response(
+def test_a_request_retried_after_copying_the_log_to_postgres_gets_its_original_response(
     new_log, capsys, postgres_url
 ):
     """One process on each log, and a shared projection that remembers the log as it was."""

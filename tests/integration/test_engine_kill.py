@@ -127,17 +127,21 @@ def rounds(path: Path, count: int, acks: int, seed: int) -> None:
     assert sum(known.acknowledged.values()) >= count * acks // 2
 
 
-def test_acknowledged_writes_survive_three_kills(tmp_path: Path) -> None:
+def test_acknowledged_writes_survive_three_kills_of_the_sqlite_log_process(tmp_path: Path) -> None:
     rounds(tmp_path / "log.db", 3, 400, 1)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 4))
-def test_acknowledged_writes_survive_twenty_kills(tmp_path: Path, seed: int) -> None:
+def test_acknowledged_writes_survive_twenty_kills_of_the_sqlite_log_process(
+    tmp_path: Path, seed: int
+) -> None:
     rounds(tmp_path / "log.db", 20, 3_000, seed)
 
 
-async def test_used_sequences_are_still_rejected_after_a_kill(tmp_path: Path) -> None:
+async def test_used_client_sequences_are_still_rejected_after_the_log_process_is_killed(
+    tmp_path: Path,
+) -> None:
     """All of them at once, and a new client lands all the same."""
     path = tmp_path / "log.db"
     known = Knowledge()

@@ -226,12 +226,16 @@ def check(path: Path, responses: dict[UUID, tuple[UUID, dict[str, int]]]) -> Non
     assert verify(path).is_sound
 
 
-async def test_a_fleet_survives_kills_stops_a_full_disk_and_lost_responses(tmp_path: Path) -> None:
+async def test_log_server_and_replicas_survive_sigkill_sigstop_a_full_disk_and_lost_responses(
+    tmp_path: Path,
+) -> None:
     await live(tmp_path, list(BLOWS), seed=1)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 6))
-async def test_a_fleet_survives_twenty_faults(tmp_path: Path, seed: int) -> None:
+async def test_log_server_and_replicas_survive_twenty_random_faults(
+    tmp_path: Path, seed: int
+) -> None:
     order = random.Random(seed)
     await live(tmp_path, [order.choice(BLOWS) for _ in range(20)], seed)

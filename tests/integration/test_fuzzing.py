@@ -221,7 +221,7 @@ def send(port: int, data: bytes, *, is_patient: bool) -> None:
 
 
 @pytest.mark.parametrize("seconds", [2, pytest.param(600, marks=pytest.mark.long)])
-def test_a_valid_request_succeeds_after_fuzzed_input(
+def test_every_server_port_still_responds_to_a_valid_request_after_fuzzed_input(
     tmp_path: Path, request: pytest.FixtureRequest, seconds: int
 ) -> None:
     """Guards against bytes that end a process, or stop it from serving."""

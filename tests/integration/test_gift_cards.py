@@ -69,7 +69,9 @@ def test_gift_cards_are_issued_redeemed_and_moved_once(
     assert {one["name"] for one in shown["parameters"]} == {"card", "Idempotency-Key"}
 
 
-def test_rows_and_aggregates_share_one_database(postgres_place: LogDatabase) -> None:
+def test_application_tables_and_the_aggregate_log_share_one_postgres_database(
+    postgres_place: LogDatabase,
+) -> None:
     """Guards against an application on PostgreSQL that has to name its database twice, or without a password."""
     sockets = postgres_place.cluster.sockets
     url = f"postgresql+psycopg://postgres:s3cret@/{postgres_place.new_database()}?host={sockets}"
@@ -104,7 +106,7 @@ asyncio.run(main(*map(int, sys.argv[1:])))
 
 @pytest.mark.parametrize("gift_cards", ["postgres", "landed"], indirect=True)
 @pytest.mark.parametrize("count", [60, pytest.param(800, marks=pytest.mark.long)])
-def test_two_processes_share_a_contended_gift_card(
+def test_two_processes_redeeming_one_gift_card_apply_each_request_once(
     gift_cards: Any, count: int, tmp_path: Path
 ) -> None:
     """Guards against processes that reject each other's requests, or both execute the same request."""

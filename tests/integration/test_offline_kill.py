@@ -128,16 +128,20 @@ def rounds(folder: Path, count: int, seed: int) -> None:
     audit_log(log, client, promised)
 
 
-def test_saved_device_events_survive_four_kills(tmp_path: Path) -> None:
+def test_saved_offline_events_commit_once_despite_four_kills_of_the_device_process(
+    tmp_path: Path,
+) -> None:
     rounds(tmp_path, 4, 1)
 
 
 @pytest.mark.long
-def test_saved_device_events_survive_fifty_kills(tmp_path: Path) -> None:
+def test_saved_offline_events_commit_once_despite_fifty_kills_of_the_device_process(
+    tmp_path: Path,
+) -> None:
     rounds(tmp_path, 50, 2)
 
 
-async def test_only_one_of_two_processes_sends_the_queue(tmp_path: Path) -> None:
+async def test_a_second_process_cannot_sync_an_offline_queue_that_is_in_use(tmp_path: Path) -> None:
     store, log = tmp_path / "queue.db", tmp_path / "log.db"
     key = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
     async with await AsyncQueue.open(store) as queue:

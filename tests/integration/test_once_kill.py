@@ -81,7 +81,7 @@ def servers(url):
 
 @pytest.mark.parametrize("keys", [10, pytest.param(300, marks=pytest.mark.long)])
 @pytest.mark.parametrize(("kind", "driver"), ASYNC_DRIVERS)
-async def test_each_key_has_one_row_and_one_response_despite_kills(
+async def test_each_idempotency_key_creates_one_row_and_one_response_despite_server_kills(
     request, tmp_path, kind, driver, keys
 ):
     """Guards against a key that is kept apart from its rows: a kill between the two would double them."""

@@ -22,7 +22,7 @@ LIFE_S = 0.5
 @pytest.mark.parametrize(
     ("orders", "kills"), [(9, 2), pytest.param(100, 30, marks=pytest.mark.long)]
 )
-async def test_each_order_has_one_bank_key_and_at_most_one_email_despite_kills(
+async def test_each_order_is_charged_under_one_idempotency_key_and_emailed_at_most_once_despite_kills(
     tmp_path: Path, orders: int, kills: int
 ) -> None:
     """Guards against a charge, or a mail, that is made again by the life after."""

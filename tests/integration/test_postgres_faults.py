@@ -169,7 +169,7 @@ def failing_with(state: str, *, at_commit: bool = False, then: str = "") -> str:
         ({"port": "1"}, "could not connect"),
     ],
 )
-async def test_an_unusable_database_prints_a_one_line_error(
+async def test_connecting_to_an_unusable_database_raises_a_one_line_error(
     postgres_place: LogDatabase, options: dict[str, str], output: str
 ) -> None:
     with pytest.raises(StorageError, match=output) as raised:
@@ -178,7 +178,7 @@ async def test_an_unusable_database_prints_a_one_line_error(
     assert raised.value.is_outcome_known
 
 
-async def test_a_wrong_password_is_reported_and_never_shown(
+async def test_a_wrong_database_password_raises_an_error_that_omits_the_password(
     postgres_place: LogDatabase, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rules = postgres_place.cluster.sockets / "data" / "pg_hba.conf"
@@ -217,7 +217,9 @@ async def test_the_error_names_the_privilege_that_a_role_lacks(postgres_place: L
         await landed.connect(url)
 
 
-async def test_a_role_that_may_only_read_cannot_write(postgres_place: LogDatabase) -> None:
+async def test_a_write_by_a_read_only_role_is_rejected_with_instructions_to_grant_privileges(
+    postgres_place: LogDatabase,
+) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
@@ -233,7 +235,7 @@ async def test_a_role_that_may_only_read_cannot_write(postgres_place: LogDatabas
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 
 
-async def test_an_old_server_is_rejected(
+async def test_connecting_to_postgres_older_than_14_raises(
     postgres_place: LogDatabase, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def query_settings(connection: psycopg.Connection[Any]) -> checks.ServerSettings:
@@ -246,7 +248,9 @@ async def test_an_old_server_is_rejected(
         await landed.connect(postgres_place.new_log())
 
 
-async def test_a_read_only_server_is_rejected(postgres_place: LogDatabase) -> None:
+async def test_connecting_to_a_read_only_postgres_server_raises(
+    postgres_place: LogDatabase,
+) -> None:
     setting = "ALTER ROLE readonly SET default_transaction_read_only = on"
     with (
         role(postgres_place, "readonly", setting) as url,
@@ -255,7 +259,9 @@ async def test_a_read_only_server_is_rejected(postgres_place: LogDatabase) -> No
         await landed.connect(url)
 
 
-async def test_a_newer_schema_is_rejected(postgres_place: LogDatabase) -> None:
+async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
+    postgres_place: LogDatabase,
+) -> None:
     url = postgres_place.new_log()
     async with opened(url):
         query_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
@@ -266,7 +272,7 @@ async def test_a_newer_schema_is_rejected(postgres_place: LogDatabase) -> None:
 # --- what an acknowledgement is worth
 
 
-async def test_a_server_that_may_lose_acknowledged_writes_is_rejected_unless_allowed(
+async def test_connecting_to_postgres_with_fsync_off_requires_accept_data_loss(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()
@@ -283,7 +289,7 @@ async def test_a_server_that_may_lose_acknowledged_writes_is_rejected_unless_all
         assert "no durability" in dict(facts)["engine.opened"]["acknowledged"]
 
 
-async def test_commits_are_durable_regardless_of_the_roles_settings(
+async def test_a_roles_weak_synchronous_commit_setting_is_overridden_or_rejected(
     postgres_place: LogDatabase,
 ) -> None:
     used = "SELECT current_setting('synchronous_commit')"
@@ -304,7 +310,7 @@ async def test_commits_are_durable_regardless_of_the_roles_settings(
         await (await landed.connect(f"{url}&accept_data_loss=true")).close()
 
 
-def test_the_durability_of_an_acknowledgement_is_described_in_one_sentence() -> None:
+def test_the_durability_description_reflects_the_fsync_and_standby_settings() -> None:
     alone = checks.ServerSettings(16, False, "on", "on", "on", "")
     assert "not a disk failure" in sessions.describe_durability(alone)
     paired = alone._replace(standby_names="ANY 1 (a, b)")
@@ -346,7 +352,7 @@ async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowle
         await until(is_through)
 
 
-async def test_a_cancelled_wait_for_a_standby_is_no_acknowledgement(
+async def test_a_commit_whose_wait_for_a_standby_is_cancelled_has_an_unknown_outcome(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()
@@ -436,7 +442,7 @@ async def test_a_write_that_postgres_rejects_is_not_applied_and_the_next_commits
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 
 
-async def test_a_roles_own_timeouts_and_isolation_are_not_used(
+async def test_the_log_overrides_a_postgres_roles_default_timeouts_and_isolation_level(
     postgres_place: LogDatabase,
 ) -> None:
     settings = (
@@ -450,7 +456,9 @@ async def test_a_roles_own_timeouts_and_isolation_are_not_used(
             assert await submit_request(engine, write(key(), 1)) == Appended((1,))
 
 
-async def test_a_stuck_lock_blocks_only_its_own_aggregate(postgres_place: LogDatabase) -> None:
+async def test_an_advisory_lock_held_by_another_session_blocks_only_writes_to_its_aggregate(
+    postgres_place: LogDatabase,
+) -> None:
     url = postgres_place.new_log()
     async with opened(url, lock_wait_s=0.3) as engine:
         await submit_request(engine, write(key(), 1))
@@ -502,7 +510,7 @@ async def test_a_session_that_ends_while_it_commits_leaves_the_outcome_unknown(
         assert await submit_request(engine, write(key(), 2, at=1)) == VersionConflict(key(), 1, 2)
 
 
-async def test_without_a_free_connection_writes_are_not_applied_and_reads_fail(
+async def test_at_the_postgres_connection_limit_writes_return_busy_and_reads_fail(
     postgres_place: LogDatabase,
 ) -> None:
     with role(postgres_place, "crowded") as url:
@@ -527,7 +535,7 @@ async def test_without_a_free_connection_writes_are_not_applied_and_reads_fail(
             assert await submit_request(engine, write(key(), 3)) == Appended((3,))
 
 
-async def test_an_unstorable_value_is_rejected_with_a_known_outcome(
+async def test_a_write_with_an_out_of_range_client_sequence_returns_busy_and_stores_nothing(
     postgres_place: LogDatabase,
 ) -> None:
     async with opened(postgres_place.new_log()) as engine:
@@ -545,7 +553,7 @@ def sessions_of(url: str) -> list[int]:
     return [int(pid) for pid in query_server(url, requested).split()]
 
 
-async def test_a_frozen_server_does_not_keep_an_engine_from_closing(
+async def test_the_log_engine_closes_although_its_postgres_sessions_are_frozen(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()
@@ -585,7 +593,9 @@ async def test_a_session_frozen_before_a_commit_is_abandoned_and_replaced(
                 os.kill(pid, signal.SIGCONT)
 
 
-async def test_altered_bytes_are_never_returned(postgres_place: LogDatabase) -> None:
+async def test_corrupted_log_rows_cause_an_error_instead_of_returning_wrong_data(
+    postgres_place: LogDatabase,
+) -> None:
     changes = (
         "UPDATE landed.landed_log_entries SET body = set_byte(body, 5, get_byte(body, 5) # 1)",
         "UPDATE landed.landed_log_entries SET server_ms = server_ms + 1",
@@ -610,7 +620,7 @@ async def test_altered_bytes_are_never_returned(postgres_place: LogDatabase) -> 
         )
 
 
-async def test_a_write_cancelled_at_any_suspension_leaves_no_transaction_and_no_lock(
+async def test_a_write_cancelled_at_any_await_leaves_no_open_transaction_or_lock(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()

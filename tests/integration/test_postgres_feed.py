@@ -60,7 +60,7 @@ def open_writers(url: str) -> int:
     "open_s",
     [0.2, pytest.param(5.0, marks=pytest.mark.long), pytest.param(60.0, marks=pytest.mark.long)],
 )
-async def test_a_watch_waits_for_a_transaction_that_is_open_and_delivers_it_once(
+async def test_the_feed_waits_for_an_earlier_open_write_and_delivers_each_entry_once_in_order(
     postgres_place: LogDatabase, open_s: float
 ) -> None:
     url = postgres_place.new_log()
@@ -91,7 +91,7 @@ async def test_a_watch_waits_for_a_transaction_that_is_open_and_delivers_it_once
         assert await fed(restarted, entries[0].position) == (entries[1],)
 
 
-async def test_a_rolled_back_transaction_leaves_only_a_gap_in_positions(
+async def test_a_rolled_back_write_neither_appears_in_the_feed_nor_blocks_later_entries(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()
@@ -135,7 +135,7 @@ async def test_an_idle_period_does_not_stall_the_feed(postgres_place: LogDatabas
             assert len(expect(FeedPage, await waiting).entries) == 1
 
 
-async def test_a_wait_ends_immediately_on_a_commit_by_the_same_process(
+async def test_a_waiting_feed_read_returns_without_polling_when_the_same_process_commits(
     postgres_place: LogDatabase,
 ) -> None:
     limits = replace(PATIENT, feed_poll_s=600.0)
@@ -147,7 +147,7 @@ async def test_a_wait_ends_immediately_on_a_commit_by_the_same_process(
             assert len(expect(FeedPage, await waiting).entries) == 1
 
 
-async def test_a_promoted_standby_continues_above_every_position(
+async def test_after_a_standby_promotion_new_feed_positions_exceed_all_earlier_ones(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()

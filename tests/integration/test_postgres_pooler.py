@@ -70,7 +70,7 @@ def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator
 
 @pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
 @pytest.mark.parametrize("prepare", ["off", "on"])
-async def test_a_log_behind_a_pooler_keeps_its_guarantees(
+async def test_the_log_writes_reads_and_times_out_on_locks_correctly_behind_pgbouncer(
     postgres_place: LogDatabase, tmp_path: Path, prepare: str
 ) -> None:
     role = f"pooled_{prepare}"
@@ -104,7 +104,7 @@ async def test_a_log_behind_a_pooler_keeps_its_guarantees(
 
 
 @pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
-def test_a_rollback_behind_a_pooler_keeps_the_key_and_leaves_no_lock(
+def test_behind_pgbouncer_the_idempotency_key_lock_survives_a_rollback_and_ends_with_the_request(
     postgres_place: LogDatabase, tmp_path: Path
 ) -> None:
     database, seen = postgres_place.new_database(), []

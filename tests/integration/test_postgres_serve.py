@@ -16,7 +16,9 @@ from tests.integration.process import Serving, run_to_end
 from tests.support.logs_on_postgres import LogDatabase
 
 
-async def test_two_servers_and_an_embedded_log_share_one_log(postgres_place: LogDatabase) -> None:
+async def test_two_log_servers_and_an_embedded_client_share_one_postgres_log(
+    postgres_place: LogDatabase,
+) -> None:
     url = postgres_place.new_log()
     with Serving(url) as first, Serving(url) as second:
         servers = [first, second]
@@ -45,7 +47,9 @@ async def test_two_servers_and_an_embedded_log_share_one_log(postgres_place: Log
             assert "not a disk failure" in errors, "the meaning of an acknowledgement is printed"
 
 
-def test_a_server_that_cannot_start_prints_a_one_line_error(postgres_place: LogDatabase) -> None:
+def test_log_serve_on_a_missing_database_exits_with_an_error_and_no_traceback(
+    postgres_place: LogDatabase,
+) -> None:
     ended = run_to_end("log", "serve", "--engine", postgres_place.url(database="nowhere"))
     assert ended.returncode == 1
     assert "does not exist" in ended.stderr.splitlines()[-1]

@@ -61,7 +61,7 @@ def cost_of(connection: psycopg.Connection[Any], statement: Statement) -> float:
 PLANTED = ("unnest(bigint[])", "current_setting(text)", "to_regclass(text)", "unnest(uuid[])")
 
 
-async def test_functions_planted_in_the_search_path_never_run_as_the_service(
+async def test_landed_never_uses_same_named_functions_or_tables_planted_in_the_public_schema(
     postgres_place: LogDatabase,
 ) -> None:
     """Names without a schema: who may create in ``public`` has code run with the service's rights."""

@@ -34,14 +34,18 @@ def new_key(path: Path, name: str) -> str:
         (["--tls-client-ca", "ca.pem"], "needs --tls-cert"),
     ],
 )
-def test_a_server_without_access_control_does_not_start(flags: list[str], words: str) -> None:
+def test_a_log_server_on_a_public_address_does_not_start_without_access_control(
+    flags: list[str], words: str
+) -> None:
     left = run_to_end("log", "serve", "--engine", "memory:", "--listen", "0.0.0.0:0", *flags)
     assert left.returncode == 2
     assert words in left.stderr
     assert "Traceback" not in left.stderr
 
 
-async def test_certificates_and_callers_are_reloaded_while_serving(tmp_path: Path) -> None:
+async def test_the_log_server_reloads_tls_certificates_and_api_keys_without_a_restart(
+    tmp_path: Path,
+) -> None:
     """Guards against a restart for each renewed certificate, and against keys that cannot be withdrawn."""
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
     callers, certificate = tmp_path / "callers.toml", tmp_path / "server.pem"

@@ -95,7 +95,9 @@ def check(path, writers: list[Writer]) -> None:
 
 
 @pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=pytest.mark.long)])
-def test_after_a_kill_every_acknowledged_write_is_there_once_and_whole(tmp_path, rounds):
+def test_every_acknowledged_write_is_stored_once_and_intact_after_the_log_server_is_killed(
+    tmp_path, rounds
+):
     path = tmp_path / "log.db"
     rng = random.Random(rounds)
     writers = [Writer(number, 1) for number in range(WRITERS)]

@@ -35,7 +35,9 @@ async def test_a_duplicate_write_is_reported_as_in_flight_until_the_original_is_
             assert SequenceTaken(None, 5, 5) == await second.ask(write(1, 5))
 
 
-async def test_three_concurrent_sequences_commit_in_order(tmp_path):
+async def test_writes_with_consecutive_client_sequences_on_three_connections_commit_in_order(
+    tmp_path,
+):
     with slow(tmp_path / "log.db", 400) as (serving, _):
         async with (
             dial(serving.port) as a,
@@ -56,7 +58,7 @@ async def test_three_concurrent_sequences_commit_in_order(tmp_path):
             assert [5, 6, 7] == [batch.events[0].client_seq for batch in page.batches]
 
 
-async def test_only_acknowledged_writes_are_visible(tmp_path):
+async def test_a_write_is_invisible_to_readers_until_it_is_durable(tmp_path):
     with slow(tmp_path / "log.db", 250) as (serving, _):
         async with dial(serving.port) as writer, dial(serving.port) as reader:
             await writer.send(write(1, 1))
@@ -70,7 +72,7 @@ async def test_only_acknowledged_writes_are_visible(tmp_path):
             assert isinstance(await reader.ask(GetDetails(key(1))), Details)
 
 
-async def test_a_failed_flush_fails_all_dependent_writes_and_leaves_no_trace(tmp_path):
+async def test_a_failed_disk_flush_fails_all_dependent_writes_and_stores_none_of_them(tmp_path):
     path = tmp_path / "log.db"
     with slow(path, 250) as (serving, fail_file):
         async with dial(serving.port) as peer, dial(serving.port) as other:
@@ -91,7 +93,9 @@ async def test_a_failed_flush_fails_all_dependent_writes_and_leaves_no_trace(tmp
     assert [b"x", b"again"] == [found.value for found in audit(path)]
 
 
-async def test_shutdown_responds_to_received_requests_and_a_restart_continues(tmp_path):
+async def test_on_sigterm_the_log_server_finishes_received_writes_and_keeps_them_after_a_restart(
+    tmp_path,
+):
     path = tmp_path / "log.db"
     with slow(path, 300) as (serving, _):
         async with dial(serving.port) as peer, dial(serving.port) as other:
@@ -110,7 +114,7 @@ async def test_shutdown_responds_to_received_requests_and_a_restart_continues(tm
     assert list(range(1, 10)) == [found.client_seq for found in audit(path)]
 
 
-def test_a_port_in_use_prints_one_line_and_exits_with_1():
+def test_log_serve_on_a_port_in_use_prints_a_one_line_error_and_exits_with_1():
     with Serving("memory:") as serving:
         address = f"127.0.0.1:{serving.port}"
         ended = run_to_end("log", "serve", "--engine", "memory:", "--listen", address)
@@ -118,7 +122,7 @@ def test_a_port_in_use_prints_one_line_and_exits_with_1():
         assert f"landed: Cannot listen on {address}: address already in use\n" == ended.stderr
 
 
-def test_a_file_in_use_prints_one_line_and_exits_with_1(tmp_path):
+def test_log_serve_on_a_log_file_in_use_prints_a_one_line_error_and_exits_with_1(tmp_path):
     path = tmp_path / "log.db"
     with Serving(f"sqlite:///{path}") as serving:
         ended = run_to_end(
@@ -130,7 +134,7 @@ def test_a_file_in_use_prints_one_line_and_exits_with_1(tmp_path):
         assert "landed log serve" in ended.stderr
 
 
-async def test_the_admin_port_reports_server_activity():
+async def test_the_log_servers_admin_port_serves_metrics_and_health_checks():
     flags = ("--admin", "127.0.0.1:0", "--log-format", "json", "--verbose")
     with Serving("memory:", *flags) as serving:
         async with dial(serving.port) as peer:
@@ -154,7 +158,9 @@ async def test_the_admin_port_reports_server_activity():
 
 
 @pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
-async def test_a_client_that_reads_nothing_is_dropped_and_memory_stays_bounded(loop):
+async def test_the_log_server_drops_clients_that_read_no_responses_and_its_memory_stays_bounded(
+    loop,
+):
     flags = ("--admin", "127.0.0.1:0", "--loop", loop, "--set", "send_timeout_s=1")
     with Serving("memory:", *flags) as serving:
         async with dial(serving.port) as other, AsyncExitStack() as stack:

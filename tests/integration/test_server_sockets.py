@@ -50,7 +50,7 @@ async def at_once(port, requests):
     return await asyncio.gather(*(client(request) for request in requests))
 
 
-async def test_a_server_out_of_file_descriptors_limits_retries_and_leaves_connections_queued():
+async def test_a_log_server_out_of_file_descriptors_limits_accept_retries_and_keeps_its_listen_backlog():
     """Guards against a loop that stands still for seconds while no connection can be accepted."""
     loop = asyncio.get_running_loop()
     failed = loop.create_future()
@@ -84,7 +84,7 @@ async def test_a_server_out_of_file_descriptors_limits_retries_and_leaves_connec
         assert waiting_max == min(4096, SOMAXCONN)
 
 
-async def test_fifty_connections_append_without_gap():
+async def test_appends_from_fifty_concurrent_connections_get_consecutive_versions():
     async with running() as scene, dial(scene.port) as peer:
         responses = await at_once(scene.port, [write(1) for _ in range(50)])
         assert list(range(1, 51)) == sorted(response.versions[0] for response in responses)
@@ -102,7 +102,7 @@ async def test_one_of_sixteen_writers_with_the_same_expected_version_wins():
             assert version + 1 == details.version == details.event_seq
 
 
-async def test_one_of_sixteen_duplicate_sequences_commits():
+async def test_only_one_of_sixteen_concurrent_writes_with_the_same_client_sequence_commits():
     async with running() as scene, dial(scene.port) as peer:
         responses = await at_once(scene.port, [write(1, 1) for _ in range(16)])
         assert 1 == sum(isinstance(response, Appended) for response in responses)
@@ -111,7 +111,7 @@ async def test_one_of_sixteen_duplicate_sequences_commits():
         assert 1 == sum(len(batch.events) for batch in page.batches)
 
 
-async def test_a_connection_cut_before_the_response_leaves_exactly_one_event():
+async def test_retrying_a_write_after_a_dropped_connection_stores_exactly_one_event():
     async with running() as scene, dial(scene.port) as peer:
         for seq in range(1, 31):
             async with dial(scene.port) as cut:
@@ -150,7 +150,7 @@ async def test_a_write_across_shards_is_rejected_entirely():
 
 
 @pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
-async def test_a_connection_storm_is_served_without_reconnects(loop):
+async def test_the_log_server_commits_writes_from_512_simultaneous_connections(loop):
     with Serving("memory:", "--loop", loop) as serving:
         began = asyncio.get_running_loop().time()
         responses = await at_once(serving.port, [write(number) for number in range(512)])
@@ -161,7 +161,7 @@ async def test_a_connection_storm_is_served_without_reconnects(loop):
         assert 0 == code, errors
 
 
-async def test_small_responses_are_not_held_back():
+async def test_the_log_server_sets_tcp_nodelay_on_accepted_connections():
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write(1))
         (session,) = scene.server._shared.sessions
@@ -169,7 +169,7 @@ async def test_small_responses_are_not_held_back():
         assert accepted.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
 
 
-async def test_the_server_listens_on_ipv6_and_prints_its_address():
+async def test_the_log_server_accepts_writes_on_an_ipv6_address():
     if not socket.has_ipv6:
         pytest.skip("no IPv6 here")
     engine = await open_memory(limits=Limits(), clock=SystemClock())
@@ -183,7 +183,7 @@ async def test_the_server_listens_on_ipv6_and_prints_its_address():
         await engine.close()
 
 
-async def test_a_port_in_use_prints_a_one_line_error():
+async def test_starting_the_log_server_on_a_port_in_use_raises_a_one_line_error():
     async with running() as scene:
         with pytest.raises(ListenFailedError, match="in use") as caught:
             await serve(scene.engine, port=scene.port, clock=SystemClock())

@@ -83,5 +83,5 @@ def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
 
 
 @pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed")
-def test_the_tutorial_prints_what_it_shows(tmp_path: Path) -> None:
+def test_the_tutorial_commands_print_the_documented_output(tmp_path: Path) -> None:
     follow_tutorial(tmp_path, Path(sys.executable).parent)

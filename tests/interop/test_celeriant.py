@@ -100,7 +100,9 @@ def event(seq: int, value: bytes = b"x") -> Event:
 
 
 @on_each
-async def test_a_pool_uses_a_celeriant_server_for_everything_but_the_feed(server: str) -> None:
+async def test_the_log_client_works_with_a_celeriant_server_except_for_the_change_feed(
+    server: str,
+) -> None:
     """Guards against a client that understands its own server only."""
     async with serving(server) as url, await connect(url) as log:
         key, other = new_key(), new_key()
@@ -186,7 +188,7 @@ async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> No
         assert responses[0] == responses[1]
 
 
-async def test_responses_that_a_server_compresses_are_read() -> None:
+async def test_the_log_client_decodes_zstandard_compressed_responses() -> None:
     """Guards against a client that can only read short histories there."""
     pytest.importorskip("zstandard")
     key = new_key()
@@ -201,7 +203,9 @@ async def test_responses_that_a_server_compresses_are_read() -> None:
     assert node.compressed == 1
 
 
-async def test_a_missing_zstandard_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_log_client_raises_with_an_install_hint_if_zstandard_is_needed_but_missing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setitem(sys.modules, "zstandard", None)
     # Like an older server, the stand-in then hangs up on the first version that the client tries.
     monkeypatch.setattr("landed.log.client.connection.CLIENT_VERSIONS", (3, 5))

@@ -20,7 +20,7 @@ PLACES = [ROOT, ROOT / "src", ROOT / "src/landed"]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_every_file_that_a_page_names_exists(page: Path) -> None:
+def test_every_file_path_mentioned_in_the_docs_exists(page: Path) -> None:
     """A path in backticks is one of the repository, of the sources or of the package."""
     named = re.findall(r"`((?:\w+/)+(?:[\w.]+\.(?:py|md|toml))?)`", page.read_text())
     links = re.findall(r"\]\((?!http|#)([^)#]+)", page.read_text())
@@ -157,7 +157,9 @@ def find_origin(block: str) -> Path | None:
         ("def f(a, b):\n    return a\n", False),
     ],
 )
-def test_an_excerpt_may_omit_only_what_it_marks_as_omitted(block: str, expected: bool) -> None:
+def test_the_docs_excerpt_check_accepts_only_marked_omissions_from_the_source(
+    block: str, expected: bool
+) -> None:
     source = '@route\ndef f(\n    a,\n    b,\n):\n    """Text."""\n    b += 1\n    return a\n'
     assert is_excerpt(block, source) is expected
 

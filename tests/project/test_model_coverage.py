@@ -114,7 +114,7 @@ def test_the_model_test_generates_every_option_or_lists_a_reason(kind: str) -> N
     assert missing == excused
 
 
-def test_the_model_test_generates_every_option_of_later() -> None:
+def test_the_model_test_generates_every_keyword_option_of_effect_later() -> None:
     overloads = [inspect.signature(one) for one in get_overloads(Effect.later)]
     options = {
         p.name for one in overloads for p in one.parameters.values() if p.kind == p.KEYWORD_ONLY
@@ -123,7 +123,7 @@ def test_the_model_test_generates_every_option_of_later() -> None:
     assert options <= generated()["later"]
 
 
-def test_the_model_test_generates_every_sender_and_flaw() -> None:
+def test_the_model_test_generates_altered_missed_and_garbled_event_deliveries() -> None:
     assert generated()["deliveries"] >= {
         *(f"{sender} altered" for sender in ("webhooks", "notices", "stripe", "broker")),
         *("stripe missed", "broker garbled"),
@@ -145,7 +145,7 @@ def test_the_model_test_runs_every_operator_command_or_lists_a_reason() -> None:
     assert missing == set(COMMANDS_NOT_RUN) & set(COMMANDS["Operate"])
 
 
-def test_every_invariant_has_a_mutation_and_is_documented() -> None:
+def test_every_model_test_invariant_catches_an_injected_bug_and_is_documented() -> None:
     assert {one.caught_by for one in MUTATIONS if one.ground is SHOP} == set(INVARIANTS)
     page = (ROOT / "docs/development/model.md").read_text()
     assert [name for name in INVARIANTS if f"`{name}`" not in page] == []

@@ -66,7 +66,7 @@ def read_listed_names() -> set[tuple[str, str]]:
     }
 
 
-def test_every_private_name_of_another_library_is_listed() -> None:
+def test_every_use_of_a_third_party_private_api_is_documented() -> None:
     assert find_foreign_names() - read_listed_names() == set()
 
 

@@ -15,7 +15,7 @@ import landed.log
 from landed.worker.jobs import Enqueued
 
 
-def test_landed_does_not_export_the_types_of_the_log() -> None:
+def test_the_top_level_package_shares_only_two_exception_exports_with_landed_log() -> None:
     """Guards against types of the log beside names that look like them: ``Event`` and ``event``."""
     assert set(landed.log.__all__) & set(landed.__all__) == {"NotSentError", "OutcomeUnknownError"}
 

@@ -31,17 +31,17 @@ def first_cells(page: str) -> set[str]:
     return {name for cell in cells for name in re.findall(r"`(\w+)`", cell)}
 
 
-def test_every_public_module_has_a_page() -> None:
+def test_every_public_module_has_an_api_reference_page() -> None:
     assert set(reference.public_modules()) == set(PUBLIC_MODULES)
 
 
-def test_the_settings_list_exactly_the_variables_that_the_code_reads() -> None:
+def test_the_settings_page_lists_exactly_the_environment_variables_that_the_code_reads() -> None:
     listed = {name for name in first_cells(generated("settings.md")) if name.startswith("LANDED_")}
     read = set(snapshot("Environment variables"))
     assert listed - {f"{name}_FILE" for name in read} == read - {f"{name}_FILE" for name in read}
 
 
-def test_the_errors_list_exactly_the_codes_that_the_code_returns() -> None:
+def test_the_errors_page_lists_exactly_the_error_codes_that_the_code_returns() -> None:
     page = generated("errors.md").partition("## Incident kinds")[0]
     assert first_cells(page) == set(snapshot("Error codes"))
     assert [] == [
@@ -49,19 +49,19 @@ def test_the_errors_list_exactly_the_codes_that_the_code_returns() -> None:
     ]
 
 
-def test_every_metric_is_listed() -> None:
+def test_the_metrics_page_lists_every_metric() -> None:
     assert {line.partition("(")[0] for line in snapshot("Metrics")} <= first_cells(
         generated("metrics.md")
     )
 
 
 @pytest.mark.parametrize("name", diagrams.DIAGRAMS)
-def test_a_diagram_is_up_to_date(name: str) -> None:
+def test_each_committed_docs_diagram_matches_its_generator_output(name: str) -> None:
     stored = (diagrams.IMAGES / name).read_text("utf-8")
     assert stored == diagrams.DIAGRAMS[name](), "run: python -m tools.docs.diagrams"
 
 
-def test_the_diagram_has_exactly_the_transitions_that_the_worker_can_make() -> None:
+def test_the_effect_state_diagram_shows_exactly_the_transitions_that_the_worker_can_make() -> None:
     flags = EffectSituation.__struct_fields__[1:]
     possible = {
         (state.value, transition.to.value, trigger)
@@ -91,7 +91,7 @@ def test_every_requirement_names_a_public_api_and_a_test_that_exist() -> None:
             assert f"def {name}(" in (page.parent / file).read_text("utf-8"), entry
 
 
-def test_the_page_of_tables_has_one_line_for_each_table_that_the_sql_creates() -> None:
+def test_the_docs_list_each_database_table_that_the_schema_scripts_create_exactly_once() -> None:
     def created(group: str) -> list[str]:
         sql = "\n".join(scripts.changes("postgresql", group, 1))
         return sorted(re.findall(r"CREATE TABLE (?:IF NOT EXISTS )?landed\.landed_(\w+)", sql))

@@ -18,7 +18,7 @@ WORKFLOW = ROOT / ".github/workflows/ci.yml"
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
 
 
-def test_the_workflow_passes_actionlint():
+def test_the_github_workflow_passes_actionlint():
     if (actionlint := shutil.which("actionlint")) is None:
         pytest.skip("actionlint is not installed; .ci/install gets it from conda-forge")
     ran = subprocess.run(
@@ -27,14 +27,14 @@ def test_the_workflow_passes_actionlint():
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-def test_the_workflow_calls_the_same_targets_as_the_ci_script():
+def test_the_github_workflow_runs_the_same_make_targets_as_the_ci_script():
     called = re.findall(r"^make (\S+)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)
     assert f"target: [{', '.join(called)}]" in WORKFLOW.read_text()
     targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
     assert {name for name in targets if name.startswith("test")} <= {*called} <= {*targets}
 
 
-def test_each_install_hint_names_a_requirement_of_its_extra():
+def test_each_install_hint_names_a_package_that_its_optional_extra_installs():
     for extra, requirement in EXTRA_OF.values():
         assert any(text.startswith(requirement + ">=") for text in EXTRAS[extra]), requirement
 
@@ -47,7 +47,7 @@ def test_the_installation_page_lists_each_extra_with_its_requirements():
     assert set(re.findall(r"landed-(\S+)-py3", page)) == {__version__}
 
 
-def test_nothing_recommends_installing_the_unpublished_name():
+def test_no_file_recommends_installing_landed_by_its_unpublished_package_name():
     command = ["git", "grep", "-nE", r"""(install|add) ["']?landed(\[|["'` ]|$)"""]
     found = subprocess.run(
         command, cwd=ROOT, capture_output=True, text=True, timeout=200, check=False

@@ -32,7 +32,7 @@ def python_files(*folders: str) -> list[Path]:
     return [path for folder in folders for path in sorted((ROOT / folder).rglob("*.py"))]
 
 
-def test_every_rule_that_the_code_cites_is_documented() -> None:
+def test_every_design_rule_number_cited_in_the_code_is_documented() -> None:
     known = {number for number, _, _ in rows()}
     missing = [
         f"{path.relative_to(ROOT)}: {number}"
@@ -57,7 +57,7 @@ def test_nothing_cites_a_document_outside_the_repository() -> None:
     assert [] == cited
 
 
-def test_every_rule_names_a_test_that_exists() -> None:
+def test_every_documented_design_rule_names_an_existing_test() -> None:
     defined = INVARIANTS.keys() | {
         name
         for path in python_files("tests", "tests/conformance/suite")
@@ -70,7 +70,7 @@ def test_every_rule_names_a_test_that_exists() -> None:
     assert [] == [number for number, _, tests in rows() if not tests]
 
 
-def test_rule_numbers_are_unique() -> None:
+def test_documented_design_rules_have_unique_numbers() -> None:
     assert [] == [
         number for number, count in Counter(number for number, _, _ in rows()).items() if count > 1
     ]

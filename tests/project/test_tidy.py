@@ -83,7 +83,7 @@ def tracked() -> list[Path]:
     return [path for path in files if path.is_file() and path.suffix not in (".png", ".json")]
 
 
-def test_no_file_names_a_package_registry() -> None:
+def test_no_tracked_file_contains_a_package_registry_hostname() -> None:
     parts = (("py", "pi.org"), ("python", "hosted"), ("npm", "js.org"), ("deb.", "debian"))
     hosts = re.compile("|".join(re.escape(head + tail) for head, tail in parts))
     assert [] == [path for path in tracked() if hosts.search(path.read_text(errors="replace"))]
@@ -118,7 +118,7 @@ def test_the_bare_install_opens_a_log_without_optional_libraries() -> None:
     assert 0 == done.returncode
 
 
-def test_no_test_waits_for_a_process_without_a_timeout() -> None:
+def test_every_subprocess_run_or_communicate_call_in_the_tests_has_a_timeout() -> None:
     unbounded = []
     for path in sorted((ROOT / "tests").rglob("*.py")):
         text = path.read_text()

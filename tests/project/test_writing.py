@@ -59,7 +59,7 @@ def test_the_terminology_check_finds_terms_only_in_prose(text: str, count: int) 
     assert len(find_nonstandard_terms(text)) == count
 
 
-def test_pages_use_standard_terms() -> None:
+def test_documentation_pages_use_standard_terminology() -> None:
     assert [] == [
         f"{page.relative_to(ROOT)}: {found}"
         for page in PAGES
@@ -76,7 +76,9 @@ def test_docstrings_help_and_messages_use_standard_terms() -> None:
     ]
 
 
-def test_the_readme_opens_with_the_terms_that_readers_search_for() -> None:
+def test_the_first_readme_paragraph_mentions_idempotency_keys_webhooks_retries_and_the_outbox() -> (
+    None
+):
     first = " ".join((ROOT / "README.md").read_text().split("\n\n")[1].split())
     terms = ("idempotency key", "webhook", "retry", "transactional outbox")
     assert [] == [term for term in terms if term not in first]

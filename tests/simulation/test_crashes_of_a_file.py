@@ -128,7 +128,7 @@ def test_a_group_commit_is_atomic_with_a_power_cut_during_the_flush(
     assert first in found
 
 
-def test_a_power_cut_within_a_recovery_loses_nothing(
+def test_a_power_cut_during_sqlite_wal_recovery_loses_no_committed_event(
     tmp_path: Path,
 ) -> None:
     _, after = commit_watched(tmp_path / "log.db")
@@ -157,5 +157,5 @@ def test_simulated_torn_writes_tear_at_sector_boundaries() -> None:
             assert mix[at : at + SECTOR_BYTES].count(mix[at]) == SECTOR_BYTES
 
 
-def test_the_simulated_disk_never_tears_unwritten_data() -> None:
+def test_a_simulated_torn_write_leaves_unchanged_bytes_intact() -> None:
     assert {tear(b"same", b"same", Random(seed)) for seed in range(50)} == {b"same"}

@@ -69,14 +69,14 @@ def is_covered(card: Card) -> bool:
     return card.cents >= 0
 
 
-def test_a_key_executes_once_and_has_one_response():
+def test_each_idempotency_key_executes_once_and_has_one_response_under_simulated_faults():
     """Guards against events that land twice, and against a no to what had landed."""
     runs = [simulate(seed, FUNCTIONS, check=is_covered, draw=DRAW) for seed in range(SEEDS)]
     assert [run.wrong for run in runs] == [[]] * SEEDS
     assert sum(run.obstacles for run in runs) > SEEDS, "nothing was in the way"
 
 
-def test_a_cached_state_equals_the_replayed_history(monkeypatch):
+def test_cached_aggregate_state_equals_the_replayed_history_under_simulated_faults(monkeypatch):
     """Guards against a snapshot that does not match its version, under every fault."""
     monkeypatch.setattr(Snapshots, "every", 2)
     monkeypatch.setattr(Snapshots, "lookup_after", 1)
@@ -84,12 +84,12 @@ def test_a_cached_state_equals_the_replayed_history(monkeypatch):
 
 
 @pytest.mark.long
-def test_a_key_executes_once_in_many_simulated_runs():
+def test_each_idempotency_key_executes_once_in_many_simulated_runs():
     for seed in range(1_000, 1_000 + MANY):
         explore(*FUNCTIONS, check=is_covered, draw=DRAW, seed=seed)
 
 
-def test_a_missing_business_rule_is_detected_and_its_seed_reported():
+def test_the_simulator_detects_a_violated_business_invariant_and_reports_the_seed():
     """Guards against an explorer that is content with everything."""
 
     def careless(card: Card, by: int) -> None:
@@ -99,7 +99,7 @@ def test_a_missing_business_rule_is_detected_and_its_seed_reported():
         explore(careless, check=is_covered, draw=DRAW, runs=len(HUNTED))
 
 
-def test_an_argument_that_cannot_be_generated_is_named_in_the_error():
+def test_the_simulator_raises_and_names_a_parameter_whose_values_it_cannot_generate():
     def weigh(card: Card, by: complex) -> None: ...
 
     with pytest.raises(ConfigurationError, match="Cannot generate values for the parameter by"):
@@ -110,7 +110,9 @@ def _is_noticed() -> bool:
     return any(simulate(seed, FUNCTIONS, check=is_covered, draw=DRAW).wrong for seed in HUNTED)
 
 
-def test_a_key_record_without_an_expected_version_is_detected(monkeypatch):
+def test_the_simulator_detects_an_idempotency_record_written_without_an_expected_version(
+    monkeypatch,
+):
     record_part = deciding.record_part
     monkeypatch.setattr(
         deciding, "record_part", lambda *of: record_part(*of)._replace(expected_version=None)
@@ -118,7 +120,7 @@ def test_a_key_record_without_an_expected_version_is_detected(monkeypatch):
     assert _is_noticed()
 
 
-def test_a_rejection_based_on_stale_state_is_detected(monkeypatch):
+def test_the_simulator_detects_a_command_rejected_on_stale_state(monkeypatch):
     attempt = AggregateStore._attempt
 
     async def hasty(
@@ -133,7 +135,9 @@ def test_a_rejection_based_on_stale_state_is_detected(monkeypatch):
     assert _is_noticed()
 
 
-def test_an_aggregate_that_is_read_and_not_guarded_is_detected(monkeypatch):
+def test_the_simulator_detects_a_missing_version_check_on_an_aggregate_that_was_only_read(
+    monkeypatch,
+):
     write = deciding.Write
     monkeypatch.setattr(
         deciding, "Write", lambda who, parts: write(who, tuple(p for p in parts if p.events))
@@ -141,7 +145,7 @@ def test_an_aggregate_that_is_read_and_not_guarded_is_detected(monkeypatch):
     assert _is_noticed()
 
 
-def test_a_rejection_that_is_not_stored_is_detected(monkeypatch):
+def test_the_simulator_detects_a_rejection_that_is_returned_without_being_stored(monkeypatch):
     write = AggregateStore._write
 
     async def forgetful(
@@ -155,7 +159,7 @@ def test_a_rejection_that_is_not_stored_is_detected(monkeypatch):
     assert _is_noticed()
 
 
-def test_a_state_that_is_cached_before_its_commit_is_detected(monkeypatch):
+def test_the_simulator_detects_aggregate_state_cached_before_its_commit(monkeypatch):
     write = AggregateStore._write
 
     async def hasty(self: AggregateStore, command: Any, unit: Any, decision: Decision) -> Outcome:

@@ -31,7 +31,7 @@ def clean(seeds: Iterable[int], **options) -> Counter[str]:
     return marks
 
 
-def test_two_replicas_keep_the_invariants_and_reach_every_coverage_state():
+def test_simulations_with_two_replicas_keep_the_invariants_and_reach_every_coverage_point():
     marks = clean([*range(SEEDS), *RARE])
     if set(ALL_MARKS) != set(marks):  # the runs have changed: they are searched for
         marks += clean(range(SEEDS, 10 * SEEDS))
@@ -66,14 +66,14 @@ def timeline(seed: int, engine: str = "memory") -> list[str]:
     return exact + format_timeline(finding.history) + record_log(finding.history)
 
 
-def test_a_reused_key_is_protected_only_within_the_window_of_its_first_use():
+def test_the_simulator_reports_no_violation_when_an_expired_idempotency_key_executes_again():
     """In this run it was drawn again behind the window, where it rightly executes again."""
     finding = simulate(draw(276, replicas=3, engine="sqlite"))
     assert len({request.event_id for request in finding.plan.callers[1]}) == 1
     assert finding.violations == []
 
 
-def test_the_timeline_is_determined_by_the_seed():
+def test_the_same_seed_produces_the_same_simulation_timeline():
     timelines = [timeline(seed) for seed in range(6)]
     assert timelines == [timeline(seed) for seed in range(6)]
     assert len({tuple(lines) for lines in timelines}) == len(timelines)
@@ -85,7 +85,7 @@ def test_a_simulation_on_sqlite_is_deterministic():
 
 
 @pytest.mark.real_loop
-def test_a_timeline_does_not_depend_on_the_hash_seed():
+def test_a_simulation_timeline_does_not_depend_on_pythonhashseed():
     program = (
         "from test_explorer import timeline; from hashlib import sha256;"
         "print(*(sha256(chr(10).join(timeline(s)).encode()).hexdigest() for s in range(4)))"

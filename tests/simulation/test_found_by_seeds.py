@@ -70,7 +70,7 @@ async def versions(engine):
     return len(page.batches)
 
 
-async def test_a_call_that_waited_for_the_log_id_searches_the_log_for_its_request_again():
+async def test_a_command_finds_a_duplicate_that_committed_while_it_waited_for_the_log_id():
     engine = await opened()
     log = Wrapped(engine)
     own, theirs = replica(log), replica(EmbeddedLog(engine))
@@ -95,7 +95,7 @@ async def test_a_call_that_waited_for_the_log_id_searches_the_log_for_its_reques
     await engine.close()
 
 
-async def test_a_scan_that_finds_a_newer_commit_does_not_respond_from_stale_state():
+async def test_a_duplicate_that_commits_during_the_log_scan_gets_the_up_to_date_balance():
     engine = await opened()
     log = Wrapped(engine)
     own, theirs = replica(log, SCANNING), replica(EmbeddedLog(engine))
@@ -113,7 +113,7 @@ async def test_a_scan_that_finds_a_newer_commit_does_not_respond_from_stale_stat
     await engine.close()
 
 
-async def test_a_replica_that_has_only_written_still_scans_the_log_for_a_request():
+async def test_a_replica_finds_its_own_write_by_a_log_scan_after_the_stored_response_expires():
     engine = await opened()
     own = replica(EmbeddedLog(engine), SCANNING)
     assert isinstance(await own.execute(deposit(50, ID)), Done)
@@ -125,7 +125,7 @@ async def test_a_replica_that_has_only_written_still_scans_the_log_for_a_request
     await engine.close()
 
 
-def test_a_late_lookup_does_not_revert_a_change():
+def test_a_slow_read_concurrent_with_an_aggregates_first_write_does_not_hide_that_write():
     async def read_beside_the_first_write():
         slow = MemoryStore(Limits(), log_id=UUID(int=1))
         writer = GroupCommitWriter(slow, limits=Limits(), clock=testing.sim_loop().clock())
@@ -166,7 +166,7 @@ async def retried_after_a_restart(step_ms):
     return outcome.source
 
 
-async def test_the_window_ends_early_if_a_server_restarts_with_its_clock_advanced():
+async def test_an_idempotency_key_expires_early_if_the_log_server_restarts_with_its_clock_ahead():
     """The stated limit of the window: it is counted in the server's time, from life to life."""
     assert ResponseSource.ORIGINAL is await retried_after_a_restart(0)
     assert ResponseSource.ORIGINAL is await retried_after_a_restart(-86_400_000)
@@ -186,14 +186,14 @@ async def retried_on_a_paused_host(span_s):
     return (await again).source
 
 
-async def test_a_request_paused_until_its_key_expires_executes_again():
+async def test_a_retry_on_a_host_paused_beyond_the_idempotency_window_executes_again():
     """The stated limit of the window (seed 6667): to lie there unread is to be sent that much later."""
     window_s = RetryPolicy().window_s
     assert ResponseSource.ORIGINAL is await retried_on_a_paused_host(window_s / 2)
     assert ResponseSource.FRESH is await retried_on_a_paused_host(window_s * 2)
 
 
-async def test_a_scan_finds_a_request_written_under_the_previous_client_id():
+async def test_a_log_scan_finds_a_request_written_under_the_services_previous_client_id():
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock()))
     await replica(log, SCANNING).execute(deposit(50, ID))
     await asyncio.sleep(600)

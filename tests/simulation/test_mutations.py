@@ -26,13 +26,13 @@ pytestmark = pytest.mark.real_loop  # runs bring a loop of their own
 
 
 @each
-def test_an_injected_bug_is_detected(mutation: Mutation):
+def test_the_simulator_detects_each_injected_bug(mutation: Mutation):
     caught = hunt_again(mutation)
     assert caught.seed is not None, f"{mutation.rule}: broken in {caught.runs} runs, unnoticed"
 
 
 @each
-def test_a_mutations_seed_passes_without_the_mutation(mutation: Mutation):
+def test_the_seed_that_exposes_an_injected_bug_passes_without_that_bug(mutation: Mutation):
     assert _sound(mutation.ground, SEEDS[mutation.name]) == ()
 
 
@@ -70,7 +70,9 @@ def test_a_mutation_is_reverted_after_its_run():
     assert (Owner.word, rows["row"]) == ("sound", "sound")
 
 
-def test_an_undetected_mutation_is_reported(monkeypatch, capsys):
+def test_the_mutation_runner_fails_and_reports_an_injected_bug_that_goes_undetected(
+    monkeypatch, capsys
+):
     reported = ReportLine("other", "something else is wrong")
     monkeypatch.setattr(table, "MUTATIONS", (_made("nothing", lambda swap: None, (reported,)),))
     assert break_rules(save=None, as_json=False) == 1

@@ -28,7 +28,7 @@ def clean(seeds: range) -> Counter[str]:
 
 
 @pytest.mark.real_loop
-def test_every_queued_event_commits_once_and_in_order():
+def test_every_event_queued_on_an_offline_device_commits_once_and_in_order():
     marks = clean(range(SEEDS))
     for mark in ("offline.landed.fresh", "offline.landed.taken", "offline.held", "killed"):
         assert marks[mark] > SEEDS // 10, marks
@@ -72,7 +72,9 @@ def finds(seeds: range) -> bool:
 
 
 @pytest.mark.real_loop
-def test_marking_a_whole_batch_as_synced_on_a_sequence_violation_is_detected(monkeypatch):
+def test_the_simulator_detects_a_device_that_marks_a_batch_synced_on_a_duplicate_sequence_error(
+    monkeypatch,
+):
     """Rule Q13 broken on purpose: a regrouped run holds events that never left."""
     monkeypatch.setattr(
         landing, "classify_taken", lambda run, highest, owners: ConfirmedRun(run, run.last)
@@ -81,7 +83,7 @@ def test_marking_a_whole_batch_as_synced_on_a_sequence_violation_is_detected(mon
 
 
 @pytest.mark.real_loop
-def test_treating_an_unknown_outcome_as_synced_is_detected(monkeypatch):
+def test_the_simulator_detects_a_device_that_treats_an_unknown_outcome_as_synced(monkeypatch):
     """Rule Q11 broken on purpose."""
     original = sender.Sender._send
 

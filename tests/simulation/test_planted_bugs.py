@@ -38,7 +38,9 @@ def is_found(invariant: str, *, start: int = 0, runs: int = 3) -> bool:
     )
 
 
-def test_using_a_new_sequence_after_an_unknown_outcome_is_detected(monkeypatch):
+def test_the_simulator_detects_a_retry_with_a_new_client_sequence_after_an_unknown_outcome(
+    monkeypatch,
+):
     recognise = steps._recognize
 
     def look_only_once(call):
@@ -52,7 +54,7 @@ def test_using_a_new_sequence_after_an_unknown_outcome_is_detected(monkeypatch):
     assert is_found("a_request_commits_at_most_once", start=10)
 
 
-def test_a_projection_without_its_index_is_detected(monkeypatch):
+def test_the_simulator_detects_a_projection_that_does_not_look_up_stored_responses(monkeypatch):
     view = MemoryProjection._view
 
     def forgetful(self, key, event_id, domain):
@@ -62,7 +64,7 @@ def test_a_projection_without_its_index_is_detected(monkeypatch):
     assert is_found("a_request_commits_at_most_once", runs=5)
 
 
-def test_a_cursor_that_advances_without_its_result_is_detected(monkeypatch):
+def test_the_simulator_detects_a_projection_that_advances_without_storing_the_response(monkeypatch):
     record = MemoryProjection.record
 
     async def moves_only_the_cursor(self, steps):
@@ -72,7 +74,9 @@ def test_a_cursor_that_advances_without_its_result_is_detected(monkeypatch):
     assert is_found("a_request_commits_at_most_once", start=15)
 
 
-def test_checking_the_sequence_before_the_expected_version_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_that_checks_the_client_sequence_before_the_expected_version(
+    monkeypatch,
+):
     judge = writer.validate_write
 
     def swapped(write, uncommitted, **rest):
@@ -87,7 +91,9 @@ def test_checking_the_sequence_before_the_expected_version_is_detected(monkeypat
     assert is_found("expected_version_is_checked_before_sequence", start=25)
 
 
-def test_a_pool_that_resends_after_an_unknown_outcome_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_client_that_resends_a_write_after_an_unknown_outcome(
+    monkeypatch,
+):
     write_once = Pool.write
 
     async def sends_again(self, write, *, timeout_s=None):
@@ -100,7 +106,7 @@ def test_a_pool_that_resends_after_an_unknown_outcome_is_detected(monkeypatch):
     assert is_found("a_write_is_sent_at_most_once")
 
 
-def test_treating_a_taken_sequence_as_success_is_detected(monkeypatch):
+def test_the_simulator_detects_treating_a_duplicate_sequence_error_as_success(monkeypatch):
     async def believes(call):
         return StepResult.OWN_EVENT
 
@@ -108,7 +114,7 @@ def test_treating_a_taken_sequence_as_success_is_detected(monkeypatch):
     assert is_found("every_success_is_in_the_log", start=310)
 
 
-def test_a_writer_that_responds_before_the_flush_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_writer_that_acknowledges_rolled_back_writes(monkeypatch):
     roll_back = writer.GroupCommitWriter._roll_back
 
     def claims_success(self, error):
@@ -146,12 +152,14 @@ def test_a_store_that_splits_a_group_commit_is_detected(monkeypatch):
     assert any(simulate(plan, is_reported=False).violations for plan in plans)
 
 
-def test_treating_an_unknown_commit_as_rolled_back_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_writer_that_treats_an_unknown_commit_as_rolled_back(
+    monkeypatch,
+):
     monkeypatch.setattr(writer.GroupCommitWriter, "_stop", writer.GroupCommitWriter._roll_back)
     assert any(report.violations for report in explore(range(105, 700)))
 
 
-def test_a_writer_that_reuses_positions_after_a_restart_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_writer_that_reuses_log_positions_after_a_restart(monkeypatch):
     open_store = MemoryStore.open
     monkeypatch.setattr(MemoryStore, "open", lambda self: (0, open_store(self)[1]))
     assert is_found("at_the_moment", runs=20)

@@ -60,7 +60,7 @@ def test_the_model_checker_reports_its_progress():
     assert len(shown) > 2
 
 
-def test_without_faults_every_modeled_request_commits_or_gives_up():
+def test_the_model_checker_finds_no_violation_in_a_model_without_faults():
     searched = search(Size(calls=1, faults=0))
     assert searched.broken is None
     assert searched.states < 500
@@ -114,7 +114,9 @@ def neither_is_validated(swap: Swap) -> None:
 
 
 @pytest.mark.parametrize("breaks", [version_not_validated, sequence_not_validated])
-def test_either_the_expected_version_or_the_sequence_alone_prevents_duplicates(breaks: Break):
+def test_either_the_expected_version_or_the_client_sequence_alone_prevents_duplicate_events(
+    breaks: Break,
+):
     """With one client id for all replicas, either of them alone prevents a doubled event."""
     with ExitStack() as stack:
         breaks(Swap(stack))
@@ -200,7 +202,9 @@ BROKEN = {
         for breaks in rules
     ],
 )
-def test_an_injected_bug_violates_an_invariant(promise: str, breaks: Break):
+def test_the_model_checker_reports_the_expected_invariant_violation_for_each_injected_bug(
+    promise: str, breaks: Break
+):
     with ExitStack() as stack:
         breaks(Swap(stack))
         searched = search(SMALL, states_max=STATES_MAX)

@@ -12,7 +12,7 @@ _PATIENCE_S = 30
 
 
 @pytest.mark.real_loop
-def test_a_worker_process_exits_when_its_parent_is_killed():
+def test_simulation_subprocesses_exit_when_their_parent_is_killed():
     command = [sys.executable, "-m", "tests.simulation.fleet", "--seeds", "100000", "--jobs", "2"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as parent:
         me = psutil.Process(parent.pid)

@@ -109,7 +109,7 @@ def test_search_works_offline(tab, query: str, page: str) -> None:
     expect(tab.locator("article")).to_contain_text(query, timeout=PATIENCE_MS)
 
 
-def test_no_page_is_wider_than_a_phone(tab) -> None:
+def test_user_documentation_pages_fit_a_phone_screen_without_horizontal_scrolling(tab) -> None:
     tab.set_viewport_size({"width": 375, "height": 800})
     too_wide = []
     for page in pages():
@@ -121,7 +121,7 @@ def test_no_page_is_wider_than_a_phone(tab) -> None:
 
 
 @pytest.mark.parametrize("system", ["light", "dark"])
-def test_a_diagram_follows_the_theme_switch(tab, system: str) -> None:
+def test_a_docs_diagram_follows_the_selected_light_or_dark_theme(tab, system: str) -> None:
     tab.emulate_media(color_scheme=system)
     tab.goto((SITE / "reference/effect-states.html").as_uri())
     image, seen = tab.locator("article img"), {}

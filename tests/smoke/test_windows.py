@@ -29,14 +29,14 @@ def run_as_on_windows(script, *arguments, cwd, **environ):
     return ran
 
 
-def test_the_core_features_run_on_sqlite(tmp_path):
+def test_the_core_features_run_on_sqlite_under_simulated_windows(tmp_path):
     ran = run_as_on_windows(HERE / "core.py", cwd=tmp_path)
     assert ran.returncode == 0, ran.stderr
     assert "茶 🍵" in ran.stdout
 
 
 @pytest.mark.slow
-def test_the_core_features_run_on_async_psycopg(tmp_path, postgres_url):
+def test_the_core_features_run_on_async_psycopg_under_simulated_windows(tmp_path, postgres_url):
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
     ran = run_as_on_windows(HERE / "core.py", cwd=tmp_path, DATABASE_URL=url)
     assert ran.returncode == 0, ran.stderr
@@ -52,7 +52,7 @@ def test_the_core_features_run_on_async_psycopg(tmp_path, postgres_url):
     ],
     ids=["fastapi", "flask", "django"],
 )
-def test_idempotent_routes_run(command, tmp_path):
+def test_idempotent_routes_run_under_simulated_windows(command, tmp_path):
     ran = run_as_on_windows(*command, cwd=tmp_path)
     assert ran.returncode == 0, ran.stderr
 
@@ -66,7 +66,9 @@ def test_idempotent_routes_run(command, tmp_path):
         "log list postgresql://localhost/log",
     ],
 )
-def test_a_stored_event_log_is_rejected_with_one_message(command, tmp_path):
+def test_cli_commands_on_a_persistent_event_log_report_that_windows_is_unsupported(
+    command, tmp_path
+):
     (tmp_path / "log.db").touch()
     (tmp_path / "run.py").write_text("from landed.cli import main; main()")
     ran = run_as_on_windows(tmp_path / "run.py", *command.split(), cwd=tmp_path)

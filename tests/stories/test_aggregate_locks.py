@@ -26,7 +26,7 @@ async def test_eight_hundred_concurrent_commands_on_one_aggregate_all_complete()
 
 
 @in_memory
-async def test_transfers_in_both_directions_do_not_wait_for_each_other() -> None:
+async def test_concurrent_transfers_in_opposite_directions_do_not_deadlock() -> None:
     """Guards against a deadlock of commands that name the same aggregates in another order."""
     async with fleet(1) as it:
         (a,) = it.replicas
@@ -55,7 +55,9 @@ async def test_a_cancelled_command_releases_its_lock() -> None:
 
 
 @in_memory
-async def test_waiting_for_an_aggregate_lock_ends_at_the_deadline() -> None:
+async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_its_deadline() -> (
+    None
+):
     """Guards against callers that wait indefinitely behind a stalled command."""
     async with fleet(1, policy=HURRIED) as it:
         (a,) = it.replicas

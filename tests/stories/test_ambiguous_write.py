@@ -23,7 +23,7 @@ async def test_a_write_whose_response_is_lost_is_found_and_not_written_again() -
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_write_that_never_arrived_is_sent_again_under_the_same_sequence() -> None:
+async def test_a_write_that_never_reached_the_log_is_resent_with_the_same_client_sequence() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(LoseRequest())
@@ -33,7 +33,9 @@ async def test_a_write_that_never_arrived_is_sent_again_under_the_same_sequence(
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_pending_sequence_is_reused_regardless_of_later_reads() -> None:
+async def test_a_lost_write_is_resent_with_its_client_sequence_even_if_a_higher_one_becomes_known() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(LoseRequest())
@@ -44,7 +46,9 @@ async def test_a_pending_sequence_is_reused_regardless_of_later_reads() -> None:
         assert a.sent_seqs() == [2, 2]
 
 
-async def test_another_replica_finds_a_write_whose_writer_died_before_the_response() -> None:
+async def test_a_retry_on_another_replica_finds_the_write_of_a_replica_that_crashed_after_sending() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("after_send")
@@ -90,7 +94,7 @@ async def test_a_write_of_unknown_outcome_that_becomes_visible_later_is_found() 
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_write_of_unknown_outcome_that_is_rolled_back_is_written_once() -> None:
+async def test_a_write_of_unknown_outcome_that_was_rolled_back_is_resent_and_commits_once() -> None:
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))
@@ -102,7 +106,7 @@ async def test_a_write_of_unknown_outcome_that_is_rolled_back_is_written_once() 
         assert await it.count(key("K1")) == 1
 
 
-async def test_an_unreachable_log_is_reported_as_not_applied() -> None:
+async def test_a_command_that_cannot_reach_the_log_is_reported_as_not_applied() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(*[Respond(ConnectFailedError("refused"))] * 5)
@@ -114,7 +118,7 @@ async def test_an_unreachable_log_is_reported_as_not_applied() -> None:
             assert outcome.is_retryable
 
 
-async def test_a_command_waits_for_the_delay_that_a_busy_log_requests() -> None:
+async def test_a_command_waits_for_the_retry_after_delay_of_a_busy_log() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(Respond(BusyError(retry_after_s=2.0)))
@@ -124,7 +128,9 @@ async def test_a_command_waits_for_the_delay_that_a_busy_log_requests() -> None:
         assert it.clock.monotonic_ms() - started >= 2000
 
 
-async def test_after_one_unknown_write_an_unreachable_log_is_reported_as_unknown() -> None:
+async def test_a_commands_outcome_stays_unknown_if_the_log_becomes_unreachable_after_a_lost_write() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         done(await b.deposit(X, 1, key("so that both know the account")))
@@ -137,7 +143,9 @@ async def test_after_one_unknown_write_an_unreachable_log_is_reported_as_unknown
             assert outcome.applied is Applied.UNKNOWN
 
 
-async def test_the_deadline_ends_a_call_whose_writes_keep_hanging() -> None:
+async def test_a_command_whose_writes_keep_hanging_returns_an_unknown_outcome_at_its_deadline() -> (
+    None
+):
     async with fleet(1, policy=RetryPolicy(attempts_max=1000)) as it:
         (a,) = it.replicas
         a.log.is_stuck = True
@@ -148,7 +156,7 @@ async def test_the_deadline_ends_a_call_whose_writes_keep_hanging() -> None:
         a.log.is_stuck = False
 
 
-async def test_nothing_is_sent_once_the_deadline_has_passed() -> None:
+async def test_a_command_sends_no_write_after_its_deadline() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         pause = a.log.pause("after_read")
@@ -161,7 +169,9 @@ async def test_nothing_is_sent_once_the_deadline_has_passed() -> None:
         assert a.log.writes == []
 
 
-async def test_an_unrecognized_write_error_is_an_unknown_outcome() -> None:
+async def test_a_write_that_gets_an_unrecognized_error_is_resent_with_the_same_client_sequence() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(Respond(OutcomeUnknownError("server", code=2029)))

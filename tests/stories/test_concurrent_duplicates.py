@@ -11,7 +11,9 @@ from tests.simulation.fleet.bank.domain import Deposit
 from tests.stories.fleet import X, done, fleet, key
 
 
-async def test_one_key_on_two_replicas_at_the_same_instant_creates_one_event() -> None:
+async def test_concurrent_requests_with_one_idempotency_key_on_two_replicas_create_one_event() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         both = await asyncio.gather(a.deposit(X, 50, key("K1")), b.deposit(X, 50, key("K1")))
@@ -31,7 +33,9 @@ async def test_five_concurrent_requests_with_one_key_on_one_replica_create_one_e
         assert await it.count(key("K1")) == 1
 
 
-async def test_concurrent_use_of_one_key_for_two_amounts_rejects_one() -> None:
+async def test_one_of_two_concurrent_deposits_with_the_same_key_and_different_amounts_is_rejected() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         both = await asyncio.gather(a.deposit(X, 50, key("K1")), b.deposit(X, 51, key("K1")))
@@ -49,7 +53,9 @@ async def test_a_key_reused_for_another_request_is_rejected_on_every_replica() -
             assert isinstance(await replica.deposit(X, 50, key("K1")), Done)
 
 
-async def test_a_replica_paused_after_its_lookup_returns_the_original_response() -> None:
+async def test_a_command_returns_the_original_response_if_its_duplicate_commits_between_read_and_write() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("after_read")
@@ -63,7 +69,9 @@ async def test_a_replica_paused_after_its_lookup_returns_the_original_response()
         assert len(a.log.writes) == 1, "its write met a conflict"
 
 
-async def test_a_request_applied_during_a_log_id_query_is_not_skipped() -> None:
+async def test_a_duplicate_request_is_recognized_if_the_projection_advances_during_the_log_id_query() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         first = done(await b.deposit(X, 50, key("K1")))
@@ -78,7 +86,9 @@ async def test_a_request_applied_during_a_log_id_query_is_not_skipped() -> None:
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_replica_paused_after_sending_records_its_result_safely() -> None:
+async def test_a_replica_paused_after_sending_a_write_returns_the_same_response_as_a_retry_elsewhere() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("after_send")
@@ -113,7 +123,7 @@ async def test_twelve_duplicates_on_three_replicas_create_one_event() -> None:
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_cancellation_propagates_and_the_retry_finds_the_committed_write() -> None:
+async def test_retrying_a_command_cancelled_after_sending_returns_the_original_response() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         pause = a.log.pause("after_send")
@@ -126,7 +136,7 @@ async def test_a_cancellation_propagates_and_the_retry_finds_the_committed_write
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_caller_that_disconnects_during_backoff_can_retry() -> None:
+async def test_a_command_cancelled_during_backoff_commits_once_when_retried() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("before_send")

@@ -28,7 +28,7 @@ from tests.stories.fleet import X, done, fleet, key, until
 PATIENT = RetryPolicy(attempts_max=9)
 
 
-async def test_two_replicas_that_deposit_at_once_both_commit_once() -> None:
+async def test_concurrent_deposits_on_two_replicas_each_commit_exactly_once() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         both = await asyncio.gather(a.deposit(X, 1, key("K1")), b.deposit(X, 2, key("K2")))
@@ -47,7 +47,9 @@ async def test_ten_deposits_at_once_commit_once_or_are_proven_not_applied() -> N
         assert any(not isinstance(outcome, Conflicted) for outcome in outcomes)
 
 
-async def test_another_writer_causes_a_conflict_and_does_not_advance_the_sequence() -> None:
+async def test_a_version_conflict_with_another_service_is_retried_with_the_same_client_sequence() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         pause = a.log.pause("before_send")
@@ -60,7 +62,9 @@ async def test_another_writer_causes_a_conflict_and_does_not_advance_the_sequenc
         assert a.sent_seqs() == [2, 2]
 
 
-async def test_a_conflict_with_another_replica_uses_a_new_sequence_immediately() -> None:
+async def test_a_version_conflict_with_another_replica_is_retried_with_a_new_client_sequence() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("before_send")
@@ -73,7 +77,7 @@ async def test_a_conflict_with_another_replica_uses_a_new_sequence_immediately()
         assert a.owner_queries() == []
 
 
-async def test_a_conflict_after_a_timeout_does_not_deposit_twice() -> None:
+async def test_a_version_conflict_after_a_write_timeout_does_not_duplicate_the_deposit() -> None:
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
         await a.loop.read_state(account_key(X))
@@ -89,7 +93,9 @@ async def test_a_conflict_after_a_timeout_does_not_deposit_twice() -> None:
         assert await it.count(key("K1")) == 1
 
 
-async def test_an_unknown_attempt_that_lost_to_another_replica_is_run_again() -> None:
+async def test_a_lost_write_whose_client_sequence_another_request_took_is_retried_with_a_new_sequence() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(LoseRequest())
@@ -106,7 +112,7 @@ async def test_an_unknown_attempt_that_lost_to_another_replica_is_run_again() ->
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_delayed_duplicate_of_a_rejected_withdrawal_is_harmless() -> None:
+async def test_a_delayed_write_of_a_withdrawal_that_was_since_rejected_does_not_commit() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(DelayApply(60.0))
@@ -124,7 +130,9 @@ async def test_a_delayed_duplicate_of_a_rejected_withdrawal_is_harmless() -> Non
         assert await it.count(key("K1")) == 0
 
 
-async def test_a_command_is_not_rejected_while_an_earlier_attempt_may_commit() -> None:
+async def test_a_command_returns_unknown_instead_of_a_rejection_while_its_earlier_write_may_commit() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(DelayApply(60.0))
@@ -166,7 +174,7 @@ async def test_an_aggregate_whose_version_decreased_fails_the_command() -> None:
 
 
 @pytest.mark.parametrize("is_visible", [True, False])
-async def test_a_delete_that_is_reported_as_version_0_closes_the_account(
+async def test_a_conflict_at_version_0_caused_by_a_delete_is_reported_as_a_closed_account(
     is_visible: bool,
 ) -> None:
     """An expected race must not be reported as a fault of the log. Some servers return "version 0"."""
@@ -188,7 +196,9 @@ async def test_a_delete_that_is_reported_as_version_0_closes_the_account(
         assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
 
 
-async def test_a_conflict_is_reported_as_not_applied_once_a_read_shows_the_winner() -> None:
+async def test_a_version_conflict_is_reported_as_retryable_once_a_read_shows_the_competing_write() -> (
+    None
+):
     async with fleet(1, policy=RetryPolicy(attempts_max=1)) as it:
         (a,) = it.replicas
         pause = a.log.pause("before_send")
@@ -202,7 +212,9 @@ async def test_a_conflict_is_reported_as_not_applied_once_a_read_shows_the_winne
 
 
 @pytest.mark.parametrize("then", [VersionConflictError(expected=1, actual=2), BusyError()])
-async def test_a_conflict_is_unresolved_until_a_read_shows_a_newer_version(then) -> None:
+async def test_a_version_conflict_is_an_unknown_outcome_until_a_read_shows_the_competing_write(
+    then,
+) -> None:
     """The winner was not durable and its flush failed, so a delayed duplicate can still land."""
     async with fleet(1) as it:
         (a,) = it.replicas

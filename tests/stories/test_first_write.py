@@ -47,7 +47,9 @@ async def test_a_rejected_withdrawal_is_evaluated_again_on_retry() -> None:
         assert done.result.balance_cents == 10
 
 
-async def test_a_withdrawal_that_emptied_the_account_replays_its_response() -> None:
+async def test_retrying_a_withdrawal_that_emptied_the_account_returns_the_original_response() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         first = await a.withdraw(X, 100, key("K1"))
@@ -70,7 +72,9 @@ async def test_a_command_on_a_cached_aggregate_costs_one_write_and_no_read() -> 
         assert a.log.details_requested == 0
 
 
-async def test_a_replica_with_stale_state_does_not_reject_a_command() -> None:
+async def test_a_replica_with_a_stale_cached_balance_accepts_a_withdrawal_that_the_latest_balance_covers() -> (
+    None
+):
     """Guards against "insufficient funds" for money that came in through another replica."""
     async with fleet(2) as it:
         a, b = it.replicas

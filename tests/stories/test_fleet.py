@@ -56,7 +56,9 @@ async def test_another_services_event_with_the_same_id_is_not_a_duplicate() -> N
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_request_under_an_unknown_client_id_is_not_executed_again() -> None:
+async def test_a_request_already_written_under_an_unknown_client_id_returns_unknown_and_writes_nothing() -> (
+    None
+):
     """Guards against replicas of an old and a new client id that each carry out the same request."""
     async with fleet(2) as it:
         a, b = it.replicas
@@ -69,7 +71,9 @@ async def test_a_request_under_an_unknown_client_id_is_not_executed_again() -> N
         assert await it.count(key("K1")) == 0
 
 
-async def test_another_client_id_of_the_service_shares_requests_but_not_sequences() -> None:
+async def test_a_services_previous_client_id_counts_for_deduplication_but_not_for_client_sequences() -> (
+    None
+):
     new = ServiceIdentity.from_config(
         "0d9e9cd1-0000-4000-8000-000000000002", other_client_ids=[SERVICE]
     )
@@ -90,7 +94,7 @@ async def test_another_client_id_of_the_service_shares_requests_but_not_sequence
 
 
 @pytest.mark.parametrize("engine", ["memory"], indirect=True)
-async def test_a_replaced_log_is_detected_and_projected_again() -> None:
+async def test_a_replica_rebuilds_its_projection_when_the_log_is_replaced() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         done(await a.deposit(X, 50, key("K1")))
@@ -117,7 +121,7 @@ async def test_a_read_of_sufficiently_recent_cached_state_does_not_query_the_log
 
 
 @pytest.mark.parametrize("engine", ["memory"], indirect=True)
-async def test_pages_are_followed_to_the_end_of_a_long_history() -> None:
+async def test_a_replica_reads_every_page_of_a_long_aggregate_history() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         for number in range(30):

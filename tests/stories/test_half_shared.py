@@ -70,16 +70,20 @@ async def _story_on_half_shared_projections() -> None:
         assert await it.count(key("K1")) == 2
 
 
-async def test_sharing_cursors_without_responses_deposits_twice_and_the_audit_detects_it() -> None:
+async def test_the_audit_detects_a_double_deposit_if_replicas_share_cursors_but_not_stored_responses() -> (
+    None
+):
     with pytest.raises(AssertionError, match="is written twice"):
         await _story_on_half_shared_projections()
 
 
-async def test_a_projection_that_shares_nothing_passes_the_same_scenario() -> None:
+async def test_replicas_with_separate_projections_replay_a_retry_sent_to_the_other_replica() -> (
+    None
+):
     async with fleet(2) as it:
         await _retry_on_the_other_replica(it)
         assert done(it.last).source is ResponseSource.ORIGINAL
 
 
-def test_no_constructor_accepts_the_cursor_and_results_separately() -> None:
+def test_the_memory_projection_constructor_accepts_no_separate_cursor_or_result_store() -> None:
     assert set(inspect.signature(MemoryProjection).parameters) == {"aggregates_max", "clock"}

@@ -11,7 +11,9 @@ IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
 
 
-async def test_an_in_flight_write_that_commits_is_a_success() -> None:
+async def test_a_command_returns_the_original_response_once_its_in_flight_duplicate_commits() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(IN_FLIGHT), Respond(IN_FLIGHT), Respond(TAKEN))
@@ -28,7 +30,9 @@ async def test_an_in_flight_write_that_commits_is_a_success() -> None:
         assert await it.count(key("K1")) == 1
 
 
-async def test_an_in_flight_write_that_rolls_back_is_written_again() -> None:
+async def test_a_write_is_resent_with_the_same_client_sequence_if_the_in_flight_write_rolls_back() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(Respond(IN_FLIGHT))
@@ -38,7 +42,9 @@ async def test_an_in_flight_write_that_rolls_back_is_written_again() -> None:
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_write_that_stays_in_flight_is_reported_as_unknown() -> None:
+async def test_a_command_returns_unknown_if_the_log_keeps_reporting_its_client_sequence_as_in_flight() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(*[Respond(IN_FLIGHT)] * 5)

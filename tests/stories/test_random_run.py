@@ -143,7 +143,7 @@ async def _play(seed: int, steps: int, *, replicas: int) -> None:
     ],
     indirect=["engine", "backend"],
 )
-async def test_a_random_run_keeps_balances_correct(seed: int) -> None:
+async def test_account_balances_stay_correct_under_random_requests_and_faults(seed: int) -> None:
     await _play(seed, 400, replicas=(2, 3, 5)[seed % 3])
 
 

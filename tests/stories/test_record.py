@@ -16,7 +16,9 @@ from tests.stories.fleet import StoryProjection, X, done, fleet, key
 BROKEN = StorageError("the projection is broken")
 
 
-async def test_a_failed_projection_update_still_succeeds_and_catch_up_repairs_it() -> None:
+async def test_a_command_succeeds_and_its_retry_is_replayed_even_if_the_projection_update_fails() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await a.loop.read_state(a.key_of(X))
@@ -32,7 +34,9 @@ async def test_a_failed_projection_update_still_succeeds_and_catch_up_repairs_it
 
 
 @pytest.mark.parametrize("point", ["after applying", "after recording"])
-async def test_a_replica_that_dies_after_its_write_committed_loses_nothing(point: str) -> None:
+async def test_a_retry_gets_the_original_response_after_a_replica_crashes_following_its_commit(
+    point: str,
+) -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         if point == "after applying":
@@ -49,7 +53,9 @@ async def test_a_replica_that_dies_after_its_write_committed_loses_nothing(point
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_projection_update_whose_acknowledgement_is_lost_is_not_duplicated() -> None:
+async def test_a_retry_gets_the_original_response_if_a_projection_update_was_stored_but_raised() -> (
+    None
+):
     class Deaf(StoryProjection):
         async def record(self, steps: Sequence[Advance[Any]], /) -> None:
             await super().record(steps)
@@ -65,7 +71,7 @@ async def test_a_projection_update_whose_acknowledgement_is_lost_is_not_duplicat
             assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
-async def test_a_late_projection_update_neither_rewinds_the_cursor_nor_shortens_expiry() -> None:
+async def test_a_late_projection_update_keeps_the_newer_version_and_the_stored_response() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         await it.pass_time(1.0)
@@ -84,7 +90,7 @@ async def test_a_late_projection_update_neither_rewinds_the_cursor_nor_shortens_
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
-async def test_a_projection_that_is_down_before_anything_is_sent_means_not_applied() -> None:
+async def test_a_command_is_reported_as_not_applied_if_the_projection_cannot_be_loaded() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         a.projection.load_script.extend([BROKEN] * 5)
@@ -94,7 +100,9 @@ async def test_a_projection_that_is_down_before_anything_is_sent_means_not_appli
         assert a.log.writes == []
 
 
-async def test_a_duplicate_found_in_the_log_is_replayed_even_if_it_cannot_be_stored() -> None:
+async def test_a_duplicate_found_in_the_log_is_replayed_even_if_the_projection_update_fails() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         first = done(await a.deposit(X, 50, key("K1")))
@@ -103,7 +111,7 @@ async def test_a_duplicate_found_in_the_log_is_replayed_even_if_it_cannot_be_sto
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
-async def test_nothing_is_sent_if_the_projection_could_not_be_stored() -> None:
+async def test_a_command_sends_no_write_if_the_projection_cannot_be_stored() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         a.projection.advance_script.extend([BROKEN] * 5)
@@ -112,7 +120,9 @@ async def test_nothing_is_sent_if_the_projection_could_not_be_stored() -> None:
         assert a.log.writes == []
 
 
-async def test_concurrent_folds_of_one_backlog_agree() -> None:
+async def test_concurrent_projection_catch_ups_store_the_correct_response_for_every_request() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         for number in range(20):
@@ -128,7 +138,9 @@ async def test_concurrent_folds_of_one_backlog_agree() -> None:
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)
-async def test_an_evicted_account_is_rebuilt_with_its_stored_responses() -> None:
+async def test_an_account_evicted_from_the_projection_is_rebuilt_with_its_stored_responses() -> (
+    None
+):
     async with fleet(1, aggregates_max=1) as it:
         (a,) = it.replicas
         first = done(await a.deposit(X, 50, key("K1")))
@@ -139,7 +151,9 @@ async def test_an_evicted_account_is_rebuilt_with_its_stored_responses() -> None
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)
-async def test_an_account_evicted_while_it_is_folded_is_folded_from_the_start() -> None:
+async def test_an_account_evicted_during_projection_catch_up_is_rebuilt_from_its_first_event() -> (
+    None
+):
     async with fleet(1, aggregates_max=1) as it:
         (a,) = it.replicas
         first = done(await a.deposit(X, 50, key("K1")))

@@ -11,7 +11,9 @@ HOUR = RetryPolicy(scan_horizon_s=3600.0)
 
 
 @pytest.mark.parametrize("step_ms", [0, 86_400_000, -86_400_000])
-async def test_a_late_retry_is_found_in_the_log_itself(step_ms: int) -> None:
+async def test_a_log_scan_recognizes_a_retry_after_its_stored_response_has_expired(
+    step_ms: int,
+) -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         a.clock.step_wall(step_ms)
@@ -26,7 +28,7 @@ async def test_a_late_retry_is_found_in_the_log_itself(step_ms: int) -> None:
         assert (kept.source, kept.results) == (ResponseSource.REBUILT, again.results)
 
 
-async def test_a_log_scan_finds_an_event_exactly_at_its_horizon_and_none_beyond_it() -> None:
+async def test_a_log_scan_finds_an_event_at_the_limit_of_its_lookback_period() -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))
@@ -43,7 +45,7 @@ async def test_a_log_scan_finds_an_event_exactly_at_its_horizon_and_none_beyond_
         assert a.log.writes == []
 
 
-async def test_a_request_found_by_a_scan_has_its_fingerprint_checked() -> None:
+async def test_a_log_scan_detects_an_idempotency_key_reused_with_a_different_amount() -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))
@@ -51,7 +53,7 @@ async def test_a_request_found_by_a_scan_has_its_fingerprint_checked() -> None:
         assert isinstance(await a.deposit(X, 51, key("K1")), KeyReused)
 
 
-async def test_finding_one_part_of_a_transfer_in_the_log_proves_that_it_committed() -> None:
+async def test_a_late_retry_of_a_transfer_is_found_by_a_log_scan_and_not_written_again() -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.transfer(X, Y, 30, key("K1"))
@@ -62,7 +64,9 @@ async def test_finding_one_part_of_a_transfer_in_the_log_proves_that_it_committe
         assert len(a.log.writes) == 1
 
 
-async def test_a_log_scan_that_is_ahead_of_the_projection_triggers_another_catch_up() -> None:
+async def test_a_log_scan_that_finds_a_duplicate_newer_than_the_projection_returns_the_original_response() -> (
+    None
+):
     async with fleet(2, policy=HOUR) as it:
         a, b = it.replicas
         pause = a.log.pause("after_read")
@@ -75,7 +79,9 @@ async def test_a_log_scan_that_is_ahead_of_the_projection_triggers_another_catch
         assert a.log.writes == []
 
 
-async def test_a_replica_that_applied_only_its_own_writes_still_scans() -> None:
+async def test_a_replica_finds_its_own_expired_request_by_a_log_scan_on_an_account_that_it_created() -> (
+    None
+):
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.deposit(Y, 50, key("K1"))
@@ -84,7 +90,9 @@ async def test_a_replica_that_applied_only_its_own_writes_still_scans() -> None:
         assert await it.count(key("K1"), Y) == 1
 
 
-async def test_a_scan_costs_one_read_for_each_new_request_and_none_for_a_new_account() -> None:
+async def test_a_new_request_costs_one_log_scan_on_an_existing_account_and_none_on_a_new_account() -> (
+    None
+):
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))

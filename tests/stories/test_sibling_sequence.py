@@ -17,7 +17,9 @@ TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
 IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
 
 
-async def test_a_lost_conflict_with_another_replica_is_not_mistaken_for_success() -> None:
+async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_client_sequence() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(LoseResponse())
@@ -33,7 +35,7 @@ async def test_a_lost_conflict_with_another_replica_is_not_mistaken_for_success(
         assert await it.count(key("K1")) == await it.count(key("K2")) == 1
 
 
-async def test_a_pending_sequence_that_another_replica_used_is_replaced() -> None:
+async def test_a_write_gets_a_new_client_sequence_if_another_replica_used_the_pending_one() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(IN_FLIGHT))
@@ -61,7 +63,9 @@ async def _land_behind_its_back(it: Fleet, a: Replica, b: Replica, *, name: str 
     it.last = await request
 
 
-async def test_a_sequence_taken_by_the_same_request_is_a_success() -> None:
+async def test_a_command_succeeds_if_its_client_sequence_was_taken_by_a_duplicate_of_the_same_request() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await _land_behind_its_back(it, a, b)
@@ -72,7 +76,9 @@ async def test_a_sequence_taken_by_the_same_request_is_a_success() -> None:
         assert len(a.log.writes) == 1
 
 
-async def test_the_ownership_check_ignores_another_writers_event_with_the_same_sequence() -> None:
+async def test_the_sequence_owner_lookup_ignores_another_services_event_with_the_same_client_sequence() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await it.write_foreign(X, 3, client_seq=2)
@@ -81,7 +87,9 @@ async def test_the_ownership_check_ignores_another_writers_event_with_the_same_s
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_another_writers_event_does_not_prove_that_a_write_failed() -> None:
+async def test_a_taken_client_sequence_is_an_unknown_outcome_if_only_another_services_event_has_it() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         await it.write_foreign(X, 3, client_seq=2)
@@ -94,7 +102,9 @@ async def test_another_writers_event_does_not_prove_that_a_write_failed() -> Non
         assert (owner_read.min_client_seq, owner_read.max_client_seq) == (2, 2)
 
 
-async def test_the_same_event_id_with_another_fingerprint_is_a_reused_key() -> None:
+async def test_a_client_sequence_taken_by_the_same_key_with_another_amount_is_reported_as_key_reuse() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(TAKEN))
@@ -106,7 +116,9 @@ async def test_the_same_event_id_with_another_fingerprint_is_a_reused_key() -> N
         assert isinstance(await request, KeyReused)
 
 
-async def test_an_invisible_event_leaves_the_outcome_unknown_until_a_retry() -> None:
+async def test_a_taken_client_sequence_whose_event_is_not_yet_readable_is_unknown_until_a_retry() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_read(Pass(), Respond(AggregateMissingError(code=1001)))
@@ -120,7 +132,7 @@ async def test_an_invisible_event_leaves_the_outcome_unknown_until_a_retry() -> 
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_failed_ownership_read_is_retried_without_resending_the_write() -> None:
+async def test_a_failed_sequence_owner_lookup_is_retried_without_resending_the_write() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_read(Pass(), Respond(ReadTimeoutError()), Respond(ReadTimeoutError()))
@@ -130,7 +142,9 @@ async def test_a_failed_ownership_read_is_retried_without_resending_the_write() 
         assert len(a.log.writes) == 1
 
 
-async def test_an_ownership_read_that_keeps_failing_leaves_the_outcome_unknown() -> None:
+async def test_a_command_returns_an_unknown_outcome_if_the_sequence_owner_lookup_keeps_failing() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_read(Pass(), *[Respond(ReadTimeoutError())] * 5)
@@ -149,7 +163,7 @@ async def test_a_committed_write_that_cannot_be_read_back_is_reported_as_applied
         assert it.last.is_retryable
 
 
-async def test_the_owner_of_a_sequence_on_a_deleted_aggregate_is_not_known() -> None:
+async def test_a_taken_client_sequence_on_a_deleted_aggregate_is_an_unknown_outcome() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(Respond(TAKEN))

@@ -14,7 +14,7 @@ from tests.stories.fleet import X, done, fleet, key
 
 
 @pytest.mark.parametrize("on_old_state", ["raises", "has no events", "is too large", "rejects"])
-async def test_a_retry_on_a_replica_that_is_behind_gets_its_first_response(
+async def test_a_retry_on_a_replica_with_stale_cached_state_gets_the_original_response(
     on_old_state: str,
 ) -> None:
     command = command_of(Withdrawal(X, 400), key("K"))

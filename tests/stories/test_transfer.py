@@ -32,7 +32,7 @@ def _balances(outcome: object) -> tuple[int, ...]:
     return tuple(result.balance_cents for result in outcome.results)
 
 
-async def test_a_transfer_commits_once_and_both_replicas_replay_both_parts() -> None:
+async def test_a_transfer_commits_once_and_both_replicas_replay_both_account_balances() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         first = await a.transfer(X, Y, 30, key("K1"))
@@ -51,7 +51,9 @@ async def test_a_transfer_whose_response_is_lost_is_not_sent_again() -> None:
         assert len(a.log.writes) == 1
 
 
-async def test_an_expired_response_of_a_transfer_part_is_rebuilt_without_writing_again() -> None:
+async def test_a_retried_transfer_is_rebuilt_without_a_write_if_one_accounts_stored_response_expired() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await it.give(Y, 500)
@@ -69,7 +71,9 @@ async def test_an_expired_response_of_a_transfer_part_is_rebuilt_without_writing
         assert b.log.writes == []
 
 
-async def test_a_transfer_part_that_was_read_before_the_commit_is_read_again() -> None:
+async def test_a_transfer_whose_duplicate_commits_between_its_two_account_reads_gets_the_original_response() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("after_read")
@@ -82,7 +86,9 @@ async def test_a_transfer_part_that_was_read_before_the_commit_is_read_again() -
         assert a.log.writes == []
 
 
-async def test_one_committed_part_proves_that_the_whole_transfer_committed() -> None:
+async def test_finding_a_transfers_event_on_one_account_proves_that_the_whole_transfer_committed() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(TAKEN))
@@ -101,7 +107,9 @@ async def test_one_committed_part_proves_that_the_whole_transfer_committed() -> 
         assert len(a.log.writes) == 1
 
 
-async def test_another_replicas_write_to_one_part_proves_that_the_transfer_failed() -> None:
+async def test_a_transfer_is_retried_if_another_request_took_its_client_sequence_on_one_account() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(Respond(TAKEN))
@@ -115,7 +123,9 @@ async def test_another_replicas_write_to_one_part_proves_that_the_transfer_faile
         assert [part.events[0].client_seq for part in a.log.writes[-1].parts] == [3, 1]
 
 
-async def test_a_transfer_with_no_visible_part_stays_unresolved() -> None:
+async def test_a_transfer_with_a_taken_client_sequence_and_no_readable_event_is_an_unknown_outcome() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(Respond(TAKEN))
@@ -139,7 +149,9 @@ async def test_concurrent_opposite_transfers_preserve_the_total_balance() -> Non
         assert sum(one.state for one in seen) == 200
 
 
-async def test_a_key_of_a_deposit_is_rejected_for_a_transfer_of_the_same_account() -> None:
+async def test_reusing_a_deposits_idempotency_key_for_a_transfer_from_that_account_is_rejected() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await a.deposit(X, 30, key("K1"))
@@ -159,7 +171,9 @@ async def test_a_transfer_across_two_shards_fails_immediately() -> None:
         assert len(a.log.writes) == 1
 
 
-async def test_transfer_parts_that_were_recorded_separately_are_each_safe() -> None:
+async def test_a_retried_transfer_is_replayed_if_the_projection_stored_only_one_accounts_update() -> (
+    None
+):
     class OnePart(StoryProjection):
         async def record(self, steps: Sequence[Advance[Any]], /) -> None:
             await super().record(steps[:1])
@@ -173,7 +187,7 @@ async def test_transfer_parts_that_were_recorded_separately_are_each_safe() -> N
             assert (again.source, _balances(again)) == (ResponseSource.ORIGINAL, _balances(first))
 
 
-async def test_a_transfer_to_itself_is_rejected_before_anything_is_read() -> None:
+async def test_a_transfer_to_the_same_account_is_rejected_without_accessing_the_log() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         outcome = await a.transfer(X, X, 30, key("K1"))
@@ -195,7 +209,9 @@ async def test_a_conflict_on_one_account_of_a_transfer_reloads_both() -> None:
         assert outcome.states == (50, 0)
 
 
-async def test_a_closed_account_does_not_hide_that_the_transfer_committed() -> None:
+async def test_retrying_a_committed_transfer_reports_it_as_applied_after_one_account_is_deleted() -> (
+    None
+):
     async with fleet(2) as it:
         a, _ = it.replicas
         await a.transfer(X, Y, 30, key("K1"))
@@ -208,7 +224,9 @@ async def test_a_closed_account_does_not_hide_that_the_transfer_committed() -> N
         assert outcome.applied is Applied.APPLIED, "Y still shows it"
 
 
-async def test_an_invisible_transfer_part_never_gets_an_invented_balance() -> None:
+async def test_a_committed_transfer_with_one_unreadable_account_is_reported_as_applied_without_balances() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         await it.give(Y, 500)

@@ -18,7 +18,9 @@ async def _six_versions(it: Fleet, *replicas: Replica) -> None:
         await replica.loop.read_state(replica.key_of(X))
 
 
-async def test_the_ownership_check_on_a_trimmed_account_rereads_the_remaining_events() -> None:
+async def test_the_sequence_owner_lookup_on_a_trimmed_account_restarts_at_the_first_remaining_version() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await _six_versions(it, a, b)
@@ -37,7 +39,7 @@ async def test_the_ownership_check_on_a_trimmed_account_rereads_the_remaining_ev
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_a_trimmed_contested_sequence_gives_an_unknown_outcome_and_a_retry_continues() -> (
+async def test_a_taken_client_sequence_whose_event_was_trimmed_is_unknown_and_the_retry_commits() -> (
     None
 ):
     async with fleet(1, domain=SnapshotAccounts()) as it:
@@ -56,7 +58,9 @@ async def test_a_trimmed_contested_sequence_gives_an_unknown_outcome_and_a_retry
         assert (again.source, again.result.balance_cents) == (ResponseSource.FRESH, 155)
 
 
-async def test_a_replica_without_cache_reports_no_balance_for_a_trimmed_account() -> None:
+async def test_a_replica_without_cached_state_fails_on_a_trimmed_account_that_has_no_snapshot() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await _six_versions(it, a)
@@ -84,7 +88,7 @@ async def test_a_replica_without_cache_loads_a_trimmed_account_from_its_snapshot
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
-async def test_a_replica_paused_during_a_trim_continues_from_the_snapshot() -> None:
+async def test_a_replica_whose_cached_state_predates_a_trim_continues_from_the_snapshot() -> None:
     async with fleet(2, domain=SnapshotAccounts()) as it:
         a, b = it.replicas
         b.forget()
@@ -98,7 +102,7 @@ async def test_a_replica_paused_during_a_trim_continues_from_the_snapshot() -> N
         assert done(await b.deposit(X, 5, key("K1"))).result.balance_cents == 110
 
 
-async def test_a_deleted_account_is_closed_and_still_replays_its_responses() -> None:
+async def test_a_deleted_account_rejects_new_commands_but_replays_stored_responses() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         first = done(await a.deposit(X, 50, key("K1")))
@@ -131,7 +135,7 @@ async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow
 
 
 @pytest.mark.parametrize("allow_recreate", [False, True])
-async def test_an_account_that_closes_under_a_write_is_reported_as_closed(
+async def test_a_write_to_a_concurrently_deleted_account_is_reported_as_closed_and_not_applied(
     allow_recreate: bool,
 ) -> None:
     async with fleet(1) as it:
@@ -147,7 +151,9 @@ async def test_an_account_that_closes_under_a_write_is_reported_as_closed(
         assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
 
 
-async def test_a_recreated_account_raises_instead_of_returning_a_wrong_balance() -> None:
+async def test_a_command_on_a_deleted_and_recreated_account_fails_with_a_version_regression() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))
@@ -159,7 +165,9 @@ async def test_a_recreated_account_raises_instead_of_returning_a_wrong_balance()
         assert len(await it.history(X)) == 1
 
 
-async def test_a_write_that_commits_to_a_recreated_account_raises() -> None:
+async def test_a_write_that_commits_at_an_unexpected_version_is_reported_as_an_applied_regression() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(LandAt(7))
@@ -171,7 +179,7 @@ async def test_a_write_that_commits_to_a_recreated_account_raises() -> None:
         assert view.recorded is not None, "the response is still stored"
 
 
-async def test_an_unknown_event_type_stops_the_projection() -> None:
+async def test_a_command_fails_without_writing_if_the_history_has_an_unknown_event_type() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         await take_snapshot(it, X, 100)

@@ -27,7 +27,7 @@ async def test_a_retry_is_replayed_within_the_idempotency_window_and_executed_af
         assert await it.count(key("K1")) == 2
 
 
-async def test_a_replay_does_not_extend_the_window() -> None:
+async def test_replaying_a_response_does_not_extend_the_idempotency_window() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))
@@ -39,7 +39,9 @@ async def test_a_replay_does_not_extend_the_window() -> None:
 
 
 @pytest.mark.parametrize("step_ms", [3_600_000, -3_600_000, DAY_MS, -DAY_MS])
-async def test_no_hosts_clock_shortens_the_window(step_ms: int) -> None:
+async def test_a_wall_clock_jump_on_a_replica_does_not_shorten_the_idempotency_window(
+    step_ms: int,
+) -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         b.clock.step_wall(-step_ms)
@@ -54,7 +56,9 @@ async def test_no_hosts_clock_shortens_the_window(step_ms: int) -> None:
         assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
 
 
-async def test_a_stored_response_lasts_the_whole_window_on_an_idle_account() -> None:
+async def test_a_stored_response_lasts_the_whole_idempotency_window_on_a_long_idle_account() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))
@@ -65,7 +69,9 @@ async def test_a_stored_response_lasts_the_whole_window_on_an_idle_account() -> 
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_replayed_response_expires_with_its_event() -> None:
+async def test_a_response_rebuilt_on_another_replica_expires_relative_to_its_events_commit_time() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         b.forget()
@@ -94,7 +100,9 @@ async def test_applying_other_writers_events_does_not_drop_a_stored_response() -
         assert done(await a.deposit(X, 50, key("K1"))).results == first.results
 
 
-async def test_a_key_that_ran_again_after_its_window_gets_the_second_response() -> None:
+async def test_retrying_a_key_that_executed_again_after_expiry_returns_the_second_response() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         it.expired.add(key("K1"))
@@ -107,7 +115,9 @@ async def test_a_key_that_ran_again_after_its_window_gets_the_second_response() 
             assert (again.source, again.results) == (ResponseSource.ORIGINAL, second.results)
 
 
-async def test_an_event_found_by_the_current_catch_up_is_a_duplicate_at_any_age() -> None:
+async def test_a_retry_is_replayed_after_the_idempotency_window_if_projection_catch_up_reads_its_event() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         b.forget()
@@ -118,7 +128,9 @@ async def test_an_event_found_by_the_current_catch_up_is_a_duplicate_at_any_age(
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
-async def test_a_pause_after_the_write_does_not_extend_the_window(monkeypatch) -> None:
+async def test_a_process_pause_after_the_write_does_not_extend_the_idempotency_window(
+    monkeypatch,
+) -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         write = a.log.write

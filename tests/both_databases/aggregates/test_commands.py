@@ -107,7 +107,7 @@ def test_an_aggregate_changed_outside_a_command_raises(landed):
             stock.changed(1)
 
 
-def test_an_interrupted_command_releases_its_aggregates(landed):
+def test_a_command_interrupted_by_ctrl_c_does_not_block_the_next_command_on_its_aggregate(landed):
     def interrupt(stock: Stock) -> None:
         raise KeyboardInterrupt
 
@@ -122,7 +122,7 @@ class Basket(Aggregate):
     def filled(self) -> None: ...
 
 
-def test_a_command_cannot_swallow_a_failed_aggregate_load(tmp_path):
+def test_a_command_fails_even_if_it_catches_the_error_of_an_aggregate_load(tmp_path):
     class Emptied(Aggregate, name="Stock"): ...
 
     def fill(basket: Basket) -> None:
@@ -140,7 +140,7 @@ def test_a_command_cannot_swallow_a_failed_aggregate_load(tmp_path):
     landed.close_sync()
 
 
-def test_invalid_requests_are_rejected(landed):
+def test_invalid_aggregate_ids_id_lists_and_versions_are_rejected(landed):
     def count(items: list[Stock]) -> int:
         return len(items)
 
@@ -193,7 +193,7 @@ def test_invalid_aggregate_definitions_raise_at_import(landed):
         type("Helped", (Aggregate,), {"_apply": lambda _: None})
 
 
-def test_an_attribute_with_the_name_of_an_event_raises():
+def test_an_aggregate_attribute_named_like_an_event_method_raises():
     class Declared(Aggregate):
         captured: bool = False
 
@@ -214,7 +214,7 @@ def test_an_attribute_with_the_name_of_an_event_raises():
 USER = ContextVar("user", default="")
 
 
-def test_a_state_that_a_replay_would_not_restore_raises(landed):
+def test_an_aggregate_whose_state_cannot_be_rebuilt_from_its_events_raises(landed):
     class Constructed(Stock):
         def __init__(self, id: str) -> None:
             super().__init__(id)
@@ -275,7 +275,9 @@ def test_a_command_result_does_not_expose_private_attributes(landed):
     assert landed.aggregates.get_sync(Cargo, "a")._status == "routed"
 
 
-def test_a_stored_event_that_raises_is_not_a_rejection(tmp_path):
+def test_a_rejection_raised_while_replaying_a_stored_event_becomes_an_undecodable_event_error(
+    tmp_path,
+):
     class Strict(Aggregate, name="Stock"):
         @event
         def changed(self, by: int) -> None:
@@ -324,7 +326,7 @@ def test_a_rerun_command_reads_the_upload_again(landed, framework):
 
 
 @pytest.mark.parametrize("framework", ["fastapi", "flask"])
-def test_a_command_changes_the_session_once(landed, framework):
+def test_a_rerun_or_retried_command_changes_the_http_session_once(landed, framework):
     """A command that records no event runs twice, and so does one that is retried."""
 
     def check_out(stock: Stock, session) -> dict:
@@ -389,7 +391,7 @@ class QueuedLines(BaseModel):
     "kind",
     [SlottedLines, StructLines, TupleLines, OrderedDict, InheritedLines, ExtraLines, QueuedLines],
 )
-def test_a_rerun_command_gets_the_whole_argument(landed, kind):
+def test_a_rerun_command_does_not_see_the_first_runs_changes_to_its_argument(landed, kind):
     def apply(stock: Stock, order: Any) -> None:
         lines = order["lines"] if isinstance(order, dict) else order.lines
         while lines:
@@ -469,7 +471,7 @@ def test_a_replay_does_not_change_a_constant_that_an_event_assigned(tmp_path):
     assert (rights, events) == ([["read", "write"], ["read"]], ["opened", "granted"])
 
 
-def test_an_event_cannot_take_an_arbitrary_element_of_a_set():
+def test_an_event_method_that_pops_from_a_set_is_rejected_as_nondeterministic():
     class Show(Aggregate):
         free: set[str] = {"A1", "A2"}  # noqa: RUF012
 
@@ -522,7 +524,7 @@ def get_token(authorization: Annotated[str, Header()]) -> str:
     return authorization.removeprefix("Bearer ")
 
 
-def test_a_credential_is_not_stored_as_the_caller(landed):
+def test_a_command_raises_if_its_caller_function_returns_a_bearer_token(landed):
     landed.install(app := FastAPI())
     app.post("/{stock}")(landed.once(caller=get_token)(change))
     headers = {"Idempotency-Key": "1", "Authorization": "Bearer 0123456789:abcdef"}
@@ -531,7 +533,7 @@ def test_a_credential_is_not_stored_as_the_caller(landed):
     assert landed.aggregates.ids_sync(Stock) == []
 
 
-def test_a_browsers_arguments_are_validated_once():
+def test_event_arguments_from_a_browser_are_validated_and_converted_once():
     class Till(Aggregate):
         @event
         def paid(self, payment: Payment) -> None: ...
@@ -581,7 +583,9 @@ class Repository:
     ],
     ids=["add", "delete", "change", "only reads"],
 )
-def test_an_aggregate_change_that_a_dependency_would_commit_raises(landed, tmp_path, write):
+def test_a_command_raises_if_it_changes_sql_rows_that_a_dependency_would_commit(
+    landed, tmp_path, write
+):
     engine = create_engine(f"sqlite:///{tmp_path}/rows")
     Base.metadata.create_all(engine)
     sessions, app = sessionmaker(engine), FastAPI()

@@ -141,7 +141,7 @@ def with_receipt_effect(db) -> Cards:
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("events", [[Card.redeemed], [GiftCard.redeemed, Card.redeemed]])
-async def test_a_handler_receives_the_events_of_subclasses_once(app_db, events):
+async def test_an_event_handler_receives_each_event_of_an_aggregate_subclass_once(app_db, events):
     def redeem_gift(card: GiftCard, cents: int) -> None:
         card.redeemed(cents)
 
@@ -150,7 +150,7 @@ async def test_a_handler_receives_the_events_of_subclasses_once(app_db, events):
         assert await cards.work_until(1) == ["record gift-1 5"]
 
 
-async def test_one_event_causes_one_effect(app_db):
+async def test_a_handled_aggregate_event_creates_one_receipt_and_one_effect(app_db):
     async with with_receipt_effect(app_db) as cards:
         await cards.do(issue, "gift-1", 100)
         await cards.landed.run(redeem_voucher, key=1, voucher="gift-1")
@@ -190,7 +190,7 @@ async def test_an_event_causes_one_effect_and_one_result_although_the_worker_die
         cards.assert_consistent()
 
 
-async def test_a_renamed_handler_continues_its_work_and_repeats_nothing(app_db):
+async def test_a_handler_renamed_with_an_alias_takes_over_pending_events_and_repeats_none(app_db):
     async with recording(app_db, name="old") as old:
         await old.do(redeem, "c", 1)
         await old.work_until(1)
@@ -208,7 +208,9 @@ async def test_a_renamed_handler_continues_its_work_and_repeats_nothing(app_db):
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("dialect", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)])
-async def test_crash_test_crashes_the_feed_and_the_handler(request, tmp_path: Path, dialect: str):
+async def test_the_crash_test_helper_injects_crashes_into_both_the_log_feed_and_the_event_handler(
+    request, tmp_path: Path, dialect: str
+):
     urls: dict[int, str] = {}
 
     def make_app(number: int) -> Cards:
@@ -235,7 +237,7 @@ async def test_crash_test_crashes_the_feed_and_the_handler(request, tmp_path: Pa
             assert any(what.startswith(moment) and table in what for what in survived), survived
 
 
-async def test_the_feed_cursor_commits_with_the_receipts_and_losing_it_is_harmless(
+async def test_the_feed_cursor_commits_with_the_receipts_and_deleting_the_cursor_repeats_no_event(
     app_db, monkeypatch
 ):
     monkeypatch.setattr(aggregate_events, "PAGE", 3)
@@ -304,7 +306,9 @@ async def test_several_workers_and_releases_handle_each_event_once_in_order(app_
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_a_separate_worker_handles_what_a_process_wrote_before_it_started(app_db, tmp_path):
+async def test_a_worker_process_handles_events_that_were_written_before_the_worker_started(
+    app_db, tmp_path
+):
     web = Cards(app_db)
     web.record(Card.redeemed)
     await web.do(redeem, "c", 5)
@@ -344,7 +348,9 @@ async def test_a_new_handler_receives_no_older_events(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_restarted_process_opens_the_log_inside_a_write_transaction(app_db):
+async def test_a_restarted_process_loads_an_aggregate_while_a_database_write_transaction_is_open(
+    app_db,
+):
     async with recording(app_db) as cards:
         await cards.do(issue, "a", 5)
     restarted = Cards(app_db)
@@ -357,7 +363,7 @@ async def test_a_restarted_process_opens_the_log_inside_a_write_transaction(app_
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_events_written_after_a_restore_are_handled(app_db, tmp_path):
+async def test_events_written_after_restoring_the_log_from_a_backup_are_handled(app_db, tmp_path):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
     async with Cards(app_db) as cards:
         await cards.do(redeem, "c", 0)
@@ -391,7 +397,7 @@ async def test_events_of_a_recreated_aggregate_are_handled_as_new(app_db):
         assert await cards.work_until(2) == ["record c 1"] * 2
 
 
-async def test_handlers_reject_a_different_event_log(app_db):
+async def test_startup_with_event_handlers_fails_if_the_event_log_was_replaced_by_another(app_db):
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 1)
     cards.landed = Landed("tests", cards.sessions, log="memory:")
@@ -418,7 +424,7 @@ async def test_an_invalid_event_is_quarantined_and_other_aggregates_continue(app
         ]
 
 
-async def test_no_http_request_can_deliver_an_aggregates_event(app_db):
+async def test_posting_an_aggregate_event_to_the_webhook_endpoint_is_rejected(app_db):
     async with recording(app_db) as cards:
         headers = {"webhook-id": "1", "webhook-timestamp": "1", "webhook-signature": "v1,AAAA"}
         transport = httpx.ASGITransport(cards.landed.asgi())
@@ -428,7 +434,7 @@ async def test_no_http_request_can_deliver_an_aggregates_event(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_mistakes_are_rejected_when_the_handler_is_registered(app_db):
+def test_an_invalid_event_handler_is_rejected_at_registration(app_db):
     cards = Cards(app_db)
     with pytest.raises(ConfigurationError, match=r"@landed\.on\(Card\.redeemed\)"):
         cards.landed.on("redeemed")
@@ -440,7 +446,9 @@ def test_mistakes_are_rejected_when_the_handler_is_registered(app_db):
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_a_handler_that_is_repeated_after_a_deadlock_gets_the_whole_event(app_db):
+async def test_a_handler_retried_after_a_deadlock_does_not_see_its_earlier_changes_to_the_event(
+    app_db,
+):
     cards, seen = Cards(app_db), []
 
     @cards.landed.on(Card.issued)

@@ -177,7 +177,7 @@ async def with_worker(release: Release):
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("is_listed", [False, True])
-async def test_the_events_of_subclasses_are_applied_once(app_db, is_listed):
+async def test_a_projection_applies_each_event_of_an_aggregate_subclass_once(app_db, is_listed):
     class Wallet(Aggregate):
         @event
         def moved(self, cents: int) -> None: ...
@@ -274,7 +274,7 @@ async def test_a_failed_projection_stops_at_its_event_until_the_code_is_fixed(
         assert (release.balances(), release.incidents()) == ({"a": 21}, [])
 
 
-async def test_a_rollback_in_a_function_discards_no_earlier_event(app_db):
+async def test_a_rollback_in_a_projection_function_discards_no_earlier_event(app_db):
     def insert_if_missing(event: AggregateEvent, db: Session) -> None:
         try:
             db.execute(insert(Balance).values(purse=event.aggregate_id, cents=0))
@@ -327,7 +327,7 @@ async def test_a_projection_function_cannot_run_a_command(app_db):
         lambda db: db.execute(text('INSERT OR IGNORE INTO main."Totals" VALUES (1)')),
     ],
 )
-async def test_a_projection_function_cannot_write_to_a_table_that_a_rebuild_keeps(app_db, write):
+async def test_a_projection_function_cannot_write_to_a_table_outside_its_projection(app_db, write):
     async with Release(app_db) as release:
         release.before = lambda _, db: write(db)
         await release.do(move, purse="a", cents=1)
@@ -337,7 +337,9 @@ async def test_a_projection_function_cannot_write_to_a_table_that_a_rebuild_keep
 
 @on_sqlite
 @pytest.mark.parametrize("action", ["CASCADE", "set null"])
-async def test_a_rebuild_does_not_cascade_to_other_tables(app_db, action):
+async def test_a_projection_rebuild_is_rejected_if_a_foreign_key_would_change_other_tables(
+    app_db, action
+):
     metadata, release = MetaData(), Release(app_db)
     orders = Table("orders", metadata, Column("id", Text, primary_key=True))
     Table("remarks", metadata, Column("order", ForeignKey(orders.c.id, ondelete=action)))
@@ -346,7 +348,7 @@ async def test_a_rebuild_does_not_cascade_to_other_tables(app_db, action):
     await release.__aexit__()
 
 
-async def test_a_commands_events_reach_the_projection_as_they_were_recorded(app_db):
+async def test_a_projection_receives_a_commands_events_in_the_order_they_were_recorded(app_db):
     expected = list(zip(random.Random(0).choices("abc", k=12), range(12), strict=True))
 
     def shuffle(a: Purse, b: Purse) -> None:
@@ -361,7 +363,9 @@ async def test_a_commands_events_reach_the_projection_as_they_were_recorded(app_
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_a_worker_that_never_writes_notices_a_restore(app_db):
+async def test_a_projection_worker_stops_with_an_incident_after_the_log_is_restored_from_a_backup(
+    app_db,
+):
     async with Release(app_db) as worker, Release(app_db) as web:
         await web.do(move, purse="lost", cents=1)
         await worker.work()
@@ -398,7 +402,9 @@ async def test_a_new_projection_function_for_past_events_requires_a_rebuild(app_
 
 @on_sqlite
 @pytest.mark.parametrize("added", [Purse.frozen, Bystander.seen])
-async def test_an_old_release_leaves_a_new_event_type_to_the_new_release(app_db, added):
+async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_release_handles(
+    app_db, added
+):
     new = Release(app_db, events=(Purse.moved, added))  # it writes without having started
     await new.do(move, purse="a", cents=1)
     await new.do(freeze, purse="a") if added.kind is Purse else await new.do(see, bystander="a")
@@ -416,7 +422,7 @@ async def test_an_old_release_leaves_a_new_event_type_to_the_new_release(app_db,
 
 
 @on_sqlite
-async def test_a_new_projection_does_not_add_to_existing_rows(app_db):
+async def test_a_new_projection_whose_tables_already_have_rows_requires_a_rebuild(app_db):
     async with Release(app_db) as old:
         await old.do(move, purse="a", cents=1)
         await old.work()
@@ -449,7 +455,9 @@ async def test_a_projection_without_a_worker_has_lag_and_an_incident(app_db, cap
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_waiting_for_a_projection_continues_while_an_open_transaction_hides_the_write(app_db):
+async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transaction_delays_the_feed(
+    app_db,
+):
     async with Release(app_db) as release, Release(app_db) as other_process:
         await release.work()
         with app_db.engine.begin() as conn:
@@ -468,7 +476,7 @@ async def test_waiting_for_a_projection_continues_while_an_open_transaction_hide
 
 @on_sqlite
 @pytest.mark.parametrize("is_event_lost", [False, True])
-async def test_a_restored_log_is_followed_only_if_it_has_every_applied_event(
+async def test_a_projection_requires_a_rebuild_only_if_the_restored_log_lacks_an_applied_event(
     app_db, tmp_path, is_event_lost
 ):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
@@ -490,7 +498,7 @@ async def test_a_restored_log_is_followed_only_if_it_has_every_applied_event(
 
 
 @on_sqlite
-async def test_a_rebuild_stops_at_trimmed_events_unless_they_are_allowed(app_db):
+async def test_a_projection_rebuild_fails_at_trimmed_events_unless_allow_trimmed_is_set(app_db):
     async with Release(app_db) as release:
         for cents in (0, 5):
             await release.do(move, purse="a", cents=cents)
@@ -505,7 +513,7 @@ async def test_a_rebuild_stops_at_trimmed_events_unless_they_are_allowed(app_db)
         assert (release.lines(), release.incidents()) == ([("a", 5)], [])
 
 
-async def test_erasure_reaches_the_projection_tables(app_db):
+async def test_erasing_an_aggregate_deletes_its_rows_from_the_projection_tables(app_db):
     release = Release(app_db)
 
     @release.projection.on_erased(Purse)
@@ -530,7 +538,7 @@ async def test_erasure_reaches_the_projection_tables(app_db):
 
 
 @on_sqlite
-async def test_events_that_are_written_without_a_class_can_be_projected(app_db):
+async def test_a_projection_applies_raw_log_events_that_have_no_aggregate_class(app_db):
     key, release = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), Release(app_db)
 
     @release.projection.on(key.type)

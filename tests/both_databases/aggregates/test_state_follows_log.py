@@ -55,7 +55,7 @@ def url(tmp_path) -> str:
     return f"sqlite:///{tmp_path}/log.sqlite"
 
 
-async def test_an_overriding_event_can_call_super(url):
+async def test_an_overriding_event_method_can_call_super(url):
     class BonusCard(Card, name="Card"):
         @event
         def changed(self, cents: int) -> None:
@@ -71,7 +71,7 @@ async def test_an_overriding_event_can_call_super(url):
         assert (await landed.aggregates.get(BonusCard, "c")).cents == 11
 
 
-def test_an_event_cannot_set_the_version():
+def test_an_event_method_that_sets_the_aggregate_version_raises():
     class Document(Aggregate):
         @event
         def revised(self) -> None:
@@ -84,7 +84,7 @@ def test_an_event_cannot_set_the_version():
         Document("d").revised()
 
 
-async def test_a_renamed_argument_is_an_error_until_it_is_upcast(url):
+async def test_loading_an_event_with_a_renamed_argument_raises_until_an_upcast_is_added(url):
     class Renamed(Aggregate, name="Card"):
         @event
         def changed(self, amount: int = 0) -> None: ...
@@ -149,7 +149,7 @@ class NewLine(BaseModel):
 
 
 @pytest.mark.parametrize("old_line", [OldLine, OldModel])
-async def test_an_unknown_field_inside_an_argument_is_an_error(url, old_line):
+async def test_loading_an_event_with_an_unknown_field_nested_in_an_argument_raises(url, old_line):
     class New(Aggregate, name="Bill"):
         @event
         def added(self, lines: list[NewLine]) -> None: ...
@@ -182,7 +182,7 @@ async def test_an_unknown_field_inside_an_argument_is_an_error(url, old_line):
         "max(ONE, FEE, TWO)",
     ],
 )
-def test_a_snapshot_depends_on_the_constants_that_an_event_uses(expression):
+def test_the_snapshot_code_digest_changes_with_a_constant_that_an_event_method_uses(expression):
     source = f"""
 class Settings:
     FEE = FEE
@@ -222,7 +222,7 @@ async def _assert_lost_deposit_is_forgotten(survivor: Landed, url: str, first_us
 
 @pytest.mark.parametrize("first_use", ["write", "read"])
 @pytest.mark.parametrize("is_served", [False, True])
-async def test_a_running_replica_notices_a_restore_of_postgres(
+async def test_a_running_replica_forgets_lost_events_after_postgres_is_restored_from_a_backup(
     postgres_cluster, postgres_url, is_served, first_use
 ):
     async with started(postgres_url) as landed:
@@ -255,7 +255,9 @@ async def _served(url: str, port: int = 0):
             await server.close()
 
 
-async def test_a_running_replica_notices_that_its_server_was_restored(url, tmp_path):
+async def test_a_running_replica_forgets_lost_events_after_the_log_server_is_restored_from_a_backup(
+    url, tmp_path
+):
     restored = f"sqlite:///{tmp_path}/restored.sqlite"
     async with started(url) as landed:
         await landed.run(change, key=1, card="c", cents=100)
@@ -312,7 +314,9 @@ async def test_a_browsers_event_whose_method_raises_is_rejected(url):
         assert (await landed.aggregates.get(Shopping, "ours")).items == []
 
 
-async def test_concurrent_browsers_remove_an_item_only_once(postgres_url):
+async def test_only_one_of_several_concurrent_browser_events_removing_the_same_item_is_accepted(
+    postgres_url,
+):
     async with started(postgres_url) as one, started(postgres_url) as other:
         for landed in (one, other):
             landed.browser_sync(key=lambda _user, name: Shopping(name))
@@ -357,7 +361,7 @@ def stored_bytes(url: str) -> bytes:
         return b"".join(body for (body,) in rows)
 
 
-async def test_erasure_reaches_responses_that_wrote_no_event_to_the_aggregate(url):
+async def test_erasing_an_aggregate_erases_the_responses_of_commands_that_only_read_it(url):
     email = "ann@example.org"
     async with started(url) as landed:
         for key in (1, 2):

@@ -62,7 +62,7 @@ async def send_from_device(landed: Landed, path, log, kwh: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_replicas_agree_with_a_model_after_devices_and_trims(
+async def test_replicas_load_the_expected_state_after_random_device_writes_and_trims(
     postgres_url, tmp_path, monkeypatch, seed
 ):
     monkeypatch.setattr(Snapshots, "every", 4)
@@ -116,7 +116,7 @@ async def test_an_aggregate_that_was_trimmed_without_the_safety_check_does_not_l
             await landed.aggregates.get(Meter, "m")
 
 
-async def test_erasure_reaches_the_responses_of_trimmed_events(url):
+async def test_erasing_an_aggregate_erases_the_responses_of_commands_whose_events_were_trimmed(url):
     async with started(url) as landed:
         await landed.run(use, key=1, meter="m", kwh=1)
         await landed.run(carry_forward, key=2, meter="m")
@@ -137,7 +137,7 @@ async def test_erasure_finds_an_aggregate_that_only_a_device_wrote(url, tmp_path
 
 
 @pytest.mark.parametrize("is_sync", [False, True])
-async def test_a_watch_yields_old_and_new_events_until_landed_is_closed(url, is_sync):
+async def test_watching_an_aggregate_yields_old_and_new_events_until_landed_is_closed(url, is_sync):
     async with started(url) as landed, asyncio.timeout(60):
         for kwh in (1, 2):
             await landed.run(use, key=kwh, meter="m", kwh=kwh)
@@ -159,7 +159,7 @@ async def test_a_watch_yields_old_and_new_events_until_landed_is_closed(url, is_
                 await waiting
 
 
-def test_an_invalid_event_is_not_encoded():
+def test_encoding_an_event_with_an_invalid_argument_or_method_raises():
     aggregates = Landed("meters", "memory:").aggregates
     with pytest.raises(TypeError, match=r"Meter\.used"):
         aggregates.encode(Meter.used, "m", kwh="three")

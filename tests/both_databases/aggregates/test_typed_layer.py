@@ -50,7 +50,9 @@ def test_aggregates_behave_like_plain_python_objects(request, framework, databas
 
 
 @pytest.mark.parametrize("name", EXACT | LOSSY)
-def test_a_value_is_replayed_exactly_or_rejected(monkeypatch, name):
+def test_an_event_argument_is_either_replayed_exactly_or_rejected_before_it_is_stored(
+    monkeypatch, name
+):
     annotation, build = (EXACT | LOSSY)[name]
 
     def noted(self, value) -> None:

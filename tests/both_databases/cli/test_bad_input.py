@@ -291,5 +291,5 @@ def test_the_cli_reports_a_missing_broker_extra(url, module, check, monkeypatch)
     )
 
 
-def test_a_bug_in_the_application_keeps_its_traceback(check):
+def test_the_cli_prints_the_traceback_of_an_exception_in_the_application_module(check):
     assert "traceback: KeyError" in check(["worker", "shop:landed"], "", before="{}['key']")

@@ -47,7 +47,9 @@ def rows_read(db: AppDb, work: Callable[[AppConnection], Any]) -> int:
 
 
 @pytest.mark.parametrize("has_statistics", [True, pytest.param(False, marks=pytest.mark.slow)])
-def test_no_filter_scans_a_table_or_an_index(app_db: AppDb, has_statistics: bool) -> None:
+def test_no_dashboard_filter_or_page_scans_a_whole_table_or_index(
+    app_db: AppDb, has_statistics: bool
+) -> None:
     fill(app_db, ROWS, but="landed_tasks")
     with app_db.engine.begin() as conn:
         rare = update(finished_tasks).where(finished_tasks.c.finished_at == 1)

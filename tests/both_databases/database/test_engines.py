@@ -233,14 +233,16 @@ async def test_every_connection_uses_the_tls_settings_and_listeners_of_the_appli
 
 
 @pytest.mark.parametrize("mode", ["require", "disable"])
-async def test_options_of_asyncpg_in_the_url_apply(hosted: Hosted, mode: str) -> None:
+async def test_asyncpg_options_in_the_database_url_apply_to_every_connection(
+    hosted: Hosted, mode: str
+) -> None:
     engine = engine_for("asyncpg", f"{hosted.address}?ssl={mode}&prepared_statement_cache_size=0")
     async with Shop(engine).running() as shop:
         await shop.handle_one_event()
         assert {is_tls for is_tls, _, _ in hosted.sessions()} == {mode == "require"}
 
 
-async def test_a_certificate_that_the_application_does_not_trust_stops_the_start(
+async def test_startup_fails_if_the_database_certificate_is_not_trusted(
     hosted: Hosted,
 ) -> None:
     distrusting = {"ssl": ssl.create_default_context()}
@@ -282,7 +284,9 @@ class Card(Aggregate):
         self.cents += cents
 
 
-async def test_the_log_of_aggregates_uses_connect_args(hosted: Hosted) -> None:
+async def test_the_event_log_connects_with_the_connect_args_of_the_applications_engine(
+    hosted: Hosted,
+) -> None:
     landed = Landed("shop", hosted_engine(hosted, "psycopg", "connect_args"))
     try:
         assert (await landed.aggregates.get(Card, "1")).cents == 0
@@ -295,7 +299,7 @@ async def test_the_log_of_aggregates_uses_connect_args(hosted: Hosted) -> None:
     ("driver", "way"),
     [("asyncpg", "connect_args"), ("asyncpg", "async_creator"), ("psycopg", "do_connect")],
 )
-async def test_the_log_of_aggregates_does_not_connect_without_settings_that_it_cannot_use(
+async def test_the_event_log_raises_instead_of_connecting_if_it_cannot_reuse_the_engines_settings(
     hosted: Hosted, driver: str, way: str
 ) -> None:
     landed = Landed("shop", hosted_engine(hosted, driver, way))
@@ -331,7 +335,7 @@ def address_of(url: str) -> str:
     return url.partition("://")[2]
 
 
-def test_asyncpg_does_not_need_psycopg(empty_postgres: str) -> None:
+def test_an_asyncpg_application_works_without_psycopg_installed(empty_postgres: str) -> None:
     url = f"postgresql+asyncpg://{address_of(empty_postgres)}"
     command = [sys.executable, "-W", "error", "-c", _WITHOUT_PSYCOPG, url]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
@@ -431,7 +435,7 @@ async def test_sqlite_connections_use_the_settings_of_the_application(
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "psycopg_async", "asyncpg"])
-async def test_connections_to_a_demoted_server_are_replaced(
+async def test_connections_to_a_database_that_became_read_only_are_replaced(
     postgres_cluster: postgres.Cluster, empty_postgres: str, driver: str
 ) -> None:
     name = empty_postgres.partition("?")[0].rpartition("/")[2]
@@ -455,7 +459,9 @@ async def test_connections_to_a_demoted_server_are_replaced(
         await shop.close()
 
 
-def test_a_deliberately_read_only_transaction_stays_usable(empty_postgres: str) -> None:
+def test_a_failed_write_in_an_explicitly_read_only_transaction_keeps_the_connection_usable(
+    empty_postgres: str,
+) -> None:
     engine = create_engine(empty_postgres)
     Landed("shop", engine)
     with engine.begin() as conn:
@@ -493,7 +499,9 @@ async def test_a_task_cancelled_in_a_statement_releases_the_sqlite_write_lock(tm
 
 
 @pytest.mark.parametrize("is_exhausted", [False, True])
-def test_a_pool_without_a_usable_connection_is_a_storage_error(tmp_path, is_exhausted):
+def test_an_exhausted_or_disconnected_connection_pool_raises_a_storage_error(
+    tmp_path, is_exhausted
+):
     """Any other exception would end the background task that receives it."""
     engine = create_engine(f"sqlite:///{tmp_path}/db", pool_timeout=0, **ONE_CONNECTION)
 

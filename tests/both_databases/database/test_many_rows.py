@@ -35,12 +35,12 @@ def test_bulk_statements_round_trip_every_value(app_db, rows):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_a_string_is_not_truncated_at_a_nul(app_db):
+def test_a_bulk_statement_does_not_truncate_a_string_at_a_nul_character(app_db):
     rows = [NOTHING, (UUID(int=2), "order\x0077", *EMPTY[2:])]
     assert stored(app_db, rows) == rows
 
 
-def test_payloads_are_encrypted_in_a_shared_statement_too(app_db, monkeypatch):
+def test_payloads_written_by_a_bulk_statement_are_encrypted(app_db, monkeypatch):
     keys = payload_keys.PayloadKeys([Fernet.generate_key().decode()])
     monkeypatch.setattr(payload_keys, "_HELD", [keys])
     assert stored(app_db, [ODD, LIKE_JSON]) == [ODD, LIKE_JSON]

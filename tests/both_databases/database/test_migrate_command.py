@@ -22,7 +22,7 @@ def url(request, tmp_path):
     return request.getfixturevalue("empty_postgres")
 
 
-def test_migrate_applies_what_is_missing_once(url, capsys):
+def test_the_migrate_command_applies_missing_migrations_once(url, capsys):
     assert run(["migrate", "--database", url, "--check"]) == 1
     assert capsys.readouterr().out == "schema 0, needs 1\n"
     assert run(["migrate", "--database", url]) == 0

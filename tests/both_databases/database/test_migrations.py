@@ -103,7 +103,7 @@ def test_concurrently_starting_processes_become_ready_without_errors(empty_url):
     engine.dispose()
 
 
-def test_a_database_of_a_newer_version_is_rejected(app_db):
+def test_a_database_with_a_newer_schema_version_is_rejected(app_db):
     app_db.transact(
         lambda conn: conn.execute(insert(migrations.applied).values(tables="core", version=99))
     )
@@ -156,7 +156,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_missing_privilege_is_reported_with_its_table_and_the_grant(app_db):
+def test_a_missing_privilege_error_names_the_table_and_the_grant_that_fixes_it(app_db):
     """Guards against a mistake in the configuration that is taken for a busy database."""
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql("DROP ROLE IF EXISTS may_only_read")
@@ -175,12 +175,12 @@ def test_a_missing_privilege_is_reported_with_its_table_and_the_grant(app_db):
         conn.exec_driver_sql("DROP ROLE may_only_read")
 
 
-def test_another_application_name_fails_at_startup(app_db):
+def test_startup_fails_if_the_database_belongs_to_another_application_name(app_db):
     with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
         meta.prepare(app_db.engine, AppContext("renamed", app_db.app_context.digest_key))
 
 
-def test_another_digest_key_fails_at_startup(app_db):
+def test_startup_fails_if_the_digest_key_differs_from_the_databases(app_db):
     with pytest.raises(ConfigurationError, match="digest key"):
         meta.prepare(app_db.engine, AppContext("tests", b"lost and made anew"))
 

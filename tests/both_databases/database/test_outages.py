@@ -190,7 +190,9 @@ def start(postgres_cluster: postgres.Cluster, monkeypatch: pytest.MonkeyPatch):
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-async def test_work_resumes_after_a_silent_failover(start, driver, caplog):
+async def test_jobs_and_requests_resume_after_a_database_failover_that_leaves_connections_hanging(
+    start, driver, caplog
+):
     async with start(driver) as shop:
         await shop.enqueue(shop.job, "long", seconds=1)
         await until(lambda: shop.query(SLEEPING))
@@ -222,7 +224,9 @@ async def test_a_request_whose_commit_hangs_is_executed_only_once(start, driver,
 
 
 @pytest.mark.parametrize("is_applied", [False, True])
-async def test_an_attempt_whose_start_hangs_needs_no_operator(start, is_applied):
+async def test_an_effect_is_sent_once_without_an_incident_if_the_commit_of_its_attempt_hangs(
+    start, is_applied
+):
     async with start("asyncpg") as shop:
         is_cut = shop.cut_next_commit("landed_attempts", is_applied=is_applied)
         await shop.enqueue(shop.mail, "letter")
@@ -234,7 +238,9 @@ async def test_an_attempt_whose_start_hangs_needs_no_operator(start, is_applied)
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-async def test_a_full_connection_limit_costs_no_attempt(start, driver, caplog):
+async def test_reaching_the_database_connection_limit_does_not_use_up_a_jobs_retries(
+    start, driver, caplog
+):
     async with start(driver) as shop:
         await asyncio.to_thread(shop.query, f"ALTER ROLE {shop.name} CONNECTION LIMIT 0")
         for n in range(12):  # more than the pools have connections
@@ -247,7 +253,7 @@ async def test_a_full_connection_limit_costs_no_attempt(start, driver, caplog):
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-async def test_a_read_only_database_gives_503(start, driver):
+async def test_requests_get_503_while_the_database_is_read_only(start, driver):
     async with start(driver) as shop:
         shop.cluster.execute(f"ALTER ROLE {shop.name} SET default_transaction_read_only = on")
         shop.end_sessions()
@@ -260,7 +266,9 @@ async def test_a_read_only_database_gives_503(start, driver):
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-async def test_a_long_job_outlasts_the_deadlines_and_the_probe(start, driver):
+async def test_a_job_longer_than_the_database_timeout_succeeds_and_the_liveness_probe_stays_healthy(
+    start, driver
+):
     async with start(driver) as shop:
         await shop.enqueue(shop.job, "long", seconds=4 * TIMEOUT_S)
 
@@ -272,7 +280,7 @@ async def test_a_long_job_outlasts_the_deadlines_and_the_probe(start, driver):
         assert shop.query("SELECT sum(attempts) FROM landed.landed_finished_tasks") == [0]
 
 
-async def test_a_task_that_a_lost_worker_still_locks_delays_no_other(start):
+async def test_a_task_locked_by_a_disconnected_worker_does_not_delay_other_tasks(start):
     async with start("psycopg") as shop:
         is_cut = shop.cut_next_commit("notes")
         await shop.enqueue(shop.job, "lost")
@@ -284,7 +292,7 @@ async def test_a_task_that_a_lost_worker_still_locks_delays_no_other(start):
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-async def test_a_timeout_that_ends_before_the_outage_is_detected_costs_no_attempt(
+async def test_a_job_that_times_out_during_an_undetected_database_outage_does_not_use_up_a_retry(
     start, driver, monkeypatch
 ):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "5")
@@ -299,7 +307,7 @@ async def test_a_timeout_that_ends_before_the_outage_is_detected_costs_no_attemp
         await shop.wait_for_notes("brief")
 
 
-async def test_an_abandoned_task_that_the_application_has_locked_delays_no_other(
+async def test_an_abandoned_task_locked_by_an_application_transaction_does_not_delay_other_tasks(
     start, monkeypatch
 ):
     abandoned, abandon = [], QueueRunner.abandon
@@ -322,7 +330,9 @@ async def test_an_abandoned_task_that_the_application_has_locked_delays_no_other
 
 
 @pytest.mark.parametrize("count", [1, 2])
-async def test_an_outcome_whose_effect_the_application_has_locked_delays_no_other(start, count):
+async def test_an_effect_locked_by_an_application_transaction_does_not_delay_storing_other_outcomes(
+    start, count
+):
     async with start("asyncpg") as shop:
 
         def has(state: str, count: int) -> bool:
@@ -340,7 +350,7 @@ async def test_an_outcome_whose_effect_the_application_has_locked_delays_no_othe
         await shop.wait_for_notes()
 
 
-async def test_a_debounced_job_runs_although_a_caller_has_vanished(start):
+async def test_a_debounced_job_runs_although_an_idle_enqueuing_transaction_had_locked_it(start):
     async with start("psycopg") as shop:
         await shop.enqueue(shop.debounced, "job", after=timedelta(days=1))
         with shop.session() as db:
@@ -353,7 +363,9 @@ async def test_a_debounced_job_runs_although_a_caller_has_vanished(start):
         await shop.wait_for_notes("job")
 
 
-async def test_a_lock_ends_if_its_holder_vanishes_within_a_statement(start):
+async def test_a_webhook_is_handled_even_if_the_database_connection_goes_silent_mid_statement(
+    start,
+):
     """PostgreSQL's own timeouts do not apply there."""
     async with start("asyncpg") as shop:
         is_cut = threading.Event()
@@ -369,7 +381,9 @@ async def test_a_lock_ends_if_its_holder_vanishes_within_a_statement(start):
         assert is_cut.is_set()
 
 
-async def test_a_long_lock_on_the_tables_does_not_exhaust_the_connections(start, caplog):
+async def test_a_long_lock_on_the_task_table_does_not_exhaust_the_database_connections(
+    start, caplog
+):
     async with start("asyncpg") as shop:
         with psycopg.connect(shop.cluster.conninfo(shop.name)) as conn:
             conn.execute("LOCK TABLE landed.landed_tasks")
@@ -380,7 +394,7 @@ async def test_a_long_lock_on_the_tables_does_not_exhaust_the_connections(start,
         await shop.wait_for_notes("job")
 
 
-async def test_a_loop_that_hangs_fails_the_liveness_probe(start, monkeypatch):
+async def test_a_hanging_worker_loop_fails_the_liveness_probe(start, monkeypatch):
     async with start("asyncpg") as shop:
         may_continue = asyncio.Event()
 
@@ -415,7 +429,9 @@ async def test_startup_waits_for_a_slow_migration_despite_the_roles_timeouts(sta
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-async def test_key_lookups_and_erasure_have_deadlines(start, driver):
+async def test_idempotency_key_lookups_and_response_purges_time_out_if_the_database_hangs(
+    start, driver
+):
     async with start(driver) as shop, asyncio.timeout(90):
         await shop.landed.purge_responses(timedelta(days=1))  # leaves a connection in the pool
         shop.cut_next_commit("landed_idempotency_keys")
@@ -430,7 +446,7 @@ async def test_key_lookups_and_erasure_have_deadlines(start, driver):
             assert (await shop.http.post("/idempotency-keys/new/tombstone")).status_code == 503
 
 
-async def test_a_repeated_tombstone_waits_for_the_standby(start):
+async def test_a_repeated_tombstone_request_gets_503_while_the_synchronous_standby_is_absent(start):
     async with start("asyncpg") as shop:
 
         async def block() -> int:
@@ -520,7 +536,7 @@ async def test_a_failure_of_the_job_itself_opens_an_incident(
 
 
 @pytest.mark.parametrize("value", ["0", "soon", "nan"])
-async def test_an_invalid_timeout_is_rejected_at_startup(tmp_path, monkeypatch, value):
+async def test_an_invalid_database_timeout_is_rejected_at_startup(tmp_path, monkeypatch, value):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", value)
     with pytest.raises(ConfigurationError, match="LANDED_DATABASE_TIMEOUT must be a number"):
         await Landed("shop", create_engine(f"sqlite:///{tmp_path}/db")).start()

@@ -136,7 +136,7 @@ def start(url, **options):
 # --- ``landed migrate --sql``
 
 
-def test_the_printed_sql_creates_the_database_that_migrate_creates(databases, capsys):
+def test_the_printed_schema_sql_creates_the_same_schema_as_the_migrate_command(databases, capsys):
     role = [] if databases.cluster is None else ["--role", databases.role('A "b"; :c %s')]
     script = printed(capsys, "--dialect", databases.dialect, *role)
     first, second = databases.create(), databases.create()
@@ -150,7 +150,7 @@ def test_the_printed_sql_creates_the_database_that_migrate_creates(databases, ca
     assert [len(bytes.fromhex(value)) for value in secrets] == [32] * 4
 
 
-def test_printing_the_sql_needs_no_connection_and_follows_the_application(
+def test_printing_the_schema_sql_needs_no_connection_and_includes_only_the_applications_tables(
     tmp_path, capsys, monkeypatch
 ):
     unreachable = "postgresql+psycopg://nobody@127.0.0.1:1/shop"
@@ -184,7 +184,7 @@ def test_printing_the_sql_needs_no_connection_and_follows_the_application(
         ("--database sqlite:///x --from 1", "only with --sql"),
     ],
 )
-def test_an_option_that_does_not_apply_is_rejected(options, message, capsys):
+def test_the_migrate_command_rejects_an_option_that_does_not_apply(options, message, capsys):
     assert run(["migrate", *options.split()]) == 2
     output = capsys.readouterr()
     assert (output.out, message in output.err) == ("", True)
@@ -194,7 +194,7 @@ def test_an_option_that_does_not_apply_is_rejected(options, message, capsys):
 
 
 @on_postgres
-def test_the_printed_grants_are_enough_and_allow_no_ddl(databases, capsys):
+def test_the_printed_grants_suffice_to_run_the_application_and_allow_no_ddl(databases, capsys):
     url, owner, role = databases.create(), databases.role("owner"), databases.role()
     databases.execute(
         url,
@@ -217,7 +217,7 @@ def test_the_printed_grants_are_enough_and_allow_no_ddl(databases, capsys):
 
 
 @on_postgres
-def test_the_grants_are_enough_to_move_a_log_into_the_database(databases, tmp_path):
+def test_the_granted_privileges_suffice_to_copy_an_event_log_into_the_database(databases, tmp_path):
     role, source = databases.role(), f"sqlite:///{tmp_path / 'log.db'}"
     url = as_role(migrated(databases, "--role", role), role).replace("+psycopg", "")
 
@@ -276,7 +276,7 @@ def test_the_error_for_a_role_without_grants_names_the_grant_command(databases, 
     assert "Only the owner" in capsys.readouterr().err
 
 
-def test_a_database_that_was_never_migrated_names_the_command(databases, capsys):
+def test_the_error_for_an_unmigrated_database_names_the_migrate_command(databases, capsys):
     url = databases.create()
     fix = "tables do not exist in this database. Run `landed migrate --database URL`"
     with pytest.raises(IncompatibleStorageError, match=fix):
@@ -311,7 +311,7 @@ execute_from_command_line(["manage.py", "landed", *sys.argv[2:]])
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["worker --once", "incidents list"])
-def test_the_error_under_django_names_its_migrate_command(tmp_path, command):
+def test_the_missing_tables_error_under_django_names_manage_py_migrate(tmp_path, command):
     (tmp_path / "db").touch()
     arguments = [sys.executable, "-c", _DJANGO, str(tmp_path / "db"), *command.split()]
     done = forked.run(arguments, cwd=tmp_path, timeout=120)
@@ -390,7 +390,7 @@ def load_frozen(databases, version, *kinds):
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_frozen_version_upgrades_to_the_current_tables_with_rows_in_every_state(
+def test_a_saved_schema_version_with_rows_in_every_state_migrates_to_the_current_schema(
     databases, version
 ):
     url = load_frozen(databases, version, ".synthetic")
@@ -404,7 +404,9 @@ def test_a_frozen_version_upgrades_to_the_current_tables_with_rows_in_every_stat
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-async def test_work_of_a_frozen_version_is_finished_and_not_repeated(databases, version, tmp_path):
+async def test_migrating_a_saved_database_finishes_its_pending_work_and_repeats_no_finished_work(
+    databases, version, tmp_path
+):
     url = load_frozen(databases, version)
     # Loading the rows into another database looks like a restore, which would pause effects.
     assert run(["restore", "--database", url, "--nothing-lost", "--reason", "move", "--yes"]) == 0
@@ -423,7 +425,7 @@ async def test_work_of_a_frozen_version_is_finished_and_not_repeated(databases, 
         await shop.close()
 
 
-async def test_the_release_candidates_tables_are_rejected_unchanged_with_a_fix_that_works(
+async def test_a_release_candidate_schema_is_rejected_untouched_and_the_suggested_fix_works(
     databases, capsys
 ):
     url = databases.create()

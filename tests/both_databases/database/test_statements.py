@@ -432,7 +432,7 @@ def test_periodic_queries_do_not_visit_every_row_of_an_index(app_db, has_statist
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("name", ["begin", "supersede"])
-def test_older_versions_are_found_with_the_index_of_open_effects(app_db, name):
+def test_the_query_for_older_effect_versions_uses_the_index_of_open_effects(app_db, name):
     walks(app_db, 10)
     found = "\n".join(plans(app_db, _TIMED[name](app_db.app_context)))
     assert "effects_open_order" in found, found
@@ -467,7 +467,7 @@ def test_periodic_queries_never_scan_a_million_finished_rows(app_db):
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("level", ["OFF", "NORMAL"])
-def test_a_sqlite_engine_that_loses_commits_is_rejected(app_db, level):
+def test_a_sqlite_engine_with_an_unsafe_synchronous_pragma_is_rejected(app_db, level):
     engine = create_engine(app_db.url)
 
     @event.listens_for(engine, "connect")
@@ -591,7 +591,9 @@ _BATCHES = {
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("has_statistics", [False, True])
-def test_a_batch_of_housekeeping_costs_in_proportion_to_its_rows(app_db, has_statistics):
+def test_a_housekeeping_batch_reads_a_number_of_rows_linear_in_the_table_size(
+    app_db, has_statistics
+):
     """Guards against a subquery with a limit that PostgreSQL runs again for each row of a table."""
     with app_db.engine.begin() as conn:
         idempotency_tables.metadata.create_all(conn)

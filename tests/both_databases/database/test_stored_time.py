@@ -103,7 +103,9 @@ def test_delayed_work_becomes_due_on_time_when_the_clock_is_set_back(tmp_path: P
 
 
 @pytest.mark.parametrize("by", ["receipt", "housekeeping"])
-def test_time_continues_from_the_newest_record_and_the_jump_is_logged(tmp_path: Path, by: str):
+def test_after_a_clock_setback_time_resumes_from_the_newest_record_and_the_gap_is_logged(
+    tmp_path: Path, by: str
+):
     with life(tmp_path, Host()) as first:
         match by:
             case "receipt":
@@ -118,7 +120,9 @@ def test_time_continues_from_the_newest_record_and_the_jump_is_logged(tmp_path: 
         assert 3595 < behind["seconds"] < 3605
 
 
-async def test_workers_store_the_current_time(tmp_path: Path):
+async def test_housekeeping_stores_the_current_time_so_a_restart_never_goes_back_in_time(
+    tmp_path: Path,
+):
     host = Host(off_ms=HOUR_MS)
     with life(tmp_path, host) as first:
         await create_worker(first, queues=["housekeeping"]).run_until_idle()
@@ -127,7 +131,7 @@ async def test_workers_store_the_current_time(tmp_path: Path):
         assert second.app_context.now_us() >= before_us
 
 
-def test_a_correct_clock_logs_nothing(tmp_path: Path):
+def test_a_correct_host_clock_logs_no_clock_behind_warning(tmp_path: Path):
     reported: list[Any] = []
     for _ in range(2):
         with life(tmp_path, Host(), reported) as runtime:

@@ -51,7 +51,7 @@ def test_the_cases_pass(driver, arguments, tmp_path, request):
     assert "warning" not in ran.stdout.splitlines()[-1], ran.stdout
 
 
-def test_the_example_passes_its_own_tests(tmp_path):
+def test_the_django_shop_example_passes_its_own_tests(tmp_path):
     manage = Path(__file__).parents[3] / "examples/django_shop/manage.py"
     ran = forked.run([sys.executable, str(manage), "test", "shop"], cwd=tmp_path, timeout=120)
     assert ran.returncode == 0, ran.stderr

@@ -128,7 +128,9 @@ def given_fields(value: Any) -> Any:
     return value.model_dump(exclude_unset=True) if isinstance(value, BaseModel) else value
 
 
-async def test_arguments_arrive_equal_and_with_the_same_unset_fields(app_db: AppDb) -> None:
+async def test_enqueued_arguments_reach_the_function_with_the_same_type_value_and_unset_fields(
+    app_db: AppDb,
+) -> None:
     app, arrived = SampleApp(app_db), {}
     declared = declare(app, UNCHANGED, arrived)
     async with app:
@@ -142,7 +144,9 @@ async def test_arguments_arrive_equal_and_with_the_same_unset_fields(app_db: App
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_later_rejects_an_argument_that_would_change(app_db: AppDb) -> None:
+async def test_enqueuing_rejects_an_argument_that_would_not_survive_serialization(
+    app_db: AppDb,
+) -> None:
     app = SampleApp(app_db)
     declared = declare(app, CHANGED, {})
     async with app:
@@ -154,7 +158,7 @@ async def test_later_rejects_an_argument_that_would_change(app_db: AppDb) -> Non
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_time_in_the_repeated_hour_of_daylight_saving_is_accepted(
+async def test_a_datetime_argument_in_the_repeated_daylight_saving_hour_keeps_its_offset(
     app_db: AppDb,
 ) -> None:
     app, arrived = SampleApp(app_db), {}
@@ -167,7 +171,9 @@ async def test_a_time_in_the_repeated_hour_of_daylight_saving_is_accepted(
     assert arrived["key"].isoformat() == "2026-10-25T02:30:00+01:00"
 
 
-async def test_integers_that_share_a_double_are_different_arguments(app_db: AppDb) -> None:
+async def test_large_integer_arguments_that_round_to_the_same_float_are_a_payload_mismatch(
+    app_db: AppDb,
+) -> None:
     app = SampleApp(app_db)
     declared = declare(app, [(int, 2**53)], {})
     async with app:
@@ -178,7 +184,7 @@ async def test_integers_that_share_a_double_are_different_arguments(app_db: AppD
                     function.later(db, "key", value + 1)
 
 
-async def test_an_event_with_a_large_integer_is_recognized_in_another_json_format(
+async def test_a_webhook_with_a_large_integer_is_deduplicated_when_its_json_keys_are_reordered(
     app_db: AppDb,
 ) -> None:
     app, seen = SampleApp(app_db), []
@@ -219,7 +225,7 @@ def open_incidents(db: AppDb) -> list[str]:
         )
 
 
-async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
+async def test_work_whose_arguments_do_not_fit_a_new_signature_stays_pending_with_an_incident(
     app_db: AppDb,
 ) -> None:
     old, new, called = SampleApp(app_db), SampleApp(app_db), []

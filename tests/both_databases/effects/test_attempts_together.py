@@ -49,7 +49,7 @@ async def test_batched_attempts_use_the_same_statements_as_a_single_attempt(app_
         assert len(ran) == (4 if app_db.is_postgres else 12), "claim, begin and end"
 
 
-async def test_an_effect_that_cannot_start_blocks_no_other(app_db):
+async def test_an_effect_that_cannot_start_does_not_block_the_rest_of_its_batch(app_db):
     async with workers.acme(
         app_db, contract=worker_lives.FENCED, policy=OrderPolicy.STRICT
     ) as acme:
@@ -79,7 +79,7 @@ async def test_an_effect_that_cannot_start_blocks_no_other(app_db):
         assert len(acme.attempts(newer)) == len(acme.attempts(delayed)) == 0
 
 
-async def test_each_attempt_in_a_group_gets_its_own_outcome(app_db):
+async def test_each_attempt_in_a_batch_gets_its_own_outcome(app_db):
     responses = {"k0": "200", "k1": "402", "k2": "429", "k3": None, "k4": "200"}
 
     async def send(call):
@@ -104,7 +104,9 @@ async def test_each_attempt_in_a_group_gets_its_own_outcome(app_db):
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
-async def test_a_failed_group_commit_is_stored_one_by_one(app_db, monkeypatch, is_kept):
+async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
+    app_db, monkeypatch, is_kept
+):
     real = Database.transact
 
     async def transact(worker_context, work, **options):
@@ -150,7 +152,9 @@ class Away:
         monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
 
 
-async def test_an_outcome_is_applied_after_recovery_and_a_failed_write(app_db, monkeypatch):
+async def test_a_success_confirms_the_effect_after_crash_recovery_and_a_failed_batch_write(
+    app_db, monkeypatch
+):
     """Guards against mistaking the recovery's end of the attempt for this response."""
 
     async def send(call):
@@ -235,7 +239,7 @@ async def test_a_worker_killed_during_a_batch_loses_no_effect(app_db, point):
 
 
 @pytest.mark.parametrize("at", [0, 2])
-def test_a_constraint_violation_in_any_row_is_a_database_error(app_db, at):
+def test_a_constraint_violation_in_any_row_of_a_bulk_enqueue_raises_a_storage_error(app_db, at):
     taken = "m0"
     message = lambda name: outbox.NewTask(kind="message", function="d", key=name)  # noqa: E731
     app_db.transact(lambda conn: outbox.add(app_db.on(conn), [message(taken)]))

@@ -150,7 +150,7 @@ def record_results(effect: Any) -> list[Result]:
 # --- Ordering
 
 
-async def test_an_unknown_outcome_blocks_its_order_key_across_effects(
+async def test_an_unknown_outcome_blocks_other_effect_functions_with_the_same_order_key(
     app_db: AppDb,
 ) -> None:
     sample_app, crm = SampleApp(app_db), Crm("delay")
@@ -248,7 +248,9 @@ async def test_cancel_resolves_an_unknown_outcome_with_the_tombstone(app_db: App
 
 
 @pytest.mark.parametrize("kind", ["async", "sync"])
-async def test_a_lookup_resolves_a_lost_response(app_db: AppDb, kind: str) -> None:
+async def test_a_lookup_confirms_an_effect_whose_response_was_lost(
+    app_db: AppDb, kind: str
+) -> None:
     sample_app, crm, seen = SampleApp(app_db), Crm("lose"), []
     set_plan = declare(sample_app, crm)
 
@@ -281,7 +283,7 @@ async def test_a_lookup_resolves_a_lost_response(app_db: AppDb, kind: str) -> No
         (Found(httpx.Response(404)), HOUR, "unknown"),
     ],
 )
-async def test_only_a_final_not_found_allows_a_retry(
+async def test_an_unknown_effect_is_resent_only_after_a_lookup_returns_a_final_not_found(
     app_db: AppDb, returned: object, final_after: timedelta | None, state: str
 ) -> None:
     sample_app, crm = SampleApp(app_db), Crm("delay")
@@ -316,7 +318,7 @@ async def test_a_lookup_added_by_a_later_release_resolves_waiting_effects(
 # --- Enqueuing
 
 
-async def test_replaces_executes_at_most_one_of_two_effects(app_db: AppDb) -> None:
+async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: AppDb) -> None:
     sample_app, crm = SampleApp(app_db), Crm()
     set_plan = declare(sample_app, crm)
     async with sample_app:
@@ -342,7 +344,7 @@ async def test_replaces_executes_at_most_one_of_two_effects(app_db: AppDb) -> No
     assert crm.plans == ["free", "trial"]
 
 
-async def test_reschedule_moves_an_effect_in_both_directions(app_db: AppDb) -> None:
+async def test_reschedule_moves_a_pending_effect_earlier_or_later(app_db: AppDb) -> None:
     sample_app, crm = SampleApp(app_db), Crm()
     set_plan = declare(sample_app, crm)
     async with sample_app:
@@ -396,7 +398,7 @@ async def test_now_sync_and_get_sync_work_without_an_event_loop(app_db: AppDb) -
     ],
     indirect=["app_db"],
 )
-async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gives_up(
+async def test_exhausted_effect_retries_open_an_incident_and_done_runs_when_an_operator_gives_up(
     app_db: AppDb, fault: str, happened: bool | None
 ) -> None:
     sample_app, crm = SampleApp(app_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
@@ -415,7 +417,9 @@ async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gi
 
 @sqlite_only
 @pytest.mark.parametrize("fault", ["refuse", "delay"])
-async def test_backoff_and_timeout_are_applied(app_db: AppDb, fault: str) -> None:
+async def test_an_effects_backoff_and_timeout_options_set_its_retry_time_and_send_deadline(
+    app_db: AppDb, fault: str
+) -> None:
     sample_app, crm = SampleApp(app_db), Crm(fault, idempotency_ttl=24 * HOUR)
     set_plan = declare(sample_app, crm, backoff=HOUR, timeout=120)
     async with sample_app:
@@ -429,7 +433,9 @@ async def test_backoff_and_timeout_are_applied(app_db: AppDb, fault: str) -> Non
     assert 100 < crm.requests[0].extensions["timeout"]["read"] <= 120
 
 
-async def test_concurrency_limits_an_effect_and_its_api(app_db: AppDb) -> None:
+async def test_the_concurrency_options_of_an_effect_and_its_api_limit_parallel_attempts(
+    app_db: AppDb,
+) -> None:
     sample_app, api = SampleApp(app_db), Api("crm", "https://crm.example", concurrency=4)
     running: Counter[str] = Counter()
     peaks: list[Counter[str]] = []
@@ -462,7 +468,7 @@ async def test_concurrency_limits_an_effect_and_its_api(app_db: AppDb) -> None:
 
 
 @sqlite_only
-async def test_rate_limit_holds_back_attempts(app_db: AppDb) -> None:
+async def test_an_apis_rate_limit_delays_further_effect_attempts(app_db: AppDb) -> None:
     sample_app, crm = SampleApp(app_db), Crm(rate_limit=0.001)
     set_plan = declare(sample_app, crm)
     async with sample_app:
@@ -557,7 +563,9 @@ class Region(Enum):
 
 
 @sqlite_only
-async def test_an_enum_key_finds_the_effect_that_it_enqueued(app_db: AppDb) -> None:
+async def test_an_effect_with_an_enum_key_can_be_rescheduled_cancelled_and_read_by_that_key(
+    app_db: AppDb,
+) -> None:
     app = SampleApp(app_db)
 
     @app.landed.effect(on_unknown="incident")

@@ -42,7 +42,9 @@ def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
 
 
 @pytest.mark.parametrize("state", ["pending", "unknown", "confirmed"])
-def test_another_payload_under_a_known_key_is_rejected_before_any_write(app_db, state):
+def test_enqueuing_an_existing_effect_key_with_another_payload_raises_and_writes_nothing(
+    app_db, state
+):
     make = {
         "pending": lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")),
         "unknown": lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"),
@@ -95,7 +97,7 @@ def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_
     assert old.idempotency_key != new.idempotency_key
 
 
-def test_idempotency_keys_depend_only_on_the_effect_and_the_database(app_db):
+def test_an_effects_idempotency_key_does_not_depend_on_the_application_name(app_db):
     own = enqueue(app_db, "invoice/1")
     elsewhere = AppContext("another name", app_db.app_context.digest_key)
     again = app_db.transact(
@@ -123,7 +125,7 @@ def test_a_savepoint_rollback_discards_its_effects_and_sequence_numbers(app_db):
     assert versions == [1, 2]
 
 
-def test_one_version_under_two_keys_is_rejected_and_writes_nothing(app_db):
+def test_a_second_effect_with_the_same_order_key_and_version_raises_and_writes_nothing(app_db):
     enqueue(app_db, "a", order=ordered(7))
     with app_db.engine.connect() as conn:
         before = worker_lives.counts(conn)
@@ -135,7 +137,7 @@ def test_one_version_under_two_keys_is_rejected_and_writes_nothing(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_losing_a_version_to_a_concurrent_transaction_leaves_the_transaction_usable(app_db):
+def test_an_order_version_conflict_with_a_concurrent_enqueue_leaves_the_transaction_usable(app_db):
     order = replace(ordered(7), is_numbered_at_commit=True)
 
     def enqueue_second(conn):
@@ -158,7 +160,7 @@ def test_an_old_version_does_not_lower_the_latest_version_of_its_order_key(app_d
         assert conn.execute(select(order_heads.c.last_version)).scalar() == 5
 
 
-def test_each_api_has_its_own_order(app_db):
+def test_effects_with_the_same_order_key_are_ordered_separately_for_each_api(app_db):
     app_context = app_db.app_context
 
     def _requested(api, version):
@@ -175,7 +177,7 @@ def test_each_api_has_its_own_order(app_db):
         assert ordering.newer_confirmed_us(conn, worker_lives.seen(conn, older)) is None
 
 
-def test_latest_wins_cancels_unstarted_older_versions_and_checks_the_others(app_db):
+def test_latest_wins_cancels_unstarted_older_versions_and_reconciles_unknown_ones(app_db):
     app_context = app_db.app_context
     requested = [
         enqueue(app_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)
@@ -235,7 +237,9 @@ def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-def test_two_application_transactions_enqueue_one_key_concurrently(app_db, level):
+def test_a_concurrent_enqueue_of_one_key_gets_the_existing_effect_or_a_retryable_error(
+    app_db, level
+):
     """The second waits for the first; under the stricter levels it must run again."""
     engine = app_db.open().execution_options(isolation_level=level)
     app_context = app_db.app_context
@@ -271,7 +275,7 @@ def test_two_application_transactions_enqueue_one_key_concurrently(app_db, level
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_the_check_for_a_newer_version_waits_for_one_that_is_starting(app_db):
+def test_the_check_for_a_newer_effect_version_waits_for_a_concurrently_starting_attempt(app_db):
     """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
 
     On SQLite there is one writer, so no concurrent request is possible.

@@ -88,7 +88,7 @@ async def test_a_response_with_unstorable_characters_is_still_stored(app_db, res
         ("status:202", EffectState.ACCEPTED, "accepted"),
     ],
 )
-async def test_the_http_response_determines_the_state(app_db, fault, state, outcome):
+async def test_the_http_response_determines_the_effects_state(app_db, fault, state, outcome):
     with fake_apis(faults=deque([fault])) as far:
         async with workers.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -129,7 +129,7 @@ async def _timeout(_call):
 
 
 @pytest.mark.parametrize("send", [_raise, _cancel_inside, _timeout])
-async def test_any_error_in_the_function_is_an_unknown_outcome(app_db, send):
+async def test_any_exception_in_an_effect_function_gives_an_unknown_outcome(app_db, send):
     async with workers.acme(app_db, send=send) as acme:
         effect_id = acme.ask("k1")
         await acme.executor.run_once()
@@ -142,7 +142,7 @@ async def test_any_error_in_the_function_is_an_unknown_outcome(app_db, send):
         assert workers.outcomes(acme.attempts(effect_id)) == ["ambiguous"]
 
 
-async def test_a_function_that_hangs_times_out_before_the_send_deadline(app_db):
+async def test_a_hanging_effect_function_times_out_with_an_unknown_outcome(app_db):
     async with workers.acme(
         app_db, contract=replace(worker_lives.REPLAYS, timeout_s=1.0), send=workers.forever
     ) as acme:
@@ -280,7 +280,9 @@ async def test_an_outcome_whose_commit_is_unknown_is_read_back_and_stored_once(
             assert far.effects == 1
 
 
-async def test_an_attempt_whose_start_commit_is_unknown_sends_nothing(app_db, monkeypatch):
+async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unknown_result(
+    app_db, monkeypatch
+):
     from landed._internal.errors import StorageError
 
     real = Database.transact
@@ -308,7 +310,7 @@ async def test_an_attempt_whose_start_commit_is_unknown_sends_nothing(app_db, mo
             assert far.effects == 1
 
 
-async def test_no_connection_is_held_while_a_send_waits(app_db):
+async def test_no_database_connection_is_held_while_an_effect_waits_for_its_response(app_db):
     with fake_apis(fault="wait") as far:
         async with workers.acme(app_db, far) as acme:
             single = app_db.open(pool_size=1)
@@ -419,7 +421,9 @@ async def test_an_unavailable_api_is_paused_and_drained_when_it_recovers(app_db)
         assert sorted(sent) == sorted(f"k{n}" for n in range(20))
 
 
-async def test_recovery_skips_attempts_that_are_not_overdue_or_already_closed(app_db):
+async def test_crash_recovery_skips_attempts_that_are_within_their_deadline_or_already_ended(
+    app_db,
+):
     async with workers.acme(app_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")
         begun = app_db.transact(
@@ -454,7 +458,9 @@ async def test_recovery_skips_attempts_that_are_not_overdue_or_already_closed(ap
         assert await acme.rescuer.run_once() == 0
 
 
-async def test_recovery_rereads_an_attempt_before_closing_it(app_db, monkeypatch):
+async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandoning_it(
+    app_db, monkeypatch
+):
     """What it found overdue was resent meanwhile: the newer attempt is in time."""
     async with workers.acme(app_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")
@@ -468,7 +474,7 @@ async def test_recovery_rereads_an_attempt_before_closing_it(app_db, monkeypatch
         assert acme.see(effect_id).state is EffectState.SENDING
 
 
-def test_a_worker_context_is_built_from_plain_values():
+def test_the_worker_context_is_a_frozen_dataclass():
     assert WorkerContext.__dataclass_params__.frozen
 
 

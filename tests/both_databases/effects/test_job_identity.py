@@ -30,7 +30,9 @@ pytestmark = pytest.mark.usefixtures("digest_key")
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 
 
-async def test_every_call_of_later_creates_a_job_that_its_handle_identifies(app_db: AppDb):
+async def test_each_enqueue_of_a_job_without_a_key_creates_a_new_job_with_its_own_handle(
+    app_db: AppDb,
+):
     app = SampleApp(app_db)
 
     @app.landed.job
@@ -103,7 +105,7 @@ class Shop(SampleApp):
     ASYNC_DRIVERS[:2],
     indirect=["app_db"],
 )
-async def test_replay_repeats_no_job_or_message(app_db: AppDb, driver: str | None):
+async def test_replaying_an_event_repeats_no_job_or_message(app_db: AppDb, driver: str | None):
     async with Shop(app_db, driver) as shop:
         assert await shop.handle() == ["a", "a", "message", "message"]
         assert await shop.replay() == []
@@ -122,7 +124,9 @@ async def test_replay_repeats_no_job_or_message(app_db: AppDb, driver: str | Non
         assert await shop.replay() == ["b", "message"]
 
 
-async def test_replay_repeats_nothing_after_retention_has_deleted_the_tasks(app_db: AppDb):
+async def test_replaying_an_event_repeats_no_job_or_message_after_retention_deleted_the_tasks(
+    app_db: AppDb,
+):
     async with Shop(app_db) as shop:
         await shop.handle()
         policy = retention.RetentionPolicy(age_us=0)
@@ -183,7 +187,9 @@ async def test_default_retries_continue_for_three_days_after_the_incident(
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_replay_repeats_no_job_that_was_enqueued_in_another_transaction(app_db: AppDb):
+async def test_replaying_an_event_repeats_no_job_that_was_enqueued_in_another_transaction(
+    app_db: AppDb,
+):
     """Django's ``on_commit`` functions enqueue in this way."""
     shop = Shop(app_db)
 
@@ -203,7 +209,9 @@ async def test_replay_repeats_no_job_that_was_enqueued_in_another_transaction(ap
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("has_same_arguments", [True, False])
-async def test_replay_does_not_lose_a_job_that_the_handler_postpones(app_db, has_same_arguments):
+async def test_replaying_an_event_keeps_a_job_that_the_handler_cancels_and_enqueues_again(
+    app_db, has_same_arguments
+):
     shop, jobs = Shop(app_db), []
     shop.items = list
 

@@ -78,7 +78,9 @@ async def run_at(app: SampleApp, *moments: datetime) -> None:
     ],
     indirect=["app_db"],
 )
-async def test_three_workers_that_crash_run_each_tick_once_across_daylight_saving(app_db, start):
+async def test_three_crashing_workers_run_each_cron_tick_once_across_a_daylight_saving_change(
+    app_db, start
+):
     rng, now, crashes = random.Random(start.month), start, []
 
     def crash_sometimes(name: str, fields: Any) -> None:
@@ -138,7 +140,7 @@ asyncio.run(main())
 
 
 @pytest.mark.long
-async def test_three_processes_that_are_killed_run_each_tick_once(app_db):
+async def test_three_repeatedly_killed_worker_processes_run_each_cron_tick_once(app_db):
     """The schedule's clock runs 600 times as fast, through the hour that autumn repeats."""
     app = SampleApp(app_db)
     add_cron_job(app, "*/5 * * * *")
@@ -173,7 +175,9 @@ async def test_three_processes_that_are_killed_run_each_tick_once(app_db):
 
 @ON_SQLITE
 @pytest.mark.parametrize(("catch_up", "count"), [(False, 1), (True, 120)])
-async def test_after_downtime_the_latest_tick_runs_or_all_of_them(app_db, catch_up, count):
+async def test_catch_up_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
+    app_db, catch_up, count
+):
     app = SampleApp(app_db)
     add_cron_job(app, "* * * * *", catch_up=catch_up)
     async with app:
@@ -183,7 +187,7 @@ async def test_after_downtime_the_latest_tick_runs_or_all_of_them(app_db, catch_
 
 
 @ON_SQLITE
-async def test_a_new_or_changed_expression_does_not_apply_to_the_past(app_db):
+async def test_a_new_or_changed_cron_expression_runs_no_past_ticks(app_db):
     old, new, noon = SampleApp(app_db), SampleApp(app_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
     add_cron_job(old, "0 9 * * *")
     add_cron_job(new, "0 10 * * *")
@@ -194,7 +198,7 @@ async def test_a_new_or_changed_expression_does_not_apply_to_the_past(app_db):
 
 
 @ON_SQLITE
-async def test_a_failed_run_does_not_end_the_schedule(app_db):
+async def test_a_cron_job_runs_its_next_tick_after_a_failed_run(app_db):
     app, calls = SampleApp(app_db, "sqlite+aiosqlite"), []
 
     @app.landed.job(cron="0 0 * * *", retries=0)
@@ -279,7 +283,7 @@ async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed
         assert app.notes() == ["earlier", "later"]
 
 
-async def test_rescheduling_a_job_is_never_silently_ignored(app_db):
+async def test_enqueuing_an_existing_job_key_with_another_due_time_raises(app_db):
     async with Clinic(app_db) as app:
         app.call("later", "visit", after=DAY)
         for duplicate in (DAY, DAY - timedelta(seconds=5)):

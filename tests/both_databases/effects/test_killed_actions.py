@@ -81,7 +81,7 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
 
 
 @SQLITE_FIRST
-def test_an_action_repeated_after_a_kill_takes_effect_once(app_db: AppDb):
+def test_an_operator_action_repeated_after_a_process_kill_takes_effect_once(app_db: AppDb):
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
@@ -119,7 +119,9 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
 
 
 @SQLITE_FIRST
-def test_a_killed_replay_neither_skips_nor_recounts(app_db: AppDb, tmp_path: Path):
+def test_a_killed_backfill_resumes_without_skipping_or_double_counting_events(
+    app_db: AppDb, tmp_path: Path
+):
     path = tmp_path / "stored.jsonl"
     path.write_text("\n".join(stored(f"i{n}") for n in range(20)))
     plan = plans.ReplayPlan(kind=plans.BACKFILL, label="old", source="shop", input=str(path))

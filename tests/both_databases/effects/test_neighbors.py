@@ -54,7 +54,7 @@ class Sink:
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("version", [None, "{revision}"])
-async def test_transactions_use_order_keys_in_any_order(app_db, version):
+async def test_transactions_that_use_order_keys_in_opposite_order_do_not_deadlock(app_db, version):
     shop, sink = Shop(app_db, contract=Contract(fence=Fence())), Sink()
     stock = shop.landed.outbox("stock", sink)
     reserve = shop.effect(key="{order}/{revision}", order_by="{order}", version=version)
@@ -92,7 +92,9 @@ async def test_transactions_use_order_keys_in_any_order(app_db, version):
 @sqlite_only
 @pytest.mark.real_loop
 @pytest.mark.parametrize("fault", ["a bug", "one endpoint is down"])
-async def test_one_broken_function_does_not_stop_its_api(app_db, fault):
+async def test_one_failing_effect_function_does_not_block_other_effects_of_the_same_api(
+    app_db, fault
+):
     shop, calls = Shop(app_db, concurrency=1), asyncio.Queue()
     capture = shop.effect("capture")
     shop.statuses["/notes"] = 500
@@ -141,7 +143,9 @@ class Subscription:
 
 
 @sqlite_only
-async def test_an_event_need_not_fit_the_model_of_a_handler_that_skips_it(app_db):
+async def test_an_event_is_not_validated_against_the_model_of_a_handler_whose_filter_skips_it(
+    app_db,
+):
     shop, handled = Shop(app_db), []
 
     @shop.stripe.on("completed", when=lambda event: event.object["mode"] == "payment")
@@ -163,7 +167,7 @@ async def test_an_event_need_not_fit_the_model_of_a_handler_that_skips_it(app_db
 @postgres_only
 @pytest.mark.real_loop
 @pytest.mark.parametrize("kind", ["message", "effect"])
-async def test_a_commit_that_waits_for_a_deferred_foreign_key_holds_no_order_key(app_db, kind):
+async def test_a_commit_that_waits_for_a_deferred_foreign_key_holds_no_order_key_lock(app_db, kind):
     shop = Shop(app_db)
     bus, charge = shop.landed.outbox("bus", Sink()), shop.effect(**IN_ORDER)
 
@@ -194,7 +198,9 @@ async def test_a_commit_that_waits_for_a_deferred_foreign_key_holds_no_order_key
 
 
 @postgres_only
-async def test_a_worker_that_starts_an_attempt_does_not_block_a_commit(app_db):
+async def test_a_worker_starting_an_attempt_does_not_block_an_enqueue_with_the_same_order_key(
+    app_db,
+):
     shop, enqueued = Shop(app_db), []
     charge = shop.effect(**IN_ORDER)
     charge.tombstone(lambda api, order, revision=0: Tombstoned())
@@ -216,7 +222,9 @@ async def test_a_worker_that_starts_an_attempt_does_not_block_a_commit(app_db):
 
 
 @sqlite_only
-async def test_an_effect_from_before_latest_wins_was_removed_wakes_its_successor(app_db):
+async def test_an_effect_enqueued_with_latest_wins_unblocks_its_successor_after_the_option_is_removed(
+    app_db,
+):
     old, new = (Shop(app_db, contract=Contract(fence=Fence())) for _ in range(2))
     before, after = old.effect(**IN_ORDER, latest_wins=True), new.effect(**IN_ORDER)
     async with old, new:

@@ -137,7 +137,9 @@ async def test_a_rejection_that_no_waiting_caller_received_opens_an_incident(app
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("is_blocked", [False, True])
-async def test_a_function_that_succeeds_after_its_timeout_confirms_the_effect(app_db, is_blocked):
+async def test_an_effect_function_that_succeeds_after_its_timeout_confirms_the_effect(
+    app_db, is_blocked
+):
     shop, responded, threads = Shop(app_db), threading.Event(), []
 
     @shop.landed.effect(shop.api, timeout=0.5)
@@ -161,7 +163,9 @@ async def test_a_function_that_succeeds_after_its_timeout_confirms_the_effect(ap
 
 
 @sqlite_only
-async def test_an_operator_supplies_the_result_that_done_receives(app_db):
+async def test_the_done_function_receives_the_result_that_an_operator_gives_to_mark_succeeded(
+    app_db,
+):
     shop = Shop(app_db)
     charge = shop.effect(has_done=True)
     shop.statuses["/charge/7/0"] = 503

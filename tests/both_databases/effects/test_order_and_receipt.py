@@ -86,7 +86,9 @@ def in_state(db, state):
         (EffectState.CANCELLED, "not sent again (operator)", ""),
     ],
 )
-def test_an_effect_reports_the_reason_for_its_state_and_the_next_step(app_db, state, why, waits):
+def test_an_effects_timeline_reports_the_reason_for_its_state_and_the_next_step(
+    app_db, state, why, waits
+):
     effect = in_state(app_db, state)
     reported = timeline(app_db, effect.effect_id)
     assert reported.state == state.value
@@ -101,7 +103,7 @@ def test_an_effect_reports_the_reason_for_its_state_and_the_next_step(app_db, st
     assert timeline(app_db, effect.idempotency_key) == reported
 
 
-def test_a_receipt_reports_its_quarantine_and_its_consequences(app_db):
+def test_a_receipts_timeline_reports_its_quarantine_and_the_effects_it_caused(app_db):
     app_context = app_db.app_context
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
@@ -160,7 +162,7 @@ def broken(db):
         ),
     ],
 )
-def test_each_invariant_violation_is_detected(app_db, rule, damage):
+def test_the_invariant_check_detects_each_kind_of_corrupted_row(app_db, rule, damage):
     app_context = app_db.app_context
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
@@ -179,7 +181,7 @@ def test_each_invariant_violation_is_detected(app_db, rule, damage):
     assert rule in broken(app_db)
 
 
-def test_a_modified_payload_is_detected(app_db):
+def test_the_invariant_check_detects_a_modified_effect_payload_and_idempotency_key(app_db):
     requested = app_db.transact(
         lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k"))
     )

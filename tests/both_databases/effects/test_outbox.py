@@ -39,7 +39,7 @@ class Line:
 
 
 @ON_SQLITE
-async def test_the_official_library_and_landed_both_accept_what_is_sent(
+async def test_an_outbox_webhook_is_accepted_by_the_standardwebhooks_library_and_a_landed_receiver(
     app_db, tmp_path, monkeypatch
 ):
     sender, received = SampleApp(app_db), []
@@ -110,7 +110,9 @@ async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(app_db):
 
 
 @ON_SQLITE
-async def test_calls_keep_their_order_and_their_data_however_they_are_awaited(app_db):
+async def test_async_publish_calls_keep_their_order_and_data_whether_or_when_they_are_awaited(
+    app_db,
+):
     app, bus = SampleApp(app_db, "sqlite+aiosqlite"), Bus()
     topic = app.landed.outbox("bus", bus)
     async with app:
@@ -131,7 +133,9 @@ async def test_calls_keep_their_order_and_their_data_however_they_are_awaited(ap
 
 
 @ON_SQLITE
-async def test_a_synchronous_sink_has_one_thread_and_must_confirm_delivery(app_db):
+async def test_a_synchronous_sink_runs_on_one_thread_and_is_retried_unless_it_returns_delivered(
+    app_db,
+):
     threads, types = set(), []
 
     class Broker:
@@ -184,7 +188,7 @@ async def test_a_misconfigured_outbox_fails_at_startup(app_db, arguments, option
 
 @ON_SQLITE
 @pytest.mark.parametrize("arguments", [("a", object()), ("a", {}, object()), ({}, "a")])
-def test_publish_rejects_what_it_cannot_store(app_db, arguments):
+def test_outbox_publish_raises_a_type_error_for_invalid_arguments(app_db, arguments):
     app = SampleApp(app_db)
     with app.sessions() as db, pytest.raises(TypeError, match=r"bus\.publish"):
         app.landed.outbox("bus", Bus()).publish(db, *arguments)

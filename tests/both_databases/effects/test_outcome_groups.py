@@ -12,7 +12,9 @@ from tests.both_databases.sample_app import SampleApp
 pytestmark = pytest.mark.usefixtures("digest_key")
 
 
-async def test_an_unstored_outcome_keeps_its_slot_and_is_stored_at_shutdown(app_db, monkeypatch):
+async def test_an_effect_holds_its_concurrency_slot_until_its_outcome_is_stored_and_shutdown_stores_it(
+    app_db, monkeypatch
+):
     monkeypatch.setattr(loops, "GROUP_WAIT_WRITES", 10**9)
     monkeypatch.setattr(loops, "GROUP_WAIT_MAX_S", 3600)
     app, started, responses = SampleApp(app_db), asyncio.Queue(), defaultdict(asyncio.Event)

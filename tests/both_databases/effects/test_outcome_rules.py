@@ -53,7 +53,9 @@ def open_console(app: SampleApp) -> httpx.AsyncClient:
 
 
 @on_sqlite
-def test_an_effect_that_cannot_send_its_key_fails_at_startup(app: SampleApp) -> None:
+def test_an_effect_that_cannot_send_its_idempotency_key_is_rejected_at_registration(
+    app: SampleApp,
+) -> None:
     with pytest.raises(ConfigurationError, match=r"(?s)api\.stripe.*idempotency_key=api\.key"):
 
         @app.landed.effect(Stripe.api())
@@ -62,7 +64,7 @@ def test_an_effect_that_cannot_send_its_key_fails_at_startup(app: SampleApp) -> 
 
 
 @on_sqlite
-async def test_every_send_has_the_effects_key_and_a_token_request_has_none(
+async def test_every_write_carries_the_effects_idempotency_key_and_a_token_request_carries_none(
     app: SampleApp,
 ) -> None:
     sent = []
@@ -180,7 +182,7 @@ async def test_an_sdk_does_not_repeat_an_earlier_attempts_write_at_another_host(
     assert incident["kind"] == "endpoint_changed"
 
 
-async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
+async def test_effects_that_raise_before_any_request_share_one_incident_that_retries_them_all(
     app: SampleApp,
 ) -> None:
     tariffs: dict[int, int] = {}
@@ -212,7 +214,7 @@ async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
 
 
 @on_sqlite
-async def test_an_unrecorded_error_needs_retry_on_and_is_grouped_by_its_type(
+async def test_errors_of_unrecorded_clients_are_retried_only_with_retry_on_and_grouped_by_type(
     app: SampleApp,
 ) -> None:
     def call(api, order: int):
@@ -265,7 +267,7 @@ async def test_retry_after_is_honored_as_seconds_and_as_a_date(
         ("deflate, GZIP", lambda data: gzip.compress(zlib.compress(data))),
     ],
 )
-async def test_the_response_limit_applies_to_the_decoded_body(
+async def test_the_response_size_limit_applies_to_the_decompressed_body(
     app: SampleApp, size: int, state: str, encoding: str, compress
 ) -> None:
     def respond(_: httpx.Request) -> httpx.Response:
@@ -347,7 +349,9 @@ async def test_connections_are_reused_only_with_deduplication_and_private_addres
 
 
 @on_sqlite
-async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(app: SampleApp) -> None:
+async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
+    app: SampleApp,
+) -> None:
     def respond(request: httpx.Request) -> httpx.Response:
         assert "x-request-id" in request.headers
         return httpx.Response(int(request.url.path[1:]))
@@ -366,7 +370,9 @@ async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(app: S
 
 
 @on_sqlite
-async def test_errors_from_an_smtplib_wrapper_are_classified(app: SampleApp) -> None:
+async def test_smtp_statuses_and_errors_map_to_confirmed_retry_rejected_or_unknown(
+    app: SampleApp,
+) -> None:
     endings = [
         (SimpleNamespace(status_code=250), "confirmed"),
         (SimpleNamespace(status_code=None), "unknown"),

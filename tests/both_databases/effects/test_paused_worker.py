@@ -37,7 +37,7 @@ class PausedClock(SystemClock):
         ("send_request_headers.complete", False, "unknown"),
     ],
 )
-async def test_a_worker_that_is_paused_while_it_connects_sends_nothing(
+async def test_a_worker_paused_past_its_deadline_while_connecting_sends_no_request(
     app_db, monkeypatch, is_async, moment, is_suspended, state
 ):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
@@ -69,7 +69,7 @@ async def test_a_worker_that_is_paused_while_it_connects_sends_nothing(
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_a_recorded_client_that_is_paused_while_it_connects_sends_no_write(
+async def test_a_recorded_client_paused_past_its_deadline_while_connecting_sends_no_write(
     app_db, monkeypatch, kind
 ):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())

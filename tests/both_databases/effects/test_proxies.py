@@ -70,7 +70,7 @@ async def pay_async(api, order: int):
     return await api.post("/payouts", json=order)
 
 
-async def test_effects_and_an_outbox_present_a_certificate_through_a_proxy(app, bank):
+async def test_effects_and_an_outbox_present_a_client_certificate_through_a_proxy(app, bank):
     page = Page("docs/guides/effects.md", ssl=ssl, Api=Api, BANK=bank.url, PROXY=bank.proxy)
     await page.run("load_cert_chain", BANK_CA=bank.pem, CLIENT_CERTIFICATE=bank.pem)
     effects = [app.landed.effect(page["bank"])(one) for one in (pay, pay_async)]
@@ -93,7 +93,9 @@ async def test_effects_and_an_outbox_present_a_certificate_through_a_proxy(app, 
         ({"public_only": True}, 200, "retry", 0),
     ],
 )
-async def test_proxy_environment_variables_apply(app, monkeypatch, options, status, state, count):
+async def test_effect_requests_honor_the_proxy_environment_variables(
+    app, monkeypatch, options, status, state, count
+):
     with serve() as (closed, _):
         pass
     with serve(lambda _: status) as (proxy, received):

@@ -139,7 +139,7 @@ def make_due(made: Shop) -> None:
 # --- Proof ---------------------------------------------------------------------------------------
 
 
-def test_a_message_is_done_only_when_it_is_acknowledged(app_db: AppDb):
+def test_an_outbox_message_is_done_only_when_the_sink_acknowledges_it(app_db: AppDb):
     bus = Bus(lambda message: None if len(bus.reached) > 2 else NotDelivered("no"))
     with shop(app_db) as made:
         publish(made, ("a", None))
@@ -153,7 +153,7 @@ def test_a_message_is_done_only_when_it_is_acknowledged(app_db: AppDb):
             assert conn.execute(select(task_rows)).all() == []
 
 
-def test_a_sink_that_raises_or_hangs_has_not_delivered(app_db: AppDb):
+def test_a_message_stays_queued_if_its_sink_raises_or_hangs(app_db: AppDb):
     class Broken(Bus):
         async def send(self, message):
             self.reached.append(message)
@@ -342,7 +342,7 @@ def check_random_commits(made: Shop, writers: int, rows: int, keys: int) -> None
     assert first == committed, "first deliveries are in the order of commits"
 
 
-def test_nothing_is_lost_and_keys_keep_their_order_under_many_writers(app_db: AppDb):
+def test_concurrent_writers_lose_no_message_and_messages_keep_their_order_per_key(app_db: AppDb):
     with shop(app_db) as made:
         check_random_commits(made, writers=4, rows=8, keys=4)
 
@@ -456,7 +456,7 @@ def raise_alert(made: Shop) -> None:
     pump(publisher(made, Bus(lambda _message: Undeliverable("no route"))))
 
 
-def test_an_alert_reaches_every_sink_and_one_outage_causes_no_duplicates(
+def test_an_alert_is_retried_for_a_failing_sink_without_duplicates_for_a_healthy_sink(
     app_db: AppDb,
 ):
     well, ill = [], []

@@ -31,7 +31,9 @@ def finality(absence: Finality, **more):
 
 
 @pytest.mark.parametrize("fault", ["drop", "lose"])
-async def test_without_a_key_nothing_is_resent_until_not_found_is_final(app_db, fault):
+async def test_an_effect_without_an_idempotency_key_is_resent_only_after_a_final_not_found(
+    app_db, fault
+):
     with fake_apis(has_keys=False, faults=deque([fault])) as far:
         contract = finality(Finality.QUIESCENCE, quiescence_s=60.0)
         async with workers.acme(app_db, far, contract=contract) as acme:
@@ -71,7 +73,9 @@ async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incid
             assert far.effects == (1 if fault == "lose" else 0)
 
 
-async def test_a_replayed_error_is_not_retried_forever_and_opens_an_incident(app_db):
+async def test_an_api_that_keeps_returning_500_is_retried_with_backoff_and_opens_an_incident(
+    app_db,
+):
     worker_settings = WorkerSettings(lookup_us=1_000_000, lookup_max_us=60_000_000)
     with fake_apis(fault="status:500") as far:
         clock = workers.Turned()
@@ -101,7 +105,7 @@ async def test_a_request_that_the_api_reports_as_in_flight_is_retried_with_the_s
             assert far.effects == 1
 
 
-async def test_an_idempotency_key_conflict_is_never_resent(app_db):
+async def test_an_effect_is_not_resent_after_an_idempotency_key_conflict(app_db):
     with fake_apis(fault="status:422") as far:
         async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
@@ -135,7 +139,7 @@ async def test_a_not_found_result_within_the_lookup_lag_is_ignored(app_db):
             assert [row.finality for row in acme.questions(effect_id)] == ["none", "quiescence"]
 
 
-async def test_after_an_enforced_expiry_not_found_is_final_and_the_old_request_is_rejected(
+async def test_after_a_request_expires_a_not_found_lookup_is_final_and_the_api_rejects_the_request(
     app_db,
 ):
     contract = replace(
@@ -165,7 +169,7 @@ async def test_after_an_enforced_expiry_not_found_is_final_and_the_old_request_i
             assert (status, far.effects) == (410, 1)
 
 
-async def test_housekeeping_detects_an_expired_key_between_checks(app_db):
+async def test_housekeeping_marks_an_unknown_effect_whose_idempotency_key_has_expired(app_db):
     with fake_apis(faults=deque(["lose"])) as far:
         async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
@@ -323,7 +327,7 @@ async def test_an_unknown_outcome_is_retried_if_duplicates_are_tolerated(app_db)
             assert far.effects == 2
 
 
-async def test_a_rejection_after_quiescence_has_contractual_certainty_and_a_success_is_proven(
+async def test_after_a_not_found_based_on_quiescence_a_rejection_is_contractual_and_a_success_proven(
     app_db,
 ):
     """Guards against a certainty that hides what the API only declared."""
@@ -343,7 +347,9 @@ async def test_a_rejection_after_quiescence_has_contractual_certainty_and_a_succ
 # --- Order ------------------------------------------------------------------------------------
 
 
-async def test_a_paused_older_version_cannot_win_once_a_newer_one_is_confirmed(app_db):
+async def test_an_older_version_from_a_paused_worker_is_fenced_once_a_newer_one_is_confirmed(
+    app_db,
+):
     """crash-22."""
     asleep, woken = asyncio.Event(), asyncio.Event()
     with fake_apis(has_fence=True) as far:
@@ -372,7 +378,7 @@ async def test_a_paused_older_version_cannot_win_once_a_newer_one_is_confirmed(a
             assert far.effects == 1
 
 
-async def test_an_old_version_is_sent_if_the_newer_one_is_known_not_to_be_executed(app_db):
+async def test_an_older_effect_version_is_sent_if_the_newer_one_is_known_to_be_unexecuted(app_db):
     contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_apis(faults=deque(["status:429"])) as far:
         async with workers.acme(app_db, far, contract=contract, policy=OrderPolicy.STRICT) as acme:
@@ -384,7 +390,7 @@ async def test_an_old_version_is_sent_if_the_newer_one_is_known_not_to_be_execut
             assert acme.see(older).state is EffectState.CONFIRMED
 
 
-async def test_only_the_newest_of_five_queued_versions_is_sent(app_db):
+async def test_latest_wins_sends_only_the_newest_of_five_queued_effect_versions(app_db):
     with fake_apis(has_fence=True) as far:
         async with workers.acme(
             app_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS

@@ -72,7 +72,9 @@ async def test_an_sdk_client_is_recorded_only_in_effects_that_name_it_with_via(a
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_the_fake_transport_replaces_the_sdks_and_strict_mode_blocks_other_writes(app, kind):
+async def test_a_recorded_sdk_uses_the_apis_fake_transport_and_strict_mode_blocks_writes_outside_effects(
+    app, kind
+):
     sent = []
     contract = Contract(key=Key(format='"{key}"'))
     api = fake_api(
@@ -90,7 +92,7 @@ async def test_the_fake_transport_replaces_the_sdks_and_strict_mode_blocks_other
     assert [one.headers["idempotency-key"] for one in sent] == [f'"{key}"']
 
 
-async def test_providers_can_share_a_session(app):
+async def test_two_apis_can_record_the_same_requests_session(app):
     with serve() as (url, received):
         http, apis = requests.Session(), [Api(name, url) for name in ("a", "b")]
         effects = [
@@ -104,7 +106,7 @@ async def test_providers_can_share_a_session(app):
     assert ["idempotency-key" in one.headers for one in received] == [True] * 4 + [False]
 
 
-async def test_a_write_to_another_host_is_not_the_effects_write(app):
+async def test_a_write_to_another_host_does_not_determine_the_effects_outcome(app):
     with serve() as (url, received), serve(lambda _: 429) as (chat, _):
         api = Api("crm", url)
         http = api.record(requests.Session())
@@ -122,7 +124,7 @@ async def test_a_write_to_another_host_is_not_the_effects_write(app):
 @pytest.mark.parametrize("kind", CLIENTS)
 @pytest.mark.parametrize("hosts", ["other other", "own other", "other own", "other third"])
 @pytest.mark.parametrize("fault", [LOST, 503])
-async def test_an_unknown_write_is_not_repeated_at_any_host(app, kind, hosts, fault):
+async def test_a_write_with_an_unknown_outcome_is_not_repeated_at_any_host(app, kind, hosts, fault):
     with (
         serve(lambda _: fault) as (first, received),
         serve() as (second, repeated),
@@ -144,7 +146,7 @@ async def test_an_unknown_write_is_not_repeated_at_any_host(app, kind, hosts, fa
     assert (len(received), len(repeated)) == (1, 0)
 
 
-async def test_a_failed_log_message_does_not_block_the_effects_write(app):
+async def test_a_failed_post_to_a_logging_host_does_not_block_the_effects_write(app):
     with serve() as (url, received), serve(lambda _: 503) as (chat, _):
         api = Api("crm", url)
         http = api.record(requests.Session())
@@ -155,7 +157,9 @@ async def test_a_failed_log_message_does_not_block_the_effects_write(app):
 
 
 @pytest.mark.parametrize("reads", [False, True])
-async def test_an_async_sdk_that_does_not_write_must_be_marked_read_only(app, reads):
+async def test_an_async_sdk_effect_that_sends_no_write_is_unknown_unless_it_returns_found(
+    app, reads
+):
     api, sent, tasks = Api("chat"), [], []
     via = api.record(
         httpx.MockTransport(lambda one: sent.append(one.method) or httpx.Response(200))
@@ -202,7 +206,9 @@ def test_a_function_that_uses_api_only_to_read_must_set_on_unknown(app):
 
 
 @pytest.mark.parametrize("on_unknown", [None, "incident"])
-async def test_the_outage_of_an_sdks_read_is_retried_only_if_it_ends_the_function(app, on_unknown):
+async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_ends_the_function(
+    app, on_unknown
+):
     boto3, config = pytest.importorskip("boto3"), pytest.importorskip("botocore.config")
     throttled = 400, {"__type": "ThrottlingException"}
     with serve(lambda request: 503 if request.command == "GET" else throttled) as (url, _):
@@ -245,7 +251,9 @@ async def test_an_unrecorded_write_is_not_repeated_in_at_most_once_mode(app):
 
 
 @pytest.mark.parametrize("kind", ["requests", "httpx"])
-async def test_an_effect_function_stops_at_a_read_that_outlasts_its_attempt(app, kind):
+async def test_an_effect_function_is_stopped_when_a_read_returns_after_the_attempt_timed_out(
+    app, kind
+):
     has_ended, has_stopped, went_on = threading.Event(), threading.Event(), []
     with serve(lambda _: has_ended.wait(60) and 200) as (url, _):
         api = Api("bank", url)
@@ -301,7 +309,7 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(app):
     assert len(sent) == 2
 
 
-def test_a_test_double_of_the_session_class_still_applies(app, monkeypatch):
+def test_patching_the_requests_session_class_still_affects_a_recorded_session(app, monkeypatch):
     http, double = Api("crm").record(requests.Session()), requests.adapters.HTTPAdapter(7)
     monkeypatch.setattr(requests.Session, "get_adapter", lambda self, url: double)
     assert http.get_adapter("http://crm.test").poolmanager is double.poolmanager
@@ -363,7 +371,7 @@ async def test_a_lost_response_in_the_exception_chain_overrules_retry_on(app):
     assert states == [["retry"], ["unknown"], ["unknown"]]
 
 
-async def test_a_returned_response_gives_the_result_or_an_unknown_outcome(app):
+async def test_a_response_returned_by_an_effect_function_confirms_on_200_and_is_unknown_on_500(app):
     urllib3 = pytest.importorskip("urllib3")
     with serve(lambda request: int(request.path[1:])) as (url, _):
 

@@ -118,7 +118,7 @@ async def serving(response: Respond, *, reads: bool = True) -> AsyncIterator[Ser
 # --- Webhooks ------------------------------------------------------------------------------------
 
 
-async def test_every_attempt_has_the_same_id_and_bytes_and_a_fresh_valid_signature():
+async def test_every_http_sink_attempt_has_the_same_id_and_body_and_a_fresh_valid_signature():
     hand = Hand()
     async with serving(lambda n: status(204 if n == 4 else 500)) as server:
         sink = HttpSink(server.url, keys=(OLD, NEW), clock=hand)
@@ -146,7 +146,7 @@ async def test_every_attempt_has_the_same_id_and_bytes_and_a_fresh_valid_signatu
     assert json.loads(server.requests[0].body)["sequence"] == "7"
 
 
-async def test_redirects_are_not_followed_and_throttling_is_honoured():
+async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays():
     output = [
         status(302, location="http://127.0.0.1:1/elsewhere"),
         status(429, retry_after="7"),
@@ -187,7 +187,9 @@ async def test_an_endpoint_that_responds_with_410_is_paused_with_an_incident(app
 
 
 @pytest.mark.parametrize("half", [b"", b"HTTP/1.1 20"], ids=["resets", "half a status line"])
-async def test_a_request_that_was_fully_sent_is_never_sent_again_by_a_lower_layer(half: bytes):
+async def test_the_http_sink_does_not_silently_resend_a_request_after_a_dropped_connection(
+    half: bytes,
+):
     """Also on a connection that was kept alive, where clients like to try once more."""
     async with serving(lambda n: status(204) if n == 0 else half or None) as server:
         sink = HttpSink(server.url)
@@ -200,7 +202,7 @@ async def test_a_request_that_was_fully_sent_is_never_sent_again_by_a_lower_laye
     assert len(MESSAGE.cloudevent()) > 2222 - 500
 
 
-async def test_a_deliberate_repeat_carries_the_same_bytes_and_the_same_id(app_db: AppDb):
+async def test_a_retried_outbox_webhook_has_the_same_body_and_id(app_db: AppDb):
     async with serving(lambda n: None if n < 2 else status(204)) as server:
         with shop(app_db) as made:
             await asyncio.to_thread(publish, made, ("a" * 2222, None))
@@ -215,7 +217,7 @@ async def test_a_deliberate_repeat_carries_the_same_bytes_and_the_same_id(app_db
     assert len(server.requests[0].body) > 2222
 
 
-async def test_a_refused_or_closed_connection_is_not_a_delivery(app_db: AppDb):
+async def test_the_http_sink_fails_the_delivery_on_a_refused_or_closed_connection(app_db: AppDb):
     async with serving(lambda _n: status(204), reads=False) as server:
         with pytest.raises(Exception, match=r".*"):
             await HttpSink(server.url).send(MESSAGE)
@@ -229,7 +231,7 @@ async def test_a_refused_or_closed_connection_is_not_a_delivery(app_db: AppDb):
         assert "ConnectError" in made.outbox()[0].last_error
 
 
-async def test_an_endless_response_is_not_read_to_its_end():
+async def test_the_http_sink_reports_delivery_without_reading_an_endless_response_body():
     endless = b"HTTP/1.1 200 X\r\ntransfer-encoding: chunked\r\n\r\n" + b"4000\r\n" + b"x" * 0x4000
     async with serving(lambda _n: endless + b"\r\n" + b"4000\r\n" + b"x" * 0x4000) as server:
         sink = HttpSink(server.url)
@@ -237,12 +239,12 @@ async def test_an_endless_response_is_not_read_to_its_end():
         await sink.close()
 
 
-def test_a_webhook_needs_an_http_address():
+def test_the_http_sink_rejects_a_non_http_url():
     with pytest.raises(ConfigurationError, match="http"):
         HttpSink("file:///etc/passwd")
 
 
-async def test_a_sink_without_a_valid_key_sends_nothing_unsigned():
+async def test_the_http_sink_raises_and_sends_nothing_if_its_signing_key_has_expired():
     expired = SigningKey(id="gone", secret=b"x" * 24, not_after_us=1)
     async with serving(lambda _n: status(204)) as server:
         with pytest.raises(ConfigurationError, match="No signing key"):

@@ -111,7 +111,7 @@ def queues(db):
         return found.scalars().all()
 
 
-def test_repeated_non_final_not_found_results_change_nothing(app_db):
+def test_an_effect_stays_unknown_after_repeated_inconclusive_lookups(app_db):
     effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     for result in [Absent(), InProgress(), Inconclusive("503")] * 8:
         assert lookup(app_db, effect, result).state is EffectState.UNKNOWN
@@ -132,7 +132,7 @@ def test_lookup_results_are_final_once_a_newer_version_passed_the_fence(app_db):
     assert lookup(app_db, found, Present(b"")).state is EffectState.CONFIRMED
 
 
-def test_a_success_after_recovery_confirms_and_is_marked_late(app_db):
+def test_a_success_after_its_attempt_was_abandoned_confirms_the_effect_and_is_marked_late(app_db):
     begun = begin(app_db, enqueue(app_db))
     assert abandon(app_db, begun)
     assert now(app_db, begun.effect).reason == "abandoned"
@@ -153,7 +153,7 @@ def test_a_late_success_is_applied_when_the_newer_attempt_ends(app_db):
 
 
 @pytest.mark.parametrize("commits", ["late, retry", "late+retry", "retry+late"])
-def test_a_late_success_outranks_a_failed_retry_however_they_are_grouped(app_db, commits):
+def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batched(app_db, commits):
     outcomes = (Ambiguous("reset"), NotSent("refused"), RejectedByApi(b"no", "409"), Fenced("412"))
     for number, outcome in enumerate(outcomes):
         first = begin(app_db, enqueue(app_db, f"k{number}"))
@@ -202,7 +202,7 @@ def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, orde
 @pytest.mark.parametrize(
     "result", [RejectedByApi(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
 )
-def test_late_outcomes_other_than_success_resolve_nothing(app_db, result):
+def test_a_late_outcome_other_than_success_leaves_the_effect_unknown(app_db, result):
     begun = begin(app_db, enqueue(app_db))
     abandon(app_db, begun)
     ended = end(app_db, begun, result)
@@ -246,7 +246,7 @@ def test_a_late_success_after_mark_failed_is_an_incident(app_db):
     assert lookup(app_db, begun.effect, Present(b"ok")).state is EffectState.CONFIRMED
 
 
-def test_evidence_against_a_terminal_state_opens_an_incident_and_changes_nothing(app_db):
+def test_a_success_reported_for_a_rejected_effect_opens_an_incident_and_keeps_its_state(app_db):
     effect = enqueue(app_db)
     begun = begin(app_db, effect)
     end(app_db, begun, RejectedByApi(b"no", "402"))
@@ -271,7 +271,9 @@ def test_cancelling_an_unknown_effect_without_a_tombstone_names_the_alternatives
         (Success(b"", None, "200"), EffectState.CONFIRMED),
     ],
 )
-def test_cancelling_during_an_attempt_sets_a_flag_and_the_outcome_decides(app_db, result, state):
+def test_an_effect_cancelled_during_an_attempt_gets_its_state_from_that_attempts_outcome(
+    app_db, result, state
+):
     begun = begin(app_db, enqueue(app_db))
     app_db.transact(
         lambda conn: effect_actions.cancel(app_db.on(conn), action(), case(begun.effect))
@@ -336,7 +338,7 @@ def test_operator_actions_are_rejected_for_a_terminal_effect(app_db, verb):
         )
 
 
-def test_recovery_that_read_before_the_outcome_arrived_changes_nothing(app_db):
+def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app_db):
     begun = begin(app_db, enqueue(app_db))
     stale = now(app_db, begun.effect)
     end(app_db, begun, Success(b"ok", None, "200"))
@@ -390,7 +392,7 @@ def test_an_expired_lease_is_taken_over_and_its_old_holder_finishes_nothing(app_
     )
 
 
-def test_concurrent_claims_never_overlap_and_respect_their_limit(app_db):
+def test_concurrent_task_claims_never_overlap_and_respect_their_limit(app_db):
     app_context = app_db.app_context
     for n in range(40):
         enqueue(app_db, f"k{n}")
@@ -412,7 +414,7 @@ def test_concurrent_claims_never_overlap_and_respect_their_limit(app_db):
     assert sum(len(claims) for claims in results) >= 7
 
 
-def test_the_outcome_of_an_earlier_attempt_does_not_end_a_later_one(app_db):
+def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db):
     """Same state, other attempt: an absence found before the resend proves nothing after it."""
     stale = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     end(app_db, begin(app_db, stale), Ambiguous("reset again"))
@@ -432,7 +434,7 @@ def test_the_outcome_of_an_earlier_attempt_does_not_end_a_later_one(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_claim_waits_for_no_other_claim(app_db):
+def test_a_task_claim_does_not_wait_for_another_workers_uncommitted_claim(app_db):
     app_context = app_db.app_context
     for n in range(6):
         enqueue(app_db, f"k{n}")

@@ -98,7 +98,7 @@ async def test_callers_waiting_for_effects_are_woken_and_share_their_queries(
 
 
 @ON_SQLITE
-async def test_each_misuse_of_wait_is_rejected_with_a_fix_that_works(shop):
+async def test_each_misuse_of_effect_wait_raises_an_error_whose_suggested_fix_works(shop):
     @shop.route("/once")
     @shop.once
     def decorated(db: shop.Db):

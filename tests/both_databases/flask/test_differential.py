@@ -435,7 +435,9 @@ def test_the_decorator_does_not_change_behavior(run_check, shape):
 
 @pytest.mark.parametrize("view", ["catching", "retrying"])
 @pytest.mark.parametrize("shape", [s for s in SAMPLE if s.database == "sqlite"][:6], ids="-".join)
-def test_a_decorator_may_catch_every_exception(run_check, shape, view):
+def test_once_keeps_a_views_behavior_under_a_decorator_that_catches_every_exception(
+    run_check, shape, view
+):
     run_check(shape._replace(view=view))
 
 

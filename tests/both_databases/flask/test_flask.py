@@ -134,7 +134,7 @@ def sign(id="evt_1"):
 # --- Views --------------------------------------------------------------------------------------
 
 
-def test_a_form_is_corrected_with_its_key_and_a_double_click_gets_the_first_redirect(shop):
+def test_an_invalid_form_can_be_resubmitted_with_its_key_and_a_double_click_gets_one_redirect(shop):
     @shop.blueprint.route("/", methods=["GET", "POST"])
     @shop.landed.once
     def checkout():
@@ -156,7 +156,7 @@ def test_a_form_is_corrected_with_its_key_and_a_double_click_gets_the_first_redi
     assert shop.rows() == ["tea"]
 
 
-def test_a_wtforms_form_with_a_derived_key_is_corrected(small_shop):
+def test_an_invalid_wtforms_form_can_be_corrected_and_resubmitted_under_a_derived_key(small_shop):
     class Address(wtforms.Form):
         email = wtforms.StringField(validators=[wtforms.validators.DataRequired()])
 
@@ -206,7 +206,7 @@ def test_a_retry_is_replayed_instead_of_redirected_unless_the_redirect_may_deny_
         assert ("_flashes" in session) != is_replaced
 
 
-def test_a_form_gets_errors_that_a_browser_can_show(small_shop):
+def test_a_rejected_form_submission_gets_an_html_error_page(small_shop):
     small_shop.add_route_with_job()
     app = small_shop.create_app()
     app.jinja_loader = DictLoader(templates := {})
@@ -228,7 +228,9 @@ def test_a_form_gets_errors_that_a_browser_can_show(small_shop):
     assert small_shop.rows() == ["1"]
 
 
-def test_a_token_that_the_caller_function_does_not_recognize_logs_the_fix(new_shop, caplog):
+def test_an_unrecognized_bearer_token_gets_401_and_logs_a_hint_about_the_caller_option(
+    new_shop, caplog
+):
     shop = new_shop("sqlite://", caller=lambda: None)
     shop.add_route_with_job()
     client = shop.create_app().test_client()
@@ -247,7 +249,7 @@ def test_an_application_without_its_webhook_secret_is_not_ready(small_shop, monk
     assert "STRIPE_WEBHOOK_SECRET" in caplog.text
 
 
-def test_secrets_and_settings_come_from_the_configuration(small_shop, monkeypatch):
+def test_secrets_and_settings_are_read_from_the_flask_config(small_shop, monkeypatch):
     monkeypatch.setattr("landed._internal.keys._HELD", [PayloadKeys([])])  # as after Landed()
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "whsec_" + "overridden" * 4)
     monkeypatch.setenv("STRIPE_API_URL", "http://127.0.0.1:1")
@@ -289,14 +291,14 @@ def test_development_mode_follows_each_applications_configuration(small_shop):
         assert client.get("/landed/api/incidents").status_code == status
 
 
-def test_the_help_lists_only_supported_commands(small_shop):
+def test_the_flask_cli_help_lists_the_worker_command_but_not_dev(small_shop):
     small_shop.create_app()
     commands = re.findall(r"^  (\w+) ", small_shop.run("--help"), re.MULTILINE)
     assert "worker" in commands
     assert "dev" not in commands
 
 
-def test_an_upload_is_hashed_as_a_stream(small_shop, tmp_path):
+def test_an_upload_is_hashed_without_loading_it_into_memory(small_shop, tmp_path):
     @small_shop.blueprint.post("/")
     @small_shop.landed.once
     def upload():
@@ -316,7 +318,7 @@ def test_an_upload_is_hashed_as_a_stream(small_shop, tmp_path):
     assert peak < size / 4
 
 
-def test_a_rejection_rolls_back_a_commit_and_is_stored(shop):
+def test_a_view_that_commits_and_then_rejects_is_rolled_back_and_its_rejection_is_replayed(shop):
     @shop.blueprint.post("/")
     @shop.landed.once
     def place():
@@ -332,7 +334,7 @@ def test_a_rejection_rolls_back_a_commit_and_is_stored(shop):
 
 
 @pytest.mark.parametrize("failure", ["view", "commit"])
-def test_a_login_for_a_user_that_is_rolled_back_is_not_sent(small_shop, failure):
+def test_the_login_cookie_is_not_set_if_the_new_user_is_rolled_back(small_shop, failure):
     """The next user would get the same id."""
     shop = small_shop
 
@@ -361,7 +363,9 @@ def test_a_login_for_a_user_that_is_rolled_back_is_not_sent(small_shop, failure)
 
 
 @pytest.mark.parametrize("lazy", ["write_only", "dynamic"])
-def test_a_listener_runs_after_a_commit_of_a_model_with_a_query_collection(small_shop, lazy):
+def test_an_after_commit_listener_can_read_a_model_with_a_dynamic_or_write_only_relationship(
+    small_shop, lazy
+):
     db, indexed = small_shop.db, []
 
     class Post(db.Model):
@@ -403,7 +407,7 @@ def test_an_unhandled_error_rolls_back_even_if_its_handler_responds_with_200(sma
 
 
 @pytest.mark.parametrize("caller", [current_user, lambda: ("acme", current_user)], ids=["a", "b"])
-def test_flask_logins_users_are_callers(new_shop, caller):
+def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
     class Member(UserMixin):
         def __init__(self, name):
             self.name = name
@@ -445,7 +449,7 @@ def test_a_derived_key_protects_a_view_and_a_function_that_the_view_calls(shop):
     assert shop.rows() == ["a", "shipped a"]
 
 
-def test_a_test_session_on_an_outer_transaction_works(shop):
+def test_a_view_joins_a_tests_outer_transaction_and_is_rolled_back_with_it(shop):
     shop.add_route_with_job()
     app = shop.create_app()
     shop.landed.runtime.prepare()
@@ -464,7 +468,7 @@ def test_a_test_session_on_an_outer_transaction_works(shop):
     assert shop.rows() == []
 
 
-def test_a_generator_as_inner_middleware_still_gets_its_response(small_shop):
+def test_a_view_is_replayed_correctly_behind_wsgi_middleware_that_is_a_generator(small_shop):
     shop, app = small_shop, Flask("shop")
     app.config["SQLALCHEMY_DATABASE_URI"] = "sqlite://"
     app.teardown_request(lambda _: shop.db.session.commit())
@@ -519,7 +523,7 @@ async def test_aggregates_default_to_the_applications_database(shop):
 # --- Mistakes -----------------------------------------------------------------------------------
 
 
-def test_a_decorator_that_a_retry_would_skip_is_rejected(small_shop):
+def test_an_auth_decorator_below_once_is_rejected_because_a_retry_would_skip_it(small_shop):
     with pytest.raises(ConfigurationError, match="directly above `def`"):
         small_shop.landed.once(login_required(lambda: "secret"))
 
@@ -561,7 +565,7 @@ def test_a_request_that_cannot_be_replayed_saves_nothing(small_shop, view, befor
 
 
 @pytest.mark.parametrize("key", ["required", lambda: 7], ids=["header", "derived"])
-def test_an_override_of_a_protected_method_needs_the_decorator(small_shop, key):
+def test_overriding_a_once_view_method_without_the_once_decorator_raises(small_shop, key):
     shop, once = small_shop, small_shop.landed.once(key=key)
 
     class Orders(MethodView):
@@ -606,7 +610,7 @@ def test_an_override_of_dispatch_request_is_rejected_before_it_writes(small_shop
 
 
 @pytest.mark.parametrize("how", ["add", "flush", "statement", "text", "bulk", "caught"])
-def test_a_write_in_a_get_request_needs_a_function_with_a_key(shop, how):
+def test_a_write_in_a_get_view_raises_unless_it_is_in_a_separate_keyed_once_function(shop, how):
     once, session = shop.landed.once(key=lambda payment: payment), shop.db.session
 
     def catching():
@@ -635,7 +639,7 @@ def test_a_write_in_a_get_request_needs_a_function_with_a_key(shop, how):
     assert shop.rows() == ["credit"]
 
 
-def test_a_wrong_setup_raises_an_error_that_shows_the_fix(small_shop):
+def test_a_wrong_flask_setup_raises_an_error_that_shows_the_fix(small_shop):
     app = Flask("shop")
     app.config.update(SQLALCHEMY_DATABASE_URI="sqlite://", TESTING=True)
     with pytest.raises(ConfigurationError, match=r"db.init_app\(app\) before"):
@@ -690,7 +694,7 @@ def test_a_webhook_a_job_and_an_effect_run_with_db_session_in_an_application_con
 
 
 @pytest.mark.parametrize("kind", ["view", "async view", "job", "task"])
-def test_a_nested_context_and_a_removed_session_stay_in_the_transaction(shop, kind):
+def test_writes_in_a_nested_app_context_or_after_session_remove_stay_in_the_transaction(shop, kind):
     db, attempts = shop.db, []
 
     def work():
@@ -742,7 +746,7 @@ def test_the_worker_erases_expired_responses(new_shop):
     assert shop.rows() == ["a", "thanked a"]
 
 
-def test_the_dashboard_and_the_commands_show_an_incident(small_shop):
+def test_the_flask_dashboard_and_cli_both_list_an_incident(small_shop):
     small_shop.landed.webhooks(Stripe())
     client, staff = small_shop.create_app().test_client(), {"Staff": "ada"}
     client.post("/landed/stripe", **sign())
@@ -785,7 +789,9 @@ def test_a_job_is_enqueued_after_a_write_outside_of_a_request(shop):
     assert shop.rows() == ["a", "thanked a"]
 
 
-def test_a_query_in_the_factory_allows_later_registrations_and_a_fork(new_shop, tmp_path):
+def test_a_query_in_the_app_factory_does_not_prevent_registering_jobs_or_forking(
+    new_shop, tmp_path
+):
     shop = new_shop(f"sqlite:///{tmp_path / 'shop.db'}")
     shop.add_route_with_job()
     shop.create_app()
@@ -803,7 +809,7 @@ def test_a_query_in_the_factory_allows_later_registrations_and_a_fork(new_shop, 
     assert shop.rows() == ["late"]
 
 
-async def test_the_harness_covers_views_and_jobs(shop):
+async def test_the_test_harness_runs_flask_views_and_jobs_in_the_tests_transaction(shop):
     shop.add_route_with_job()
     app = shop.create_app()
     with app.app_context():
@@ -830,7 +836,7 @@ def test_each_application_of_a_factory_has_its_own_keys_and_jobs(small_shop):
     assert [shop.rows(app) for app in apps] == [["a", "thanked a"], ["a"]]
 
 
-def test_two_databases_cannot_be_served_at_once(small_shop):
+def test_a_request_fails_while_another_app_with_a_different_database_is_serving_one(small_shop):
     shop, statuses = small_shop, []
     shop.add_route_with_job()
 
@@ -848,7 +854,7 @@ def test_two_databases_cannot_be_served_at_once(small_shop):
     assert (statuses, shop.rows(other)) == ([500], [])
 
 
-def test_drop_all_also_forgets_keys_and_jobs(shop):
+def test_db_drop_all_also_deletes_idempotency_keys_and_jobs(shop):
     shop.add_route_with_job()
     app = shop.create_app()
     for _ in range(2):

@@ -33,7 +33,9 @@ def run(request, small_shop):
 
 
 @pytest.mark.parametrize("kind", [list, deque, defaultdict])
-def test_a_queue_that_a_rollback_clears_delivers_each_item_once(small_shop, run, kind):
+def test_an_after_commit_listener_gets_each_committed_session_info_item_once_despite_rollbacks(
+    small_shop, run, kind
+):
     shop, session, heard = small_shop, small_shop.db.session, []
     event.listen(session, "after_rollback", lambda db: db.info.get("queue", []).clear())
 
@@ -55,7 +57,7 @@ def test_a_queue_that_a_rollback_clears_delivers_each_item_once(small_shop, run,
     assert heard == ["a", "b", "c"]
 
 
-def test_a_listener_writes_through_a_new_application_context(small_shop, run):
+def test_an_after_commit_listener_can_write_in_a_new_application_context(small_shop, run):
     shop, session = small_shop, small_shop.db.session
 
     @event.listens_for(session, "after_commit")
@@ -75,7 +77,7 @@ def test_a_listener_writes_through_a_new_application_context(small_shop, run):
     assert shop.rows() == ["a", "b", "c"]
 
 
-def test_a_listener_changes_a_shared_container(small_shop, run):
+def test_an_after_commit_listener_mutates_the_original_dict_stored_in_session_info(small_shop, run):
     shop, session, cache = small_shop, small_shop.db.session, {"a": "stale"}
     event.listen(session, "after_commit", lambda db: db.info.get("cache", {}).clear())
 
@@ -88,7 +90,7 @@ def test_a_listener_changes_a_shared_container(small_shop, run):
     assert cache == {}
 
 
-def test_a_before_commit_listener_sees_the_queue_of_one_commit_once(small_shop, run):
+def test_a_before_commit_listener_processes_items_queued_in_session_info_once(small_shop, run):
     shop, session = small_shop, small_shop.db.session
     event.listen(session, "after_commit", lambda db: db.info.pop("queue", None))
 
@@ -105,7 +107,7 @@ def test_a_before_commit_listener_sees_the_queue_of_one_commit_once(small_shop, 
     assert shop.rows() == ["a", "audit"]
 
 
-def test_a_listener_reads_a_dict_relationship(small_shop, run):
+def test_an_after_commit_listener_can_read_a_dict_relationship(small_shop, run):
     shop, session, heard = small_shop, small_shop.db.session, []
     shop.Row.twins = relationship(
         shop.Row,
@@ -126,7 +128,7 @@ def test_a_listener_reads_a_dict_relationship(small_shop, run):
     assert heard == ["a"]
 
 
-def test_values_that_were_restored_for_a_listener_expire_again(small_shop):
+def test_model_attributes_restored_for_an_after_commit_listener_are_expired_afterwards(small_shop):
     shop, session = small_shop, small_shop.db.session
     event.listen(session, "after_commit", lambda _: None)
     row = shop.Row(what="old")

@@ -136,7 +136,7 @@ def test_a_rejection_is_sent_and_stored_despite_a_catch_all_error_handler(small_
     assert shop.rows() == []
 
 
-def test_a_failed_authentication_keeps_its_status_if_the_caller_then_raises(new_shop):
+def test_a_failed_authentication_keeps_its_status_if_the_caller_function_then_raises(new_shop):
     def find_identity():
         raise RuntimeError("No token has been verified.")  # as in Flask-JWT-Extended
 
@@ -161,7 +161,7 @@ def test_a_view_with_only_get_routes_cannot_write(small_shop):
     assert shop.rows() == []
 
 
-def test_a_webhook_and_a_probe_skip_both_request_hooks(small_shop):
+def test_webhooks_and_health_probes_skip_before_request_and_after_request_hooks(small_shop):
     small_shop.landed.webhooks(Stripe()).on("invoice.paid", name="paid")(lambda event: None)
     app, seen = small_shop.create_app(), []
     app.before_request(lambda: setattr(g, "path", request.path))
@@ -194,7 +194,7 @@ def test_a_decorator_may_not_call_the_view_again_after_its_commit(small_shop):
     assert shop.rows() == []
 
 
-def test_a_job_keeps_its_session_after_a_with_block(small_shop):
+def test_a_job_can_still_write_after_a_with_block_closes_db_session(small_shop):
     shop = small_shop
 
     @shop.landed.job
@@ -217,7 +217,9 @@ def run_job(shop, job):
 
 @pytest.mark.parametrize("queue", ["replaced attribute", "cleared attribute", "replaced in info"])
 @pytest.mark.parametrize("kind", ["view", "job", "call in a job"])
-def test_listeners_get_the_queue_of_every_commit(small_shop, kind, queue):
+def test_commit_listeners_get_the_items_queued_on_the_session_for_every_commit(
+    small_shop, kind, queue
+):
     shop, db, published = small_shop, small_shop.db, []
 
     def find(session):

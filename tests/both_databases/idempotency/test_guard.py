@@ -92,7 +92,7 @@ def test_fifty_concurrent_requests_with_one_key_make_one_change_and_get_equal_re
     assert sorted(op.replayed for op in ops) == [False] + [True] * 49
 
 
-def test_a_failed_change_stores_no_key_or_fence_and_the_retry_executes(db):
+def test_a_guarded_block_that_raises_stores_no_key_or_fence_and_the_retry_executes(db):
     def fail():
         with (
             db.engine.begin() as conn,
@@ -143,7 +143,7 @@ def test_a_fence_accepts_only_higher_versions_per_order_key(db):
     assert sorted(map(tuple, taken)) == [("i1", 6), ("i2", 1)]
 
 
-def test_the_highest_of_concurrent_versions_wins(db):
+def test_the_fence_ends_at_the_highest_version_of_concurrent_requests(db):
     engine = db.open(pool_size=10)
 
     def at(version):
@@ -160,7 +160,7 @@ def test_the_highest_of_concurrent_versions_wins(db):
 
 
 @pytest.mark.parametrize("races", [100, pytest.param(1000, marks=pytest.mark.long)])
-def test_either_a_request_or_its_concurrent_tombstone_wins(db, races):
+def test_a_request_racing_with_a_tombstone_either_completes_or_is_rejected_with_410(db, races):
     engine = db.open(pool_size=2)
 
     def tombstoned(key):
@@ -240,7 +240,7 @@ def test_a_lookup_waits_or_reports_in_progress_until_the_guard_commits(db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_lock_wait_is_bounded_and_leaves_the_transaction_usable(db):
+def test_waiting_for_a_key_in_use_times_out_with_409_and_leaves_the_transaction_usable(db):
     with db.engine.begin() as holder:
         charge(holder, "k")
         with db.engine.begin() as conn:
@@ -284,7 +284,7 @@ def test_a_reused_key_with_another_payload_is_rejected(db):
     assert rejection(db.engine, "").status == 400
 
 
-def test_an_expired_deadline_is_checked_first_and_has_its_own_status(db):
+def test_an_expired_request_gets_408_even_if_its_key_has_a_stored_response(db):
     charged(db.engine, "k", expires_us=2**60)
     for key in ("k", "new"):
         late = rejection(db.engine, key, expires_us=1)
@@ -292,7 +292,7 @@ def test_an_expired_deadline_is_checked_first_and_has_its_own_status(db):
     assert count(db) == 1
 
 
-def test_erasure_removes_stored_data_and_duplicates_still_do_not_execute(db):
+def test_erasure_removes_the_stored_response_and_a_duplicate_request_still_does_not_execute(db):
     charged(db.engine, "k")
     with db.engine.begin() as conn:
         assert erase(conn, older_than_us=1, now_us=2) == 0
@@ -305,7 +305,7 @@ def test_erasure_removes_stored_data_and_duplicates_still_do_not_execute(db):
     assert count(db) == 1
 
 
-def test_a_connection_in_autocommit_is_rejected(db):
+def test_the_idempotency_guard_rejects_a_connection_in_autocommit_mode(db):
     engine = create_engine(db.engine.url)
     with (
         engine.connect().execution_options(isolation_level="AUTOCOMMIT") as conn,
@@ -317,7 +317,7 @@ def test_a_connection_in_autocommit_is_rejected(db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_commit_is_durable_even_if_the_transaction_lowered_durability(db):
+def test_the_guard_and_tombstones_turn_synchronous_commit_back_on(db):
     """Guards against a stored response that survives a server crash while its change does not."""
 
     def kept(keep):
@@ -335,7 +335,7 @@ def test_a_commit_is_durable_even_if_the_transaction_lowered_durability(db):
     assert kept(lambda conn: tombstone(conn, scope=SCOPE, key="other")) == "on"
 
 
-def test_the_guard_works_with_sessions_as_with_connections(db):
+def test_the_idempotency_guard_accepts_an_orm_session(db):
     for expected in (False, True):
         with Session(db.engine) as session, session.begin():
             with guard(session, scope=SCOPE, key="k", fingerprint=b"1") as op:
@@ -385,7 +385,7 @@ def test_replicas_that_create_the_tables_concurrently_all_become_ready(app_db):
     assert app_db.transact(lambda conn: migrations.version(conn, TABLES)) == 1
 
 
-def test_tables_of_a_newer_version_are_rejected(db):
+def test_idempotency_tables_with_a_newer_schema_version_are_rejected(db):
     from landed._internal.errors import IncompatibleStorageError
 
     db.transact(

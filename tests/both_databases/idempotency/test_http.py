@@ -162,7 +162,7 @@ async def test_a_sender_resolves_an_unknown_outcome_by_lookup_and_tombstone(app_
         assert (await bank.client.get("/idempotency-keys/k2")).json() == {"state": "tombstoned"}
 
 
-async def test_a_stored_rejection_is_never_mistaken_for_a_success(app_db):
+async def test_key_lookups_and_tombstones_report_a_stored_402_as_rejected(app_db):
     async with api(app_db) as bank:
         assert (await bank.charge("k", b"declined")).status_code == 402
         found = await bank.client.get("/idempotency-keys/k")
@@ -206,7 +206,7 @@ async def test_a_different_request_with_a_used_key_never_gets_the_stored_respons
 
 
 @pytest.mark.parametrize("name", ["Idempotency-Key", "Landed-Fence", "Landed-Expires"])
-async def test_a_duplicate_header_is_rejected(app_db, name):
+async def test_a_repeated_idempotency_fence_or_expiry_header_gets_400(app_db, name):
     """Guards against taking one of two values, where a proxy may have taken the other."""
     value = {"Idempotency-Key": "k2", "Landed-Fence": "d/i/1", "Landed-Expires": str(2**50)}[name]
     headers = [("Idempotency-Key", "k1"), (name, value)]
@@ -219,7 +219,9 @@ async def test_a_duplicate_header_is_rejected(app_db, name):
 @pytest.mark.parametrize(
     "key", ["a/b", "a/tombstone", '"a b"', r'"a\"b"', "%2F", '"100%"', '".."', "a//"]
 )
-async def test_every_valid_key_can_be_looked_up_and_tombstoned(app_db, key):
+async def test_every_valid_idempotency_key_works_with_the_lookup_and_tombstone_endpoints(
+    app_db, key
+):
     """Guards against a lookup that returns "not found" for an executed key."""
     header = key if key != "%2F" else '"%2F"'
     path = f"/idempotency-keys/{quote(key, safe='')}"
@@ -244,7 +246,7 @@ async def test_a_lookup_of_an_invalid_key_is_rejected_instead_of_reported_absent
             assert (await bank.client.get(path)).status_code == 400
 
 
-async def test_a_caller_is_stored_only_as_a_digest(app_db):
+async def test_the_idempotency_tables_never_store_the_callers_identity_in_plain_text(app_db):
     """Guards against credentials that lie readable in the database."""
     with app_db.engine.begin() as conn:
         create_tables(conn)
@@ -260,7 +262,7 @@ async def test_a_caller_is_stored_only_as_a_digest(app_db):
     assert "s3cr3t" not in repr(kept)
 
 
-async def test_a_functions_rows_cannot_commit_without_their_idempotency_key(app_db):
+async def test_a_route_that_commits_and_then_fails_leaves_no_rows(app_db):
     async with api(app_db) as it:
         assert (await it.charge("k", b'"commits, then is broken"')).status_code == 500
         assert it.count() == 0

@@ -26,7 +26,9 @@ pytestmark = pytest.mark.usefixtures("digest_key")
 
 @pytest.mark.parametrize("kind", ["sqlite", "postgres"])
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_enqueuing_works_in_a_tests_own_database(shop, request, monkeypatch, kind):
+async def test_a_route_can_enqueue_work_into_a_database_that_a_test_substitutes(
+    shop, request, monkeypatch, kind
+):
     @shop.landed.job
     def remind(db: Session): ...
 
@@ -56,7 +58,9 @@ async def test_enqueuing_works_in_a_tests_own_database(shop, request, monkeypatc
 
 @ON_SQLITE
 @pytest.mark.parametrize("advice", [None, "install", "lifespan", "worker=False"])
-async def test_a_mounted_application_accepts_work_only_if_something_runs_it(shop, advice):
+async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_declared_external(
+    shop, advice
+):
     landed, inner = Landed("tests", sessionmaker(shop.engine)), FastAPI()
     outer = Starlette(lifespan=landed.lifespan) if advice == "lifespan" else FastAPI()
     if advice == "install":

@@ -66,7 +66,7 @@ async def served(shop):
 
 
 @pytest.mark.parametrize("kind", ["plain", "rejected", "closed"])
-async def test_the_user_stays_readable_after_a_rollback(shop, kind):
+async def test_middleware_can_read_its_orm_user_after_the_route_is_rejected_or_replayed(shop, kind):
     async with served(shop) as (app, landed, client):
 
         async def check_open(db: Db):

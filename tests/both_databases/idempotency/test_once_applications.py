@@ -47,7 +47,9 @@ def login_with_own_session(shop):
 
 @pytest.mark.parametrize("has_login", [False, True])
 @pytest.mark.parametrize("shape", ["session", "service", "unit of work"])
-async def test_the_session_that_the_function_receives_holds_the_transaction(shop, shape, has_login):
+async def test_writes_through_an_injected_session_or_service_commit_with_the_idempotency_key(
+    shop, shape, has_login
+):
     def get_service(db=Depends(shop.get_db)):
         return Service(db)
 
@@ -79,7 +81,7 @@ async def test_the_session_that_the_function_receives_holds_the_transaction(shop
 
 
 @ON_POSTGRES
-async def test_a_functions_own_session_is_not_mistaken_for_the_login_dependencys(shop):
+async def test_an_idempotent_route_that_opens_a_second_session_may_read_but_not_write(shop):
     @shop.route("/")
     @shop.once
     def place(user: Annotated[str, Depends(login_with_own_session(shop))], writes: bool = False):
@@ -106,7 +108,7 @@ async def test_a_dependency_may_have_a_type_that_only_the_type_checker_imports(s
 
 
 @ON_SQLITE
-def test_a_call_without_http_gets_the_value_of_a_query_default(shop):
+def test_run_sync_unwraps_the_default_value_of_a_fastapi_query_parameter(shop):
     @shop.once
     def place(db: shop.Db, dry_run: bool = Query(False)):
         if not dry_run:

@@ -45,7 +45,9 @@ async def replays(shop, path="/", **options):
 
 @ON_SQLITE
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_a_job_in_an_idempotent_function_is_never_silently_lost(shop, caplog, is_async):
+async def test_a_job_discarded_without_an_explicit_rollback_is_always_logged(
+    shop, caplog, is_async
+):
     """The oracle is the job table: a job that is missing without an explicit rollback must be logged."""
 
     @shop.landed.job(key="{number}")
@@ -83,7 +85,7 @@ async def test_a_job_in_an_idempotent_function_is_never_silently_lost(shop, capl
     await engine.dispose()
 
 
-async def test_a_job_in_an_outer_transaction_needs_no_commit(shop):
+async def test_a_job_enqueued_in_a_dependencys_transaction_is_stored_without_a_session_commit(shop):
     @shop.landed.job(key="{order}")
     def remind(db: Session, order: int): ...
 
@@ -105,7 +107,7 @@ async def test_a_job_in_an_outer_transaction_needs_no_commit(shop):
 
 @ON_POSTGRES
 @pytest.mark.parametrize("changes_user", [False, True])
-async def test_a_login_dependency_may_flush_its_own_changes_but_not_the_functions(
+async def test_a_login_session_may_flush_its_own_changes_but_not_those_made_by_the_route(
     shop, changes_user
 ):
     shop.sql("INSERT INTO notes VALUES ('ann')")
@@ -132,7 +134,7 @@ async def test_a_login_dependency_may_flush_its_own_changes_but_not_the_function
 
 
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
-async def test_an_async_unit_of_work_is_rejected_although_it_flushes_in_another_task(
+async def test_writing_through_a_second_async_session_in_an_idempotent_function_raises(
     app_db, driver
 ):
     async with async_shop(app_db, driver) as made:
@@ -169,7 +171,9 @@ async def test_an_object_from_a_read_only_session_may_be_changed_and_merged(shop
 @ON_SQLITE
 @pytest.mark.parametrize("owner", ["route", "middleware"])
 @pytest.mark.parametrize("status", [200, 409, 500])
-async def test_a_task_that_outlives_the_function_writes_only_after_a_commit(shop, owner, status):
+async def test_an_asyncio_task_that_outlives_its_route_can_write_only_if_the_route_committed(
+    shop, owner, status
+):
     """Middleware commits only a 200, and the route's own commit is rolled back only by a 500."""
     has_responded, tasks = asyncio.Event(), []
 
@@ -199,7 +203,7 @@ async def test_a_task_that_outlives_the_function_writes_only_after_a_commit(shop
 
 
 @ON_POSTGRES
-async def test_tasks_and_threads_may_read_and_a_dependencys_task_may_write(shop):
+async def test_a_routes_asyncio_tasks_and_threads_may_read_and_a_dependencys_task_may_write(shop):
     has_begun, has_responded, tasks = asyncio.Event(), asyncio.Event(), []
 
     async def read():
@@ -258,7 +262,7 @@ async def test_a_routing_session_writes_and_reads_its_own_writes_on_the_primary(
 
 
 @ON_SQLITE
-async def test_a_container_may_inject_the_session(shop):
+async def test_an_idempotent_route_accepts_a_session_from_a_dependency_injection_container(shop):
     class Injected: ...
 
     def inject(function):
@@ -287,7 +291,7 @@ async def test_a_container_may_inject_the_session(shop):
 # --- Decorators and middleware --------------------------------------------------------------------
 
 
-async def test_an_outer_decorator_may_call_the_function_again_before_a_commit(shop):
+async def test_a_retry_decorator_can_rerun_an_idempotent_route_that_failed_before_its_commit(shop):
     failures = [ConnectionError]
 
     def retried(function):
@@ -312,7 +316,7 @@ async def test_an_outer_decorator_may_call_the_function_again_before_a_commit(sh
     assert shop.notes() == ["order"]
 
 
-async def test_a_postponed_background_task_cannot_use_the_closed_session(shop):
+async def test_a_background_task_that_writes_through_the_closed_request_session_raises(shop):
     @shop.route("/")
     @shop.once
     def place(db: shop.own_session_in_middleware(), tasks: BackgroundTasks):
@@ -326,7 +330,7 @@ async def test_a_postponed_background_task_cannot_use_the_closed_session(shop):
 
 
 @ON_POSTGRES
-async def test_a_browser_can_read_the_503_of_a_failed_transaction(shop):
+async def test_the_503_response_to_a_deadlock_has_cors_headers(shop):
     shop.app.add_middleware(CORSMiddleware, allow_origins=["*"])
 
     @shop.route("/")
@@ -346,7 +350,7 @@ class Context(BaseModel):
 
 
 @ON_SQLITE
-async def test_declared_headers_are_compared_except_credentials_and_tracing(shop):
+async def test_the_request_fingerprint_covers_declared_headers_except_credentials_and_tracing(shop):
     def tenant(name: Annotated[str, Header(alias="X-Tenant")] = ""): ...
 
     def context(_: Annotated[Context, Header()]): ...
@@ -372,7 +376,7 @@ async def test_declared_headers_are_compared_except_credentials_and_tracing(shop
 
 
 @ON_SQLITE
-async def test_openapi_describes_the_key_and_its_errors(shop):
+async def test_openapi_lists_the_idempotency_key_header_and_its_error_responses(shop):
     def ordinary(key: IdempotencyKey): ...
 
     def decorated(db: Session): ...

@@ -42,7 +42,7 @@ def add(what: str, db: Session) -> dict:
     return {"id": row.id, "what": what}
 
 
-def test_a_sync_route_executes_once(app_db, landed):
+def test_a_sync_fastapi_route_executes_once_per_idempotency_key(app_db, landed):
     """Guards against a synchronous twin that does less than the async one."""
     app = FastAPI()
     landed.install(app)
@@ -74,7 +74,7 @@ def from_form(db: Session) -> dict:
     return {"what": request.form["what"]}
 
 
-def test_a_flask_view_executes_once(app_db, landed):
+def test_a_flask_view_executes_once_per_idempotency_key(app_db, landed):
     """Guards against a framework whose views are called without protection."""
     app = Flask("shop")
     landed.init_app(app)
@@ -143,7 +143,9 @@ async def test_async_run_executes_once_and_returns_the_functions_result(app_db, 
     assert rows(app_db) == ["tea"]
 
 
-def test_a_renamed_function_keeps_its_keys_and_no_other_function_gets_them(app_db, landed):
+def test_stored_results_are_replayed_only_for_a_function_registered_under_the_same_name(
+    app_db, landed
+):
     """Guards against a retry after a deploy that is rejected, or gets another function's response."""
 
     def place(what: str, db: Session) -> str:
@@ -168,7 +170,7 @@ def test_a_renamed_function_keeps_its_keys_and_no_other_function_gets_them(app_d
     assert rows(app_db) == ["tea"]
 
 
-def test_run_sync_executes_once(app_db, landed):
+def test_run_sync_executes_a_function_once_per_idempotency_key(app_db, landed):
     """Guards against scripts that run twice."""
     for nothing in (None, "", " "):
         with pytest.raises(ConfigurationError, match="not a valid key"):
@@ -180,7 +182,7 @@ def test_run_sync_executes_once(app_db, landed):
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("has_landed", [True, False])
-def test_a_commit_with_an_unknown_outcome_is_looked_up_and_not_repeated(
+def test_run_sync_writes_exactly_once_when_the_connection_is_lost_during_commit(
     app_db, landed, monkeypatch, has_landed
 ):
     """Guards against treating an unknown commit outcome as a failure."""

@@ -167,7 +167,9 @@ async def test_a_rejection_is_stored_as_the_response_and_its_changes_are_rolled_
 
 
 @ON_EACH_DATABASE
-async def test_a_dependencys_session_is_reused_and_its_objects_stay_loaded(app_db, driver):
+async def test_an_idempotent_route_shares_its_dependencys_session_and_keeps_orm_objects_loaded(
+    app_db, driver
+):
     """Guards against writes beside the one transaction, and against objects emptied on the way."""
     async with shop(app_db, driver) as made:
         Session = Annotated[AsyncSession, Depends(made.session)]  # noqa: N806  # a type
@@ -208,7 +210,9 @@ async def test_a_dependencys_session_is_reused_and_its_objects_stay_loaded(app_d
 
 
 @ON_EACH_DATABASE
-async def test_a_tests_own_connection_is_used_and_rolls_everything_back(app_db, driver):
+async def test_a_request_on_a_connection_supplied_by_a_test_is_undone_by_the_tests_rollback(
+    app_db, driver
+):
     """Guards against a test whose request writes past its connection."""
     async with shop(app_db, driver) as made:
         if not app_db.is_postgres:
@@ -251,7 +255,7 @@ async def _roll_back_a_request(made):
 
 
 @ON_EACH_DATABASE
-async def test_commit_rollback_and_begin_work_inside_the_function(app_db, driver):
+async def test_an_idempotent_route_can_call_begin_and_rollback_on_its_session(app_db, driver):
     """Guards against Landed's transaction changing a function's behavior."""
     async with shop(app_db, driver) as made:
 
@@ -269,7 +273,9 @@ async def test_commit_rollback_and_begin_work_inside_the_function(app_db, driver
 
 
 @ON_EACH_DRIVER
-async def test_a_function_that_rolls_back_continues_in_the_same_transaction(app_db, driver):
+async def test_writes_after_a_session_rollback_still_commit_only_with_the_idempotency_key(
+    app_db, driver
+):
     """Guards against an error that a function has caught and that ends the transaction under its feet."""
     async with shop(app_db, driver) as made:
 
@@ -299,7 +305,7 @@ async def test_a_function_that_rolls_back_continues_in_the_same_transaction(app_
 
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS[1:], indirect=["app_db"])
 @pytest.mark.parametrize("errors", ["pass", "are swallowed", "become others", "do not occur"])
-async def test_a_duplicate_that_executes_during_a_rollback_is_not_executed_again(
+async def test_concurrent_duplicates_commit_one_result_even_if_the_first_rolls_back_midway(
     app_db, driver, errors
 ):
     """Guards against a key that is free for a moment, and both of two servers who take it."""
@@ -360,7 +366,7 @@ async def test_a_request_runs_as_many_statements_as_a_handwritten_key_table(app_
 
 
 @ON_EACH_DATABASE
-async def test_a_key_may_be_optional_or_derived_from_the_arguments(app_db, driver):
+async def test_an_idempotency_key_may_be_optional_or_derived_from_the_arguments(app_db, driver):
     """Guards against clients that send no keys and are shut out, or not protected."""
     async with shop(app_db, driver) as made:
 
@@ -390,7 +396,9 @@ async def test_a_key_may_be_optional_or_derived_from_the_arguments(app_db, drive
 
 
 @ON_EACH_DATABASE
-async def test_forms_are_compared_and_custom_responses_are_stored_in_full(app_db, driver):
+async def test_form_uploads_are_fingerprinted_and_custom_responses_are_replayed_with_headers(
+    app_db, driver
+):
     """Guards against a second reading of a body whose stream is gone."""
     async with shop(app_db, driver) as made:
 
@@ -414,7 +422,7 @@ async def test_forms_are_compared_and_custom_responses_are_stored_in_full(app_db
 
 
 @ON_EACH_DATABASE
-async def test_a_duplicate_waits_only_until_its_timeout_and_a_cancelled_request_stores_nothing(
+async def test_a_waiting_duplicate_times_out_with_409_and_a_cancelled_request_stores_nothing(
     app_db, driver
 ):
     """Guards against a hot key that holds every connection, and against half a request."""
@@ -444,7 +452,7 @@ async def test_a_duplicate_waits_only_until_its_timeout_and_a_cancelled_request_
 
 
 @ON_EACH_DATABASE
-async def test_a_returned_error_response_is_not_stored(app_db, driver):
+async def test_a_503_returned_by_a_route_is_not_stored_and_the_retry_executes(app_db, driver):
     """Guards against a service that permanently replays its own outage."""
     async with shop(app_db, driver) as made:
         statuses = [200, 503]
@@ -490,7 +498,7 @@ async def test_a_deadlock_gives_503_and_the_function_is_not_run_again(app_db, dr
 
 
 @ON_EACH_DATABASE
-async def test_a_request_without_a_caller_is_rejected_and_writes_nothing(app_db, driver):
+async def test_a_request_without_a_caller_identity_gets_401_and_writes_nothing(app_db, driver):
     """Guards against anonymous callers who share stored responses."""
     async with shop(app_db, driver, caller=lambda: None) as made:
 
@@ -505,7 +513,7 @@ async def test_a_request_without_a_caller_is_rejected_and_writes_nothing(app_db,
 
 
 @ON_EACH_DATABASE
-async def test_a_request_never_holds_one_connection_while_it_waits_for_another(app_db, driver):
+async def test_concurrent_idempotent_requests_succeed_with_a_pool_of_one_connection(app_db, driver):
     """Guards against requests that empty the pool for each other and stand still."""
     async with shop(app_db, driver) as made:
         url = async_url(app_db.url, driver)

@@ -481,7 +481,9 @@ def a_decorated_dependency(shop, is_followed):
     indirect=["app_db"],
 )
 @pytest.mark.usefixtures("digest_key")
-async def test_the_fix_that_an_error_message_suggests_is_safe(make_shop, monkeypatch, name):
+async def test_following_a_configuration_errors_advice_makes_the_route_execute_exactly_once(
+    make_shop, monkeypatch, name
+):
     monkeypatch.setattr(writes, "_LOCK_TIMEOUT_S", 0.05)
     rejected, shop, crashes = make_shop(), make_shop(), [ZeroDivisionError]
     rejected.may_crash = lambda: None

@@ -143,7 +143,9 @@ async def test_a_row_lock_of_a_dependency_lasts_until_the_commit(shop):
 
 
 @ON_POSTGRES
-async def test_a_restricted_role_applies_to_the_function_and_its_background_task(shop):
+async def test_a_database_role_set_by_a_dependency_applies_to_the_route_and_its_background_task(
+    shop,
+):
     role, seen = f"r{uuid4().hex}", []
     shop.sql(f"CREATE ROLE {role}")
 
@@ -163,7 +165,9 @@ async def test_a_restricted_role_applies_to_the_function_and_its_background_task
 @ON_POSTGRES
 @pytest.mark.parametrize("key", [None, "k"])
 @pytest.mark.parametrize("commits_after_yield", [False, True])
-async def test_a_swallowed_error_does_not_undo_an_earlier_commit(shop, key, commits_after_yield):
+async def test_a_database_error_that_a_route_catches_does_not_undo_its_earlier_commit(
+    shop, key, commits_after_yield
+):
     def get_db():
         with shop.sessions() as db:
             yield db
@@ -196,7 +200,9 @@ async def test_a_middlewares_commit_covers_the_writes_and_the_stored_response_to
     assert shop.notes() == ["201"]
 
 
-async def test_the_lookup_after_a_rejection_keeps_the_work_of_a_middleware_session(shop):
+async def test_a_dependency_that_rejects_a_request_keeps_its_writes_in_the_middlewares_session(
+    shop,
+):
     session = shop.own_session_in_middleware()
 
     def check_code(db: session):
@@ -211,7 +217,7 @@ async def test_the_lookup_after_a_rejection_keeps_the_work_of_a_middleware_sessi
 
 
 @pytest.mark.parametrize("writes", [False, True])
-async def test_a_429_is_stored_only_with_committed_writes(shop, writes):
+async def test_a_429_response_is_replayed_only_if_the_route_committed_writes(shop, writes):
     is_limited = [False, True]
 
     @shop.route("/")
@@ -226,7 +232,7 @@ async def test_a_429_is_stored_only_with_committed_writes(shop, writes):
     assert shop.notes() == ["attempt"] * writes
 
 
-async def test_listeners_and_tasks_run_once_after_the_real_commit(shop):
+async def test_after_commit_listeners_and_background_tasks_run_once_after_the_database_commit(shop):
     seen = []
 
     @shop.route("/{end}")
@@ -248,7 +254,9 @@ async def test_listeners_and_tasks_run_once_after_the_real_commit(shop):
     assert seen == [("listener", ["ok"]), ("task", ["ok"])]
 
 
-async def test_a_dependency_that_writes_does_not_block_the_tables_of_a_job(shop, monkeypatch):
+async def test_a_route_can_enqueue_the_first_job_after_its_dependency_has_written(
+    shop, monkeypatch
+):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
     @shop.landed.job
@@ -292,7 +300,7 @@ async def test_a_session_parameter_without_a_dependency_comes_from_landeds_sessi
 
 
 @ON_SQLITE
-async def test_sessions_are_found_behind_new_types_registries_and_services(shop):
+async def test_a_routes_session_is_found_behind_a_newtype_a_scoped_session_or_a_service(shop):
     writing = NewType("writing", Session)
     registry = scoped_session(shop.sessions, scopefunc=lambda: "the request")
 
@@ -329,7 +337,7 @@ async def test_sessions_are_found_behind_new_types_registries_and_services(shop)
     assert shop.notes() == ["a"] * 5
 
 
-async def test_an_async_route_with_a_sync_session_never_waits_with_its_locks(shop):
+async def test_an_async_route_with_a_sync_session_raises_if_it_awaits_after_committing(shop):
     shop.sql("INSERT INTO notes VALUES ('')")
 
     @shop.route("/")
@@ -347,7 +355,9 @@ async def test_an_async_route_with_a_sync_session_never_waits_with_its_locks(sho
 
 
 @ON_POSTGRES
-async def test_def_routes_commit_while_every_shared_thread_waits_for_a_connection(make_shop):
+async def test_sync_routes_do_not_deadlock_when_the_thread_and_connection_pools_are_exhausted(
+    make_shop,
+):
     shop = make_shop(pool_size=1, max_overflow=0, pool_timeout=5)
     anyio.to_thread.current_default_thread_limiter().total_tokens = 2
 
@@ -363,7 +373,9 @@ async def test_def_routes_commit_while_every_shared_thread_waits_for_a_connectio
 
 
 @ON_SQLITE
-async def test_a_mounted_application_needs_its_own_install(shop):
+async def test_an_idempotent_route_in_a_mounted_app_raises_until_landed_is_installed_on_that_app(
+    shop,
+):
     shop.app.mount("/v1", inner := FastAPI())
 
     @inner.post("/")
@@ -395,7 +407,9 @@ class Card(Aggregate):
 
 @pytest.mark.parametrize("caller", ["anonymous", user])
 @pytest.mark.parametrize("target", ["rows", "events"])
-async def test_a_retry_gets_its_response_unless_it_is_unauthorized(make_shop, caller, target):
+async def test_a_retry_that_fails_a_check_gets_the_stored_response_except_for_401_403_and_429(
+    make_shop, caller, target
+):
     shop, rejection = make_shop(caller), []
 
     class Pickup(BaseModel):
@@ -432,7 +446,9 @@ async def test_a_retry_gets_its_response_unless_it_is_unauthorized(make_shop, ca
 
 @ON_SQLITE
 @pytest.mark.parametrize("caller", ["anonymous", lambda: "acme"])
-async def test_a_derived_key_does_not_get_past_a_permission_check(make_shop, caller):
+async def test_a_response_stored_under_a_derived_key_is_not_replayed_to_an_unauthorized_user(
+    make_shop, caller
+):
     shop = make_shop(caller)
 
     def may_see(x_user: Annotated[str, Header()]):
@@ -452,7 +468,9 @@ async def test_a_derived_key_does_not_get_past_a_permission_check(make_shop, cal
 
 
 @ON_SQLITE
-async def test_callers_are_distinguished_by_class_and_tenant_and_requests_by_host(make_shop):
+async def test_keys_are_scoped_by_caller_class_and_tenant_and_reuse_on_another_host_gets_422(
+    make_shop,
+):
     staff, customer = [type(name, (), {"id": 1})() for name in ("Staff", "Customer")]
     callers = [staff, customer, "Staff:1", 1, ("a", staff), ("b", staff), "a,Staff:1"]
     shop = make_shop(lambda x_n=Header(): callers[int(x_n)])  # noqa: B008
@@ -488,7 +506,9 @@ async def test_two_callers_with_one_key_do_not_wait_for_each_other(make_shop):
 
 
 @ON_SQLITE
-async def test_a_caller_function_that_adds_authentication_is_reported(make_shop, caplog):
+async def test_startup_warns_if_the_caller_dependency_adds_authentication_to_a_public_route(
+    make_shop, caplog
+):
     shop = make_shop(user)
 
     def public(db: Session): ...
@@ -504,7 +524,9 @@ async def test_a_caller_function_that_adds_authentication_is_reported(make_shop,
     assert [record.args[0] for record in caplog.records] == ["/forgotten"]
 
 
-async def test_a_derived_key_belongs_to_its_function_and_applies_to_direct_calls(shop):
+async def test_a_key_derived_from_arguments_is_scoped_per_function_and_deduplicates_direct_calls(
+    shop,
+):
     @shop.route("/pay/{order}")
     @shop.once(key=lambda order: order)
     def pay(order: int, db: Session):
@@ -528,7 +550,7 @@ async def test_a_derived_key_belongs_to_its_function_and_applies_to_direct_calls
 
 
 @ON_SQLITE
-async def test_the_fingerprint_depends_on_the_digest_key(make_shop, monkeypatch):
+async def test_the_request_fingerprint_changes_with_the_digest_key(make_shop, monkeypatch):
     def sign_up(email: str, password: str, db: Session): ...
 
     fingerprints = []
@@ -556,7 +578,7 @@ async def test_a_fence_derived_from_arguments_rejects_older_versions(shop):
 
 
 @ON_SQLITE
-async def test_an_upload_is_not_held_in_memory(shop):
+async def test_fingerprinting_a_large_upload_does_not_load_it_into_memory(shop):
     @shop.route("/")
     @shop.once
     def upload(file: UploadFile, db: Session):
@@ -597,7 +619,7 @@ class Placed(BaseModel):
 
 
 @ON_SQLITE
-async def test_a_call_without_http_returns_what_the_first_call_returned(shop):
+async def test_repeating_landed_run_returns_the_stored_result_or_raises_the_stored_rejection(shop):
     def place(db: Session) -> Placed:
         return Placed(orderId=1)
 

@@ -24,7 +24,7 @@ def rows(db):
         return list(session.scalars(select(Row.what).order_by(Row.id)))
 
 
-def test_a_bound_celery_task_is_retried_and_then_replayed(app_db):
+def test_a_bound_celery_task_commits_once_across_retries_and_duplicate_calls(app_db):
     Base.metadata.create_all(app_db.engine)
     landed = Landed("shop", app_db.engine, caller="anonymous")
     celery = Celery(set_as_current=False)
@@ -46,7 +46,9 @@ def test_a_bound_celery_task_is_retried_and_then_replayed(app_db):
 
 
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
-async def test_mcp_tools_show_only_their_own_arguments(app_db, driver):
+async def test_idempotent_mcp_tools_run_once_and_omit_the_session_from_their_input_schema(
+    app_db, driver
+):
     Base.metadata.create_all(app_db.engine)
     engine, server = create_async_engine(async_url(app_db.url, driver)), MCPServer("shop")
 

@@ -49,7 +49,7 @@ def test_every_alert_is_documented_and_tested(rules):
     assert set(re.findall(r'alertname="(\w+)"', CASES.read_text())) == set(alerts)
 
 
-def test_the_configuration_and_the_queries_of_the_guide_are_valid(rules):
+def test_promtool_accepts_the_configuration_and_queries_in_the_monitoring_guide(rules):
     config = rules.with_name("prometheus.yml")
     config.write_text(re.search(r"```yaml\n(rule_files.*?)```", GUIDE, re.DOTALL)[1])
     rules.with_name("landed-metrics-token").touch()

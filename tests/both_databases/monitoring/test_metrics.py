@@ -204,7 +204,7 @@ def test_the_documents_and_the_rules_name_only_metrics_that_are_served():
 
 
 @on_sqlite
-async def test_series_exist_before_their_first_attempt_and_a_sender_cannot_add_any(app_db):
+async def test_metric_series_start_at_zero_and_unknown_webhook_paths_share_one_label(app_db):
     shop = Shop(sessions_for(app_db.url))
     async with serving(shop.landed) as client:
         receiver = await shop.landed.intake.app()
@@ -230,7 +230,9 @@ async def test_series_exist_before_their_first_attempt_and_a_sender_cannot_add_a
         ("", "Bearer ", 403),
     ],
 )
-async def test_the_metrics_need_the_token(app_db, monkeypatch, token, sent, status):
+async def test_the_metrics_endpoint_requires_the_bearer_token(
+    app_db, monkeypatch, token, sent, status
+):
     monkeypatch.setenv("LANDED_METRICS_TOKEN", token)
     async with serving(Shop(sessions_for(app_db.url)).landed) as client:
         response = await client.get(
@@ -240,7 +242,7 @@ async def test_the_metrics_need_the_token(app_db, monkeypatch, token, sent, stat
 
 
 @on_sqlite
-async def test_flask_serves_probes_before_the_login_and_counts_replays(app_db):
+async def test_flask_serves_health_probes_without_a_login_and_counts_idempotent_replays(app_db):
     app = create_app(app_db.url)
     shop, client = app.config["shop"], app.test_client()
     is_locked = False
@@ -260,7 +262,9 @@ async def test_flask_serves_probes_before_the_login_and_counts_replays(app_db):
 
 
 @on_sqlite
-async def test_an_application_with_only_idempotent_functions_registers_the_collector(app_db):
+async def test_the_prometheus_collector_works_for_an_application_with_only_idempotent_functions(
+    app_db,
+):
     landed = Landed("tests", sessions_for(app_db.url), caller="anonymous")
     page = Page("docs/guides/monitoring.md", landed=landed)
     before = set(REGISTRY._collector_to_names)
@@ -336,7 +340,9 @@ async def test_probes_do_not_wait_for_the_event_loops_thread_pool(app_db):
 
 
 @on_postgres
-async def test_a_scrape_that_waits_for_a_lock_gives_its_connection_back(app_db, monkeypatch):
+async def test_a_metrics_scrape_blocked_by_a_table_lock_times_out_and_releases_its_connection(
+    app_db, monkeypatch
+):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "2")
     shop = Shop(sessions_for(app_db.url))
     async with serving(shop.landed) as client:
@@ -348,7 +354,7 @@ async def test_a_scrape_that_waits_for_a_lock_gives_its_connection_back(app_db, 
             assert shop.landed.runtime.engine.pool.checkedout() == 0
 
 
-async def test_an_outcome_stays_unknown_while_the_effect_is_sent_again(app_db):
+async def test_the_unknown_effects_metric_still_counts_an_effect_while_it_is_resent(app_db):
     landed, seen = Landed("tests", sessions := sessions_for(app_db.url)), []
 
     def respond(_request: httpx.Request) -> httpx.Response:
@@ -373,7 +379,7 @@ async def test_an_outcome_stays_unknown_while_the_effect_is_sent_again(app_db):
 
 
 @on_sqlite
-async def test_an_inbox_that_no_worker_has_ever_read_is_down(app_db):
+async def test_the_broker_down_metric_is_set_for_an_inbox_that_no_worker_has_read(app_db):
     landed = Landed("tests", sessions_for(app_db.url))
     landed.inbox("sales", SimpleNamespace(read=lambda _group: None))
     async with serving(landed) as client:
@@ -412,7 +418,9 @@ async def test_probes_of_a_hanging_database_time_out_and_share_one_query(app_db,
 
 
 @on_sqlite
-async def test_a_worker_serves_its_own_port_and_is_not_ready_while_it_stops(app_db, capsys):
+async def test_a_worker_serves_metrics_on_its_own_port_and_reports_not_ready_during_shutdown(
+    app_db, capsys
+):
     landed = Shop(sessions_for(app_db.url)).landed
     await landed.start()
     worker = landed.worker()

@@ -70,7 +70,7 @@ def test_activity_statistics_equal_a_count_of_the_attempts(app_db):
         assert points == [(*key, n, n * 500_000) for key, n in sorted(expected.items())]
 
 
-def test_cleanup_deletes_old_minutes_and_hours_and_keeps_the_totals(app_db):
+def test_statistics_cleanup_deletes_old_minute_and_hour_buckets_and_keeps_the_totals(app_db):
     process = Counters(lambda: Database(app_db.engine))
     for days in (40, 3, 1, 0):
         process.add_attempt(
@@ -87,7 +87,9 @@ def test_cleanup_deletes_old_minutes_and_hours_and_keeps_the_totals(app_db):
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("is_committed", [False, True])
-def test_a_failed_write_is_retried_unless_it_may_have_committed(app_db, monkeypatch, is_committed):
+def test_a_failed_counter_flush_is_retried_unless_it_may_have_committed(
+    app_db, monkeypatch, is_committed
+):
     transact, failed = Database.transact_sync, threading.Event()
 
     def fail_once(*args, **options):
@@ -109,7 +111,9 @@ def test_a_failed_write_is_retried_unless_it_may_have_committed(app_db, monkeypa
     assert run(app_db, stats.totals) == {Key("replay", "a", ""): (1, 0)}
 
 
-def test_queue_lengths_are_bounded_and_the_age_ignores_running_tasks(app_db, monkeypatch):
+def test_reported_queue_depth_is_capped_and_the_oldest_task_age_ignores_running_tasks(
+    app_db, monkeypatch
+):
     monkeypatch.setattr(stats, "DEPTH_MAX", 5)
     monkeypatch.setattr(stats, "_QUEUES", stats.Prepared(stats._build_queues))
     delays_s = {"a": [-900, -300, -1, 600], "b": [-50] * 9, "c": [600], "d": [None]}
@@ -130,7 +134,7 @@ def test_queue_lengths_are_bounded_and_the_age_ignores_running_tasks(app_db, mon
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_postgres_does_not_compile_the_query_of_the_queue_lengths(app_db):
+def test_the_queue_depth_query_disables_postgres_jit(app_db):
     """With a backlog of 200,000 tasks, compiling it took two seconds."""
 
     def read(db):
@@ -141,7 +145,9 @@ def test_postgres_does_not_compile_the_query_of_the_queue_lengths(app_db):
     assert run(app_db, read) == "off"
 
 
-async def test_a_worker_is_listed_until_it_stops_and_a_dead_one_for_an_hour(app_db):
+async def test_a_stopped_worker_leaves_the_worker_list_at_once_and_a_dead_worker_after_an_hour(
+    app_db,
+):
     for age_s in (120, 4_000):
 
         def die(db, age_s=age_s):

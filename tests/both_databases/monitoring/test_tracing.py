@@ -89,7 +89,7 @@ def ancestries(spans: InMemorySpanExporter) -> list[str]:
 
 
 @pytest.mark.real_loop
-async def test_each_request_has_a_trace_with_the_work_that_another_process_does_for_it(
+async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_that_enqueued_it(
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
     web, worker = Shop(sessions_for(app_db.url)), Shop(sessions_for(app_db.url)).landed
@@ -133,7 +133,7 @@ async def test_each_request_has_a_trace_with_the_work_that_another_process_does_
 
 
 @pytest.mark.real_loop
-async def test_async_functions_continue_the_trace(
+async def test_async_jobs_and_their_effects_continue_the_requests_trace(
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
     app = SampleApp(app_db, "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite")
@@ -158,7 +158,7 @@ async def test_async_functions_continue_the_trace(
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("digest_key")
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_nothing_is_stored_without_a_tracer_provider(app_db: AppDb) -> None:
+async def test_no_traceparent_is_stored_without_a_tracer_provider(app_db: AppDb) -> None:
     shop = Shop(sessions_for(app_db.url))
     await shop.landed.start()
     with shop.sessions.begin() as db:

@@ -73,7 +73,9 @@ async def catch_up(*arguments, status=0):
     return json.loads(out.getvalue() or "{}")
 
 
-async def test_the_runbook_recovers_the_lost_events(database, stripe, start):
+async def test_the_catch_up_command_recovers_webhook_events_lost_in_a_restore(
+    database, stripe, start
+):
     stripe.create(now() - 3600)  # the previous system handled it
     kept = stripe.create(now() + 1)
     await start(kept)
@@ -91,7 +93,9 @@ async def test_the_runbook_recovers_the_lost_events(database, stripe, start):
     assert await start(*lost) == sorted(one["id"] for one in [kept, *lost])
 
 
-async def test_a_schedule_recovers_from_a_restore_by_itself(database, stripe, start):
+async def test_a_scheduled_catch_up_recovers_webhook_events_lost_in_a_restore(
+    database, stripe, start
+):
     every = timedelta(minutes=1)
     await start(catch_up=every)
     backup = database.back_up()
@@ -102,7 +106,7 @@ async def test_a_schedule_recovers_from_a_restore_by_itself(database, stripe, st
     assert await start(minutes_ahead=6, catch_up=every) == [lost["id"]]
 
 
-async def test_a_catch_up_from_before_the_providers_event_list_is_rejected(stripe, start):
+async def test_catch_up_rejects_a_since_date_older_than_the_providers_event_history(stripe, start):
     event = stripe.create(now() - 86_400)
     await start()
     since = {

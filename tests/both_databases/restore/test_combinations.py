@@ -19,7 +19,7 @@ from tests.both_databases.restore.test_restore import ON_SQLITE
 
 @ON_SQLITE
 @pytest.mark.parametrize("call", ["later", "now"])
-async def test_work_that_a_retried_effect_enqueues_is_suspect_after_a_restore(
+async def test_an_effect_enqueued_by_an_effect_that_reruns_after_a_restore_is_not_sent_twice(
     database, provider, call
 ):
     def create():
@@ -49,7 +49,7 @@ async def test_work_that_a_retried_effect_enqueues_is_suspect_after_a_restore(
 
 
 @pytest.mark.parametrize("database", ["postgres"], indirect=True)
-async def test_work_that_a_job_enqueues_in_another_session_is_suspect_after_a_restore(
+async def test_an_effect_that_a_job_enqueues_in_a_second_session_is_not_resent_after_a_restore(
     database, provider
 ):
     shop = Shop(database.url, provider)
@@ -70,7 +70,9 @@ async def test_work_that_a_job_enqueues_in_another_session_is_suspect_after_a_re
 
 
 @ON_SQLITE
-async def test_a_job_that_may_have_sent_effects_is_not_cancelled(database, provider):
+async def test_after_a_restore_a_job_that_may_already_have_run_cannot_be_cancelled(
+    database, provider
+):
     def create():
         shop = Shop(database.url, provider)
 
@@ -100,7 +102,7 @@ async def test_a_job_that_may_have_sent_effects_is_not_cancelled(database, provi
 
 
 @ON_SQLITE
-async def test_a_newer_version_does_not_prove_that_an_effect_from_before_a_restore_never_ran(
+async def test_after_a_restore_an_effect_superseded_by_a_newer_version_keeps_its_unknown_outcome(
     database, provider
 ):
     def create(hours_ago):
@@ -136,7 +138,9 @@ async def test_a_newer_version_does_not_prove_that_an_effect_from_before_a_resto
 
 
 @ON_SQLITE
-async def test_restoring_an_old_backup_with_tenants_and_a_schedule(database, provider):
+async def test_restoring_a_backup_older_than_retention_repeats_no_charge_for_any_tenant(
+    database, provider
+):
     """The backup is older than the retention period, and holds markers as well as open work."""
     tenant, tenants = ContextVar("tenant"), ("acme", "globex")
 
@@ -207,7 +211,7 @@ async def test_a_test_suite_may_reset_the_database_of_a_running_application(data
 
 
 @ON_SQLITE
-async def test_a_file_that_is_mounted_into_a_new_container_is_not_a_copy(
+async def test_a_sqlite_file_mounted_into_a_new_container_is_not_mistaken_for_a_restore(
     database, provider, monkeypatch
 ):
     stat = Path.stat
@@ -228,7 +232,7 @@ async def test_a_file_that_is_mounted_into_a_new_container_is_not_a_copy(
 
 @pytest.mark.parametrize("kind", ["effect", "job", "debounced job"])
 @pytest.mark.parametrize("is_lost", [True, False])
-async def test_a_task_made_due_by_work_that_a_restore_may_repeat_is_also_suspect(
+async def test_a_task_rescheduled_by_a_job_that_reruns_after_a_restore_does_not_repeat_its_effect(
     database, provider, kind, is_lost
 ):
     shop, week = Shop(database.url, provider), timedelta(days=7)

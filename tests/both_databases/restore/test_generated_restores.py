@@ -87,7 +87,7 @@ async def check(shop, provider):
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 16))]
 )
-async def test_after_restores_no_effect_is_repeated_or_gets_anothers_result(
+async def test_random_restores_never_repeat_an_effect_or_give_it_another_effects_result(
     database, provider, seed
 ):
     await run_history(database, provider, seed)

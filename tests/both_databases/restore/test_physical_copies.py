@@ -52,7 +52,9 @@ async def assert_recovered(servers, provider):
         return shop.incidents()
 
 
-async def test_a_recovered_base_backup_pauses_effects(provider):
+async def test_restoring_a_postgres_base_backup_pauses_effects_until_the_restore_command_runs(
+    provider,
+):
     with ExitStack() as stack:
         servers = Servers(stack, is_managed=False)
         async with Shop(servers.url, provider) as shop:
@@ -74,7 +76,9 @@ async def test_a_recovered_base_backup_pauses_effects(provider):
 @pytest.mark.parametrize(
     ("is_managed", "is_lossless"), [(False, False), (True, False), (False, True)]
 )
-async def test_a_failover_needs_no_command(provider, monkeypatch, is_managed, is_lossless):
+async def test_effects_resume_after_a_postgres_failover_without_the_restore_command(
+    provider, monkeypatch, is_managed, is_lossless
+):
     monkeypatch.setenv("LANDED_LOSSLESS_FAILOVER", str(is_lossless))
     with ExitStack() as stack:
         servers = Servers(stack, is_managed=is_managed)
@@ -96,7 +100,7 @@ async def test_a_failover_needs_no_command(provider, monkeypatch, is_managed, is
         assert kinds.count("lost_events") == (not is_lossless)
 
 
-async def test_a_request_between_a_failover_and_its_detection_needs_no_operator(
+async def test_effects_enqueued_between_a_failover_and_its_detection_run_without_manual_review(
     provider, monkeypatch
 ):
     monkeypatch.setattr("landed.effects.restores._COMMIT_SKEW_US", 0)
@@ -122,7 +126,7 @@ async def test_a_request_between_a_failover_and_its_detection_needs_no_operator(
 
 
 @pytest.mark.parametrize("is_managed", [False, True])
-async def test_a_crash_of_the_server_is_not_a_restore(provider, is_managed):
+async def test_a_postgres_crash_is_not_mistaken_for_a_restore(provider, is_managed):
     with ExitStack() as stack:
         servers = Servers(stack, is_managed=is_managed)
         async with Shop(servers.url, provider) as shop:

@@ -40,7 +40,7 @@ async def lose(database, provider, enqueue=lambda shop: shop.order("a"), **optio
     return backup
 
 
-async def test_the_restore_command_previews_marks_and_audits_and_can_be_repeated(
+async def test_the_restore_command_has_a_dry_run_marks_effects_unknown_and_audits_each_run(
     database, provider, monkeypatch, capsys
 ):
     async def enqueue(shop):
@@ -86,7 +86,7 @@ async def test_the_restore_command_finishes_although_a_worker_conflicts_with_eve
 
 
 @ON_SQLITE
-async def test_each_restore_of_a_backup_gives_a_reused_id_another_key(database, provider):
+async def test_an_id_reused_after_each_restore_gets_a_new_idempotency_key(database, provider):
     backup = await lose(database, provider)
     for sale in ("b", "c"):
         database.restore(backup)
@@ -98,7 +98,9 @@ async def test_each_restore_of_a_backup_gives_a_reused_id_another_key(database, 
 
 
 @ON_SQLITE
-async def test_the_key_lifetime_counts_from_the_earliest_possible_send(database, provider):
+async def test_after_a_restore_an_effect_whose_key_may_have_expired_at_the_api_is_not_resent(
+    database, provider
+):
     await lose(database, provider, hours_ago=25)
     provider.responses.clear()  # the provider has forgotten its keys
     assert command(database.url, "--yes")["unknown"]["retry"] == 0
@@ -108,7 +110,9 @@ async def test_the_key_lifetime_counts_from_the_earliest_possible_send(database,
 
 
 @ON_SQLITE
-async def test_a_broker_message_from_before_the_restore_is_suspect(database, provider):
+async def test_a_broker_message_redelivered_after_a_restore_does_not_repeat_its_effect(
+    database, provider
+):
     class Topic:
         async def read(self, _group):
             yield Batch(messages, 0)
@@ -137,7 +141,9 @@ async def test_a_broker_message_from_before_the_restore_is_suspect(database, pro
 
 
 @ON_SQLITE
-async def test_a_response_for_a_lost_effect_is_logged(database, provider, caplog):
+async def test_the_outcome_of_an_effect_whose_row_a_restore_removed_is_logged(
+    database, provider, caplog
+):
     shop = Shop(database.url, provider)
 
     @shop.landed.effect(on_unknown="incident")
@@ -189,7 +195,9 @@ async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
 
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"], indirect=True)
-async def test_a_running_worker_sends_nothing_even_before_it_notices(database, provider):
+async def test_a_running_worker_repeats_no_effect_even_before_it_detects_a_restore(
+    database, provider
+):
     async with Shop(database.url, provider) as shop:
         await shop.order("a")
         backup = database.back_up()
@@ -222,7 +230,7 @@ async def test_a_running_worker_sends_nothing_even_before_it_notices(database, p
 
 
 @ON_SQLITE
-async def test_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expired(
+async def test_after_a_restore_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expired(
     database, provider
 ):
     async def enqueue(shop):
@@ -243,7 +251,9 @@ async def test_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expir
 
 
 @ON_SQLITE
-async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(database, provider):
+async def test_after_a_restore_only_effects_with_a_reproducible_key_are_looked_up(
+    database, provider
+):
     await lose(database, provider, lambda shop: shop.deliver("a", now()))
     command(database.url, "--yes")
     shop, requested = Shop(database.url, provider), []
@@ -261,7 +271,9 @@ async def test_a_lookup_resolves_only_an_effect_whose_key_is_reproducible(databa
 
 
 @ON_SQLITE
-async def test_the_suspect_for_option_covers_the_work_of_a_repeated_request(database, provider):
+async def test_the_suspect_for_option_stops_a_request_retried_after_a_restore_from_repeating_effects(
+    database, provider
+):
     async with Shop(database.url, provider) as shop:
         backup = database.back_up()
         await shop.order("a")
@@ -277,7 +289,9 @@ async def test_the_suspect_for_option_covers_the_work_of_a_repeated_request(data
 
 @ON_SQLITE
 @pytest.mark.parametrize("is_restarted", [True, False])
-async def test_a_sweep_that_catches_up_on_lost_ticks_is_suspect(database, provider, is_restarted):
+async def test_a_cron_job_that_reruns_ticks_lost_in_a_restore_does_not_repeat_its_effect(
+    database, provider, is_restarted
+):
     def create():
         shop = Shop(database.url, provider)
 
@@ -304,7 +318,9 @@ async def test_a_sweep_that_catches_up_on_lost_ticks_is_suspect(database, provid
         assert shop.incidents() == {"unknown_outcome": 1}
 
 
-async def test_after_a_restore_assigned_versions_continue_above_the_lost_ones(database, provider):
+async def test_fence_versions_assigned_after_a_restore_exceed_those_already_sent(
+    database, provider
+):
     versions = []
 
     def respond(request):
@@ -336,7 +352,7 @@ async def test_after_a_restore_assigned_versions_continue_above_the_lost_ones(da
 
 @ON_SQLITE
 @pytest.mark.parametrize("has_open_work", [False, True])
-async def test_a_copied_sqlite_file_is_paused_only_if_it_has_unfinished_work(
+async def test_a_copied_sqlite_file_is_treated_as_a_restore_only_if_it_has_unfinished_work(
     database, provider, has_open_work
 ):
     async with Shop(database.url, provider) as shop:
@@ -348,7 +364,9 @@ async def test_a_copied_sqlite_file_is_paused_only_if_it_has_unfinished_work(
 
 
 @ON_POSTGRES
-async def test_a_clone_of_an_unused_template_is_not_a_restore(database, provider):
+async def test_a_clone_of_an_unused_template_database_is_not_mistaken_for_a_restore(
+    database, provider
+):
     async with Shop(database.url, provider) as shop:
         await shop.work()
     clone = database.cluster.create(database.name)
@@ -385,7 +403,9 @@ async def test_invalid_options_are_rejected(database, provider, capsys, argument
 
 
 @ON_SQLITE
-async def test_the_restore_guides_example_declares_a_stable_key(database, provider):
+async def test_the_guides_stable_key_example_sends_the_same_idempotency_key_after_a_restore(
+    database, provider
+):
     bank = provider.api("payments", idempotency_ttl=timedelta(days=1))
     keys = []
     bank.transport = httpx.MockTransport(
@@ -406,7 +426,7 @@ async def test_the_restore_guides_example_declares_a_stable_key(database, provid
 
 @ON_SQLITE
 @pytest.mark.parametrize("is_paused", [True, False])
-async def test_the_dashboard_does_not_cancel_an_effect_that_may_have_run(
+async def test_after_a_restore_the_dashboard_cannot_cancel_an_effect_that_may_have_run(
     database, provider, is_paused
 ):
     async def enqueue(shop):
@@ -426,7 +446,7 @@ async def test_the_dashboard_does_not_cancel_an_effect_that_may_have_run(
         assert shop.rows(select(tables.effects.c.state)) == [("pending",)] * 4
 
 
-async def test_a_web_process_that_outlived_a_restore_does_not_cancel_what_was_sent(
+async def test_a_dashboard_started_before_a_restore_cannot_cancel_work_that_may_have_been_sent(
     database, provider
 ):
     """No worker and no new process has looked at the database yet."""
@@ -456,7 +476,7 @@ async def test_a_web_process_that_outlived_a_restore_does_not_cancel_what_was_se
     [GitHub(SECRET), StandardWebhooks(WEBHOOK_SECRET, name="crm")],
     ids=["no time", "signed again"],
 )
-async def test_an_event_without_a_time_is_suspect_until_the_lost_events_are_recovered(
+async def test_after_a_restore_effects_of_undated_events_are_held_until_lost_events_are_acknowledged(
     database, provider, sender
 ):
     shop = Shop(database.url, provider)

@@ -28,7 +28,7 @@ def _pass_time(db: AppDb) -> None:
 
 
 @SQLITE_FIRST
-async def test_a_kill_between_two_publications_sends_both_under_their_own_ids(
+async def test_messages_published_around_a_worker_kill_are_all_delivered_with_their_original_ids(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     killed("crash-10", app_db, bank, bus, invoices=3, passes=1)
@@ -58,7 +58,7 @@ async def test_a_lookup_is_repeated_after_a_kill_before_its_result_is_stored(
 
 
 @SQLITE_FIRST
-async def test_an_attempt_is_recovered_once_despite_a_kill_during_recovery(
+async def test_an_interrupted_charge_completes_once_even_if_the_recovering_worker_is_killed(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     killed("crash-18", app_db, bank, bus)
@@ -96,7 +96,7 @@ async def test_a_tombstone_request_is_retried_when_its_response_is_lost(
 
 
 @SQLITE_FIRST
-async def test_a_worker_paused_during_recovery_does_not_charge_twice(
+async def test_a_frozen_worker_that_resumes_after_a_takeover_does_not_charge_twice(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     with asleep("crash-16", app_db, bank, bus):
@@ -118,7 +118,7 @@ async def test_a_worker_paused_during_recovery_does_not_charge_twice(
 
 
 @SQLITE_FIRST
-async def test_a_paused_worker_with_an_older_version_is_rejected(
+async def test_the_api_fence_rejects_the_outdated_request_of_a_frozen_worker_that_resumes(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     with asleep("crash-16", app_db, bank, bus, terms=1):
@@ -138,7 +138,7 @@ async def test_a_paused_worker_with_an_older_version_is_rejected(
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_full_disk_acknowledges_nothing_and_leaves_no_partial_rows(
+async def test_a_webhook_gets_503_and_leaves_no_partial_rows_when_the_disk_is_full(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     async with billing(app_db, bank, bus) as service:

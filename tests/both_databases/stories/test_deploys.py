@@ -126,7 +126,7 @@ async def test_doctor_and_startup_reject_the_same_deploys(
 
 
 @ON_SQLITE
-async def test_changes_in_different_releases_are_not_mistaken_for_a_rename(app_db):
+async def test_removing_a_function_and_adding_another_in_a_later_release_is_not_a_rename(app_db):
     for change in ({}, {"keyed": None}, {"keyed": {"name": "invoice"}}):
         async with Release(app_db, **change):
             pass
@@ -135,7 +135,7 @@ async def test_changes_in_different_releases_are_not_mistaken_for_a_rename(app_d
 @ON_SQLITE
 @pytest.mark.parametrize("is_withdrawn", [True, False])
 @pytest.mark.parametrize("guarantee", ["on_unknown", "idempotency_ttl"])
-async def test_withdrawn_guarantee_stops_resends_of_waiting_effects(
+async def test_a_release_that_withdraws_retry_safety_stops_resends_of_already_enqueued_effects(
     app_db, guarantee, is_withdrawn
 ):
     def options() -> dict[str, Any]:
@@ -177,7 +177,7 @@ async def test_message_that_no_running_release_can_send_is_an_incident(app_db):
 
 
 @ON_SQLITE
-async def test_renamed_parameter_must_keep_the_name_of_its_order_key(app_db):
+async def test_startup_fails_if_renaming_a_parameter_changes_an_effects_order_key(app_db):
     def release(order_by: str) -> Release:
         return Release(app_db, effect={"function": refund_renamed_parameter, "order_by": order_by})
 
@@ -200,7 +200,7 @@ def NAME(db: Session, order: int): ...
 
 
 @ON_SQLITE
-async def test_process_that_imports_part_of_the_application_starts_and_hides_no_rename(
+async def test_a_process_that_imports_only_some_modules_starts_and_renames_are_still_detected(
     app_db, tmp_path, monkeypatch
 ):
     monkeypatch.syspath_prepend(tmp_path)

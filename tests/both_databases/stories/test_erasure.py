@@ -76,7 +76,9 @@ class Shop(SampleApp):
             }
 
 
-async def test_erasure_with_the_names_option_leaves_the_subject_in_no_column(app_db: AppDb, capsys):
+async def test_erase_with_the_names_option_removes_an_email_address_from_every_column(
+    app_db: AppDb, capsys
+):
     async def erase(*options: str) -> tuple[int, Any]:
         words = ["erase", ANN, "--yes", "--json", "--reason", f"asked by {ANN}", *options]
         code = await asyncio.to_thread(run, [*words, "--database", app_db.url])
@@ -110,7 +112,9 @@ async def test_erasure_with_the_names_option_leaves_the_subject_in_no_column(app
         assert (shop.runs, len(shop.requested), shop.sequences) == ([ANN, BOB], 2, [1, 1, 2])
 
 
-async def test_erasure_reaches_all_work_that_a_match_caused(app_db: AppDb, capsys):
+async def test_erase_also_clears_the_jobs_and_effects_descended_from_a_matching_event(
+    app_db: AppDb, capsys
+):
     """Only the event has the address. Each later step has a street, and the last one is unfinished."""
     shop = Shop(app_db)
     landed = shop.landed

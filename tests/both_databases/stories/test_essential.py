@@ -92,7 +92,7 @@ async def test_a_crash_anywhere_loses_nothing_and_charges_once(
 
 @SQLITE_FIRST
 @pytest.mark.parametrize("point", [f"crash-{n}" for n in (7, 8, 9, 13, 14, 15, 16, 17, 19, 20)])
-async def test_a_kill_at_any_other_point_also_charges_once(
+async def test_a_kill_at_each_remaining_crash_point_results_in_exactly_one_charge(
     app_db: AppDb, bank: FaultyApi, bus: Path, point: str
 ):
     await crash_and_recover(point, app_db, bank, bus)
@@ -111,7 +111,7 @@ async def crash_and_recover(point: str, db: AppDb, bank: FaultyApi, bus: Path) -
         await is_done_once(service)
 
 
-async def test_an_old_event_after_a_newer_one_is_rejected_by_the_bank(
+async def test_the_apis_fence_rejects_the_effect_of_an_old_event_that_follows_a_newer_event(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     async with billing(app_db, bank, bus) as service:
@@ -129,7 +129,7 @@ async def test_an_old_event_after_a_newer_one_is_rejected_by_the_bank(
         service.check()
 
 
-async def test_a_changed_payload_under_a_known_key_fails_and_reuses_nothing(
+async def test_enqueuing_an_effect_key_with_a_changed_payload_rolls_back_and_opens_an_incident(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     async with billing(app_db, bank, bus) as service:
@@ -147,7 +147,7 @@ async def test_a_changed_payload_under_a_known_key_fails_and_reuses_nothing(
 
 
 @pytest.mark.parametrize("fault", ["lose", "cut", "execute-and-status"])
-async def test_an_unknown_result_is_reconciled_and_not_charged_again(
+async def test_a_charge_with_an_unknown_outcome_is_resolved_by_a_lookup_and_not_resent(
     app_db: AppDb, bank: FaultyApi, bus: Path, fault: str
 ):
     bank.next(fault, n=500 if fault == "execute-and-status" else 12)
@@ -159,7 +159,7 @@ async def test_an_unknown_result_is_reconciled_and_not_charged_again(
         assert len(bank.requests) == 1, "it was looked up, and not sent again"
 
 
-async def test_an_unknown_outcome_that_did_not_execute_is_resent_with_the_same_key(
+async def test_a_charge_whose_request_was_dropped_is_resent_with_the_same_idempotency_key(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     bank.next("drop")
@@ -197,7 +197,7 @@ async def test_a_replayed_event_is_a_duplicate_within_retention_and_rejected_bey
         assert published["replay_floor_us"] > datetime.fromisoformat(old).timestamp() * 1e6
 
 
-async def test_an_event_whose_identity_was_erased_is_rejected_and_not_charged_again(
+async def test_an_event_redelivered_after_retention_deleted_its_receipt_is_rejected_and_not_charged(
     app_db: AppDb, bank: FaultyApi, bus: Path, monkeypatch: pytest.MonkeyPatch
 ):
     day, wall_ms = timedelta(days=1), SystemClock.wall_ms
@@ -230,7 +230,7 @@ async def test_an_event_whose_identity_was_erased_is_rejected_and_not_charged_ag
         (GitHub, MAX_EVENT_AGE, "signs no event time"),
     ],
 )
-def test_a_retention_boundary_that_cannot_be_applied_fails_at_startup(provider, age, message):
+def test_an_invalid_max_event_age_is_rejected_at_registration(provider, age, message):
     landed = Landed("shop", sessionmaker(create_engine("sqlite://")))
     with pytest.raises(ConfigurationError, match=message):
         landed.webhooks(provider(), max_event_age=age)

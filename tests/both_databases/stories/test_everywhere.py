@@ -92,7 +92,9 @@ async def test_an_application_that_enqueues_effects_survives_every_crash(
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_an_async_handler_is_awaited(app_db, monkeypatch):
+async def test_the_crash_test_helper_awaits_an_async_handler_and_reports_its_error(
+    app_db, monkeypatch
+):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     app = SampleApp(app_db, "sqlite+aiosqlite")
 

@@ -13,7 +13,7 @@ from tests.both_databases.sample_app import SampleApp
 pytestmark = pytest.mark.usefixtures("digest_key")
 
 
-async def test_a_receipt_stores_the_evidence_of_its_delivery(app_db):
+async def test_a_receipt_stores_the_events_id_body_arrival_time_and_signature_result(app_db):
     app = SampleApp(app_db)
     app.stripe.on("paid")(ignore)
     body = b'{"id": "evt_1", "type": "paid", "api_version": "2025-01-27", "data": {"object": {}}}'
@@ -32,7 +32,7 @@ async def test_a_receipt_stores_the_evidence_of_its_delivery(app_db):
 def ignore(event: ReceivedEvent, db: Session) -> None: ...
 
 
-async def test_one_event_enqueues_several_effects_but_none_under_its_own_id(app_db):
+async def test_a_handler_may_enqueue_several_effects_but_not_use_the_event_id_as_their_key(app_db):
     app = SampleApp(app_db)
 
     @app.landed.effect(app.api)

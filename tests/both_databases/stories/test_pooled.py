@@ -53,7 +53,7 @@ async def test_a_crash_after_publishing_is_recovered_behind_a_pooler(
 
 
 async def test_a_lost_response_is_recovered_behind_a_pooler(behind, bank: FaultyApi, bus: Path):
-    await essential.test_an_unknown_result_is_reconciled_and_not_charged_again(
+    await essential.test_a_charge_with_an_unknown_outcome_is_resolved_by_a_lookup_and_not_resent(
         behind, bank, bus, "lose"
     )
 
@@ -61,4 +61,8 @@ async def test_a_lost_response_is_recovered_behind_a_pooler(behind, bank: Faulty
 async def test_an_older_event_after_a_newer_one_is_rejected_behind_a_pooler(
     behind, bank: FaultyApi, bus: Path
 ):
-    await essential.test_an_old_event_after_a_newer_one_is_rejected_by_the_bank(behind, bank, bus)
+    await (
+        essential.test_the_apis_fence_rejects_the_effect_of_an_old_event_that_follows_a_newer_event(
+            behind, bank, bus
+        )
+    )

@@ -156,7 +156,9 @@ async def test_a_delayed_old_request_is_rejected_by_the_apis_fence(shop: Shop, c
         assert (await shop.set_plan.get("7/2")).succeeded is True
 
 
-async def test_an_old_version_that_is_enqueued_late_ends_as_fenced(shop: Shop, crm: Crm):
+async def test_an_effect_enqueued_after_a_newer_version_is_rejected_by_the_apis_fence(
+    shop: Shop, crm: Crm
+):
     async with shop.running("fence"):
         await shop.change_plan(2, "free")
         await shop.change_plan(1, "pro")

@@ -23,7 +23,9 @@ landed = Landed("shop", tenants=Tenants(current=lambda: connection.schema_name, 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_from_guide", [True, False], ids=["schema_context", "set_schema"])
-def test_work_runs_in_its_tenants_schema_and_leaves_nothing_behind(empty_postgres, is_from_guide):
+def test_django_work_runs_in_its_tenants_schema_and_the_schema_is_reset_afterwards(
+    empty_postgres, is_from_guide
+):
     hook = Page(GUIDE).source("schema_context") if is_from_guide else NEVER_RESETS
     script = Path(__file__).with_name("django_project") / "main.py"
     ran = forked.run([sys.executable, str(script), empty_postgres, hook], timeout=120)

@@ -37,7 +37,9 @@ def write(pad: Pad, text: str, counter: Counted | None = None) -> None:
 @pytest.mark.parametrize(
     ("style", "driver"), [("search_path", None), ("rls", "psycopg"), ("translate", None)]
 )
-async def test_each_tenant_gets_only_its_own_rows(empty_postgres, style, driver):
+async def test_a_projection_writes_each_tenants_rows_only_under_that_tenant(
+    empty_postgres, style, driver
+):
     create_tables(empty_postgres)
     if style == "rls":
         execute(empty_postgres, "GRANT DELETE ON notes TO app_user")
@@ -71,7 +73,7 @@ async def test_each_tenant_gets_only_its_own_rows(empty_postgres, style, driver)
 
 
 @pytest.mark.real_loop
-async def test_a_rebuild_copes_with_schemas_that_lack_the_tables(empty_postgres):
+async def test_a_projection_rebuild_succeeds_when_some_schemas_lack_its_tables(empty_postgres):
     create_tables(empty_postgres)
     execute(empty_postgres, "DROP TABLE notes; INSERT INTO tenant_acme.notes VALUES ('old')")
     shop = Shop(empty_postgres, "search_path", None)

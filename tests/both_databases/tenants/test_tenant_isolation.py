@@ -88,7 +88,7 @@ async def enqueue_probe(shop: Shop, rng: random.Random) -> None:
         pytest.param("translate", None, False, marks=slow),
     ],
 )
-async def test_each_tenant_gets_the_same_results_as_in_isolation(
+async def test_interleaved_operations_give_each_tenant_the_same_results_as_running_alone(
     empty_postgres, style, driver, is_pooled, seed, postgres_cluster, tmp_path
 ):
     rng, model = random.Random(f"{style} {driver} {seed}"), Model()

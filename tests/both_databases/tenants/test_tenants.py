@@ -142,7 +142,7 @@ def cli(app, capsys):
 
 
 @on_sqlite
-async def test_a_call_without_a_tenant_raises(app):
+async def test_job_effect_and_outbox_calls_raise_when_no_tenant_is_active(app):
     ship, charge, stock = app.job(), app.effect(), app.landed.outbox("stock", "https://stock.test")
 
     def place(db: Session) -> None: ...
@@ -166,7 +166,7 @@ async def test_a_call_without_a_tenant_raises(app):
 
 
 @on_sqlite
-def test_a_configuration_that_cannot_work_is_rejected(app):
+def test_an_invalid_tenant_configuration_raises_a_configuration_error(app):
     async def activate(tenant: str) -> AsyncIterator[None]:
         yield
 
@@ -194,7 +194,7 @@ async def test_a_route_whose_session_would_lack_the_tenant_fails_at_startup(app)
 
 
 @pytest.mark.slow
-async def test_keys_stay_separate_after_retention_has_deleted_the_work(app, app_db):
+async def test_deduplication_stays_per_tenant_after_retention_has_deleted_the_work(app, app_db):
     ship, charge = app.job(), app.effect()
     app.source("{tenant}")
     for tenants in (PAIR[:1], PAIR):
@@ -242,7 +242,7 @@ async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
 
 
 @on_sqlite
-def test_a_replay_manifest_finds_the_events_of_tenants(app, app_db):
+def test_comparing_a_replay_manifest_counts_a_tenants_event_as_received(app, app_db):
     app.source("{tenant}")
     app.deliver({"tenant": "acme"})
     with app_db.engine.begin() as conn:
@@ -260,7 +260,7 @@ def test_a_replay_manifest_finds_the_events_of_tenants(app, app_db):
 
 
 @on_sqlite
-async def test_an_event_with_a_hostile_tenant_is_quarantined(app, cli):
+async def test_an_event_with_a_missing_or_malformed_tenant_id_is_quarantined(app, cli):
     app.source(lambda event: event.object["tenant"])
     hostile = [
         "a'; DROP TABLE x",
@@ -309,7 +309,9 @@ async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
     assert app.ran == [("globex", "evt_1")] * 2
 
 
-async def test_a_failing_hook_is_an_incident_that_an_operator_retries_per_tenant(app, cli):
+async def test_a_failing_tenant_activation_hook_opens_an_incident_that_is_retried_per_tenant(
+    app, cli
+):
     ship, app.broken = app.job(), set(PAIR)
     await app.enqueue(ship, *PAIR)
     (incident,) = (await cli("incidents", "list"))["incidents"]
@@ -327,7 +329,9 @@ async def test_a_failing_hook_is_an_incident_that_an_operator_retries_per_tenant
 
 @on_sqlite
 @pytest.mark.parametrize("mistake", ["raises", "selects another", "does not yield", "is missing"])
-async def test_nothing_runs_unless_its_tenant_is_active(app, mistake):
+async def test_jobs_and_effects_are_parked_without_running_if_their_tenant_cannot_be_activated(
+    app, mistake
+):
     def select_another(_tenant: str) -> Any:
         app.tenant.set("globex")
         yield
@@ -353,7 +357,9 @@ async def test_nothing_runs_unless_its_tenant_is_active(app, mistake):
 
 
 @on_sqlite
-async def test_a_subject_that_exists_in_several_tenants_requires_a_tenant(app, cli):
+async def test_resolving_an_incident_by_a_key_that_several_tenants_share_requires_the_tenant(
+    app, cli
+):
     charge, app.is_losing = app.effect(), True
     await app.enqueue(charge, *PAIR)
     resolve = ("mark-succeeded", "--reason", "seen at the bank", "--no-approver")
@@ -366,7 +372,9 @@ async def test_a_subject_that_exists_in_several_tenants_requires_a_tenant(app, c
 
 
 @on_sqlite
-async def test_one_incident_is_not_resolved_for_two_tenants_by_their_common_key(app, cli):
+async def test_resolving_a_grouped_incident_by_an_event_id_that_two_tenants_share_is_rejected(
+    app, cli
+):
     app.source("{tenant}")
     app.broken = set(PAIR)
     for tenant in PAIR:
@@ -415,7 +423,7 @@ async def test_the_harness_separates_tenants_in_its_one_transaction(empty_postgr
 
 @pytest.mark.slow
 @pytest.mark.parametrize("driver", [None, "asyncpg"])
-async def test_a_task_that_times_out_leaves_no_tenant_behind(empty_postgres, driver):
+async def test_a_job_that_times_out_does_not_leak_its_tenant_to_later_jobs(empty_postgres, driver):
     create_tables(empty_postgres)
     shop = Shop(empty_postgres, "permanent", driver)
 

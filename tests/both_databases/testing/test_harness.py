@@ -26,7 +26,7 @@ from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
-async def test_an_application_is_tested_in_one_transaction_that_leaves_nothing(
+async def test_the_harness_runs_an_application_in_one_transaction_whose_rollback_leaves_no_rows(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against tests that need a worker, a network, a pause and a database to clean up."""
@@ -92,7 +92,7 @@ async def test_an_application_is_tested_in_one_transaction_that_leaves_nothing(
     await sample_app.sessions.kw["bind"].dispose()
 
 
-async def test_a_synchronous_application_is_tested_and_handler_errors_reach_the_test(
+async def test_the_harness_runs_a_sync_application_and_raises_handler_errors_in_the_test(
     app_db: AppDb,
 ) -> None:
     """Guards against a failing handler that a test takes for one that was not called."""
@@ -120,7 +120,9 @@ async def test_a_synchronous_application_is_tested_and_handler_errors_reach_the_
     assert inspect(app_db.engine).has_table("notes")
 
 
-async def test_time_passes_for_cron_ticks_delays_and_publications_in_order(app_db: AppDb):
+async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publications_in_order(
+    app_db: AppDb,
+):
     sample_app = SampleApp(app_db)
     reports = sample_app.landed.outbox("reports")  # without a URL or a secret
 
@@ -199,7 +201,7 @@ class Counter(Aggregate):
 
 
 @pytest.mark.real_loop
-async def test_handlers_of_aggregate_events_run_for_the_events_of_this_test_only(app_db):
+async def test_the_harness_does_not_handle_aggregate_events_left_by_an_earlier_test(app_db):
     engine, seen = create_engine(app_db.url), []
     landed = Landed("tests", sessionmaker(engine), caller="anonymous", log="memory:")
 

@@ -123,7 +123,9 @@ def reported(result: pytest.RunResult) -> str:
     return "\n".join(lines[start : start + 5])
 
 
-def test_a_correct_application_survives_every_commit_and_await(pytester: pytest.Pytester):
+def test_crash_test_passes_a_correct_application_crashed_at_every_commit_and_await(
+    pytester: pytest.Pytester,
+):
     result = run(
         pytester,
         """
@@ -149,7 +151,7 @@ def test_it(crash_test, tmp_path):
 
 
 @pytest.mark.long
-def test_an_unacknowledged_webhook_is_delivered_again(pytester: pytest.Pytester):
+def test_crash_test_redelivers_a_webhook_that_was_not_acknowledged(pytester: pytest.Pytester):
     result = run(
         pytester,
         """
@@ -290,7 +292,7 @@ def test_the_first_failing_crash_point_is_reported_in_five_lines(
     assert "Traceback" not in "\n".join(result.outlines)
 
 
-def test_the_pytest_plugin_is_installed_and_adds_no_cost_when_unused(pytester: pytest.Pytester):
+def test_the_pytest_plugin_loads_without_importing_sqlalchemy_or_httpx(pytester: pytest.Pytester):
     pytester.makepyfile(
         """
         import sys
@@ -312,7 +314,9 @@ def test_the_pytest_plugin_is_installed_and_adds_no_cost_when_unused(pytester: p
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_an_async_test_gets_a_message_that_names_the_call_to_await(pytester: pytest.Pytester):
+def test_the_crash_test_fixture_in_an_event_loop_fails_and_names_the_async_alternative(
+    pytester: pytest.Pytester,
+):
     result = run(
         pytester,
         """

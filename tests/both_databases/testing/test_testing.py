@@ -57,7 +57,9 @@ def test_the_fake_api_executes_once_per_key_and_counts_executions(far, client):
     ("fault", "n", "executed"),
     [("drop", 0, 0), ("lose", 0, 1), ("cut", 12, 1), ("cut", 60, 1)],
 )
-def test_a_connection_breaks_before_or_after_the_execution(far, client, fault, n, executed):
+def test_the_fake_api_can_drop_the_connection_before_or_after_executing_a_request(
+    far, client, fault, n, executed
+):
     far.next(fault, n=n)
     with pytest.raises(httpx.TransportError):
         action(client, far)
@@ -74,7 +76,7 @@ def test_the_fake_api_can_respond_with_any_status(far, client, fault, executed):
 
 
 @pytest.mark.parametrize(("fault", "executed"), [("hang", 0), ("execute-and-hang", 1)])
-def test_a_request_hangs_until_it_is_released(far, client, fault, executed):
+def test_the_fake_api_holds_a_request_until_the_test_releases_it(far, client, fault, executed):
     far.next(fault)
     with pytest.raises(httpx.ReadTimeout):
         client.post(
@@ -85,7 +87,7 @@ def test_a_request_hangs_until_it_is_released(far, client, fault, executed):
     assert action(client, far).status_code == 200
 
 
-def test_a_duplicated_request_is_executed_twice_only_without_keys(far, client):
+def test_the_fake_api_executes_a_duplicate_twice_only_if_idempotency_keys_are_disabled(far, client):
     far.next("twice")
     action(client, far)
     assert far.effects == 1
@@ -96,14 +98,14 @@ def test_a_duplicated_request_is_executed_twice_only_without_keys(far, client):
         assert client.get(f"{careless.url}/effects/k").headers["landed-key-state"] == "completed"
 
 
-def test_expired_keys_are_executed_again(far, client):
+def test_the_fake_api_executes_a_request_again_after_its_key_expires(far, client):
     action(client, far)
     far.next("forget")
     action(client, far)
     assert far.executions == {"k": 2}
 
 
-def test_lookups_and_tombstones_follow_the_apis_capabilities(far, client):
+def test_the_fake_api_supports_lookups_tombstones_and_fences_only_when_enabled(far, client):
     def write_tombstone(at, key):
         return client.post(f"{at.url}/effects/{key}/tombstone").status_code
 
@@ -120,7 +122,7 @@ def test_lookups_and_tombstones_follow_the_apis_capabilities(far, client):
             assert action(client, plain, f"k{version}", **fence).status_code == 200
 
 
-def test_a_crash_is_raised_at_the_requested_point():
+def test_the_crash_at_helper_raises_only_at_the_requested_crash_point():
     on_event = crash_at("crash-16", passes=1, kill=False)
     for _ in range(2):
         on_event("crash_point", {"point": "crash-17"})
@@ -138,7 +140,7 @@ def test_the_crash_at_helper_kills_the_process():
     assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
 
 
-def test_broken_invariants_are_described(app_db, monkeypatch):
+def test_the_invariants_helper_raises_and_names_the_violated_rule(app_db, monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     landed = Landed(APP_NAME, sessionmaker(app_db.engine))
     app_db.transact(lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")))

@@ -166,7 +166,7 @@ STATES = {
 }
 
 
-async def test_every_kind_is_listed_with_its_state_and_found_by_its_key(
+async def test_the_activity_list_shows_every_kind_of_work_with_its_state_and_filters_by_key(
     app_db: AppDb,
 ) -> None:
     async with busy_shop(app_db) as shop:
@@ -200,7 +200,7 @@ async def test_every_kind_is_listed_with_its_state_and_found_by_its_key(
 
 
 @pytest.mark.slow
-async def test_pages_of_any_filter_equal_a_sort_of_all_rows(
+async def test_paging_the_activity_list_returns_all_matching_rows_in_order_for_any_filter(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Many rows share a time, and finished and unfinished rows alternate."""
@@ -271,7 +271,7 @@ async def test_pages_of_any_filter_equal_a_sort_of_all_rows(
             )
 
 
-async def test_bulk_actions_never_touch_what_may_have_been_executed(app_db: AppDb) -> None:
+async def test_bulk_retry_and_cancel_reject_work_that_may_have_been_executed(app_db: AppDb) -> None:
     async with busy_shop(app_db) as shop:
         with shop.sessions.begin() as db:
             shop.charge.later(db, "lost2")
@@ -295,7 +295,7 @@ async def test_bulk_actions_never_touch_what_may_have_been_executed(app_db: AppD
 
 
 @ON_SQLITE
-async def test_an_effect_that_succeeded_late_is_not_cancelled_or_resent(
+async def test_the_dashboard_cannot_cancel_or_retry_a_failed_effect_later_reported_as_executed(
     app_db: AppDb,
 ) -> None:
     async with busy_shop(app_db) as shop:
@@ -352,7 +352,9 @@ async def test_bulk_cancel_needs_a_reason_and_notifies_the_application(app_db: A
 
 
 @ON_SQLITE
-async def test_payloads_and_errors_are_shown_only_on_request(app_db: AppDb) -> None:
+async def test_the_activity_list_hides_payloads_and_errors_until_an_operator_requests_them(
+    app_db: AppDb,
+) -> None:
     async with busy_shop(app_db) as shop:
         for path in ("/api/activity", "/api/activity?key=order/bad", "/api/workers"):
             assert SECRET not in (await shop.page.get(path)).text
@@ -366,7 +368,7 @@ async def test_payloads_and_errors_are_shown_only_on_request(app_db: AppDb) -> N
 
 
 @ON_SQLITE
-async def test_a_failing_database_is_tried_once_for_a_whole_bulk_action(
+async def test_a_bulk_action_stops_with_503_at_the_first_database_error(
     app_db: AppDb, caplog: pytest.LogCaptureFixture
 ) -> None:
     tries = []
@@ -387,7 +389,7 @@ async def test_a_failing_database_is_tried_once_for_a_whole_bulk_action(
     assert (len(tries), "disk I/O error" in caplog.text) == (2, True)
 
 
-async def test_requests_need_a_login_and_the_same_origin_and_valid_input(
+async def test_the_activity_api_rejects_unauthenticated_cross_origin_and_malformed_requests(
     app_db: AppDb,
 ) -> None:
     async with busy_shop(app_db) as shop:

@@ -38,7 +38,7 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @on_each_driver
-async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_rolls_back_with_it(
+async def test_an_async_handler_runs_on_the_applications_loop_and_a_failure_undoes_its_commit(
     app_db: AppDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against an event loop or a transaction that the application's own sessions do not share."""
@@ -73,7 +73,7 @@ async def test_async_handler_runs_on_the_applications_loop_and_its_own_commit_ro
         assert "test_application.py" in caplog.text
 
 
-async def test_sync_application_has_sync_handlers_and_effects(
+async def test_a_sync_application_runs_sync_handlers_effects_and_done_functions(
     app_db: AppDb,
 ) -> None:
     """Guards against an entry point that only async applications can use."""
@@ -169,7 +169,7 @@ async def test_unawaited_enqueue_commits_and_rolls_back_with_the_transaction(
         assert sorted(sample_app.notes()) == ["1", "10", "20", "30"]
 
 
-async def test_delay_survives_a_queue_rebuild(
+async def test_a_delayed_effect_is_sent_only_after_its_delay_has_passed(
     app_db: AppDb,
 ) -> None:
     """Guards against delays that live only in the one table that may be lost."""
@@ -190,7 +190,7 @@ async def test_delay_survives_a_queue_rebuild(
         assert len(sample_app.requested) == 1
 
 
-async def test_job_runs_once_or_is_cancelled_permanently(
+async def test_a_job_runs_once_per_key_and_a_cancelled_job_cannot_be_enqueued_again(
     app_db: AppDb,
 ) -> None:
     """Guards against a second "cancel" or a late "later" that brings back what was decided."""
@@ -298,7 +298,7 @@ async def test_script_enqueues_without_starting_the_application(
     await sample_app.sessions.kw["bind"].dispose()
 
 
-async def test_effect_exception_is_logged_if_no_request_was_sent(
+async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against a bug in an effect that looks like an unresponsive API."""
@@ -329,7 +329,7 @@ async def test_effect_exception_is_logged_if_no_request_was_sent(
 
 
 @pytest.mark.parametrize("by", ["the program", "landed worker"])
-def test_a_renamed_function_fails_at_startup_and_shows_both_fixes(
+def test_a_renamed_function_fails_at_startup_and_the_error_suggests_an_alias_or_removal(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, by: str
 ) -> None:
     """Guards against a refund that is paid again because its function has a better name now."""
@@ -362,7 +362,7 @@ def test_a_renamed_function_fails_at_startup_and_shows_both_fixes(
     start("remind", "give_back")
 
 
-def test_a_release_that_renames_no_function_starts(
+def test_changing_a_handlers_event_type_is_not_treated_as_a_rename_at_startup(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a release that is blocked by an unchanged name."""
@@ -449,7 +449,7 @@ def test_an_invalid_function_is_rejected_at_registration() -> None:
         landed.webhooks(Stripe()).on(print)  # type: ignore[arg-type]
 
 
-def test_an_effect_without_an_api_needs_no_parentheses() -> None:
+def test_an_effect_can_be_registered_without_an_api() -> None:
     """Guards against a decorator that takes the function for its setting, and declares nothing."""
     landed = Landed("shop", sessionmaker(create_engine("sqlite:///shop.sqlite")))
 

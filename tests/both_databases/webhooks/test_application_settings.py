@@ -30,7 +30,9 @@ def landed(tmp_path: Path) -> Landed:
     return Landed("shop", create_engine(f"sqlite:///{tmp_path}/shop.db"))
 
 
-async def test_only_a_name_or_an_authenticated_user_opens_the_dashboard(landed: Landed) -> None:
+async def test_the_dashboard_opens_only_if_auth_returns_a_user_name_or_an_authenticated_user(
+    landed: Landed,
+) -> None:
     async def opens(user: Any) -> bool:
         transport = httpx.ASGITransport(landed.asgi(auth=lambda _request: user))  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
@@ -63,7 +65,7 @@ async def test_only_a_name_or_an_authenticated_user_opens_the_dashboard(landed: 
         ("production", "LANDED_DEV must be true or false"),
     ],
 )
-async def test_development_mode_is_on_only_for_a_true_value(
+async def test_development_mode_is_on_only_if_landed_dev_has_a_true_value(
     landed: Landed, monkeypatch: pytest.MonkeyPatch, value: str, error: str | None
 ) -> None:
     """Only development mode starts without a provider's secret."""
@@ -83,7 +85,7 @@ async def test_development_mode_is_on_only_for_a_true_value(
 
 
 @pytest.mark.parametrize(("retention", "days"), [(None, 14), (timedelta(days=3), 3)])
-async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_webhook(
+async def test_retention_erases_finished_job_and_effect_arguments_in_an_app_without_webhooks(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, retention: timedelta | None, days: int
 ) -> None:
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
@@ -140,6 +142,8 @@ async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_web
         ("memory:", timedelta(1)),
     ],
 )
-def test_a_retention_that_cannot_be_applied_is_rejected(database: Any, retention: Any) -> None:
+def test_an_invalid_retention_period_raises_a_configuration_error(
+    database: Any, retention: Any
+) -> None:
     with pytest.raises(ConfigurationError, match="retention"):
         Landed("shop", database, retention=retention)

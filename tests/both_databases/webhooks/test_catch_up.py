@@ -87,7 +87,9 @@ class Shop(SampleApp):
     ],
     indirect=["app_db"],
 )
-async def test_every_event_is_handled_once_whatever_was_missed(app_db, stripe, seed):
+async def test_catch_up_handles_every_event_once_despite_missed_webhooks_and_api_errors(
+    app_db, stripe, seed
+):
     rng, late = Random(seed), []
     types = (*TYPES, *(f"unused.{n}" for n in range(20 * (seed % 2))))  # too many for one request
     async with Shop(app_db, types) as shop:
@@ -132,7 +134,7 @@ async def test_missed_events_are_handled_oldest_first_and_only_one_worker_polls(
 
 @on_sqlite
 @pytest.mark.parametrize("versions", [None, ["2020-08-27", "2025-01-27"]])
-async def test_an_event_in_another_api_version_is_a_duplicate_or_needs_a_decision(
+async def test_a_fetched_event_in_another_api_version_is_deduplicated_or_opens_an_incident(
     app_db, stripe, versions
 ):
     async with Shop(app_db, versions=versions) as shop:
@@ -150,7 +152,9 @@ async def test_an_event_in_another_api_version_is_a_duplicate_or_needs_a_decisio
 
 
 @on_sqlite
-async def test_only_a_long_catch_up_failure_is_an_incident_and_no_event_is_skipped(app_db, stripe):
+async def test_catch_up_opens_an_incident_only_after_prolonged_failure_and_skips_no_event(
+    app_db, stripe
+):
     async with Shop(app_db) as shop:
         await shop.read_list(after_s=0)
         event = stripe.create(shop.clock.now_s())
@@ -165,7 +169,9 @@ async def test_only_a_long_catch_up_failure_is_an_incident_and_no_event_is_skipp
         assert (shop.ids(), await shop.incidents()) == ([event["id"]], [])
 
 
-async def test_a_connect_endpoint_does_not_get_the_events_of_the_platform(app_db, stripe):
+async def test_catch_up_for_a_stripe_connect_endpoint_does_not_import_the_platforms_events(
+    app_db, stripe
+):
     async with Shop(app_db) as shop:
         await shop.read_list(after_s=0)
         await shop.send(stripe.create(shop.clock.now_s()), id="connected", account="acct_1")
@@ -195,7 +201,7 @@ async def test_an_invalid_catch_up_schedule_is_rejected(app_db, monkeypatch):
 
 
 @on_sqlite
-async def test_a_worker_also_fetches_the_types_of_other_releases(app_db, stripe):
+async def test_catch_up_also_fetches_event_types_that_only_another_release_handles(app_db, stripe):
     async with Shop(app_db) as new, Shop(app_db, TYPES[:1]) as old:
         await old.read_list(after_s=0)
         event = stripe.create(old.clock.now_s(), TYPES[1])

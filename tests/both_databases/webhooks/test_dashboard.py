@@ -46,7 +46,9 @@ async def press(
     )
 
 
-async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None:
+async def test_only_the_first_operators_resolution_of_an_unknown_outcome_is_applied(
+    app_db: AppDb,
+) -> None:
     """Guards against a second charge by two operators, or by one whose request got no response."""
     app = SampleApp(app_db)
 
@@ -97,7 +99,9 @@ async def test_first_operator_resolves_an_unknown_outcome(app_db: AppDb) -> None
         assert (await bob.get("/api/find?q=order/77")).json()["found"][0]["timeline"]
 
 
-async def test_rejected_effect_is_retried_under_a_new_key(app_db: AppDb) -> None:
+async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotency_key(
+    app_db: AppDb,
+) -> None:
     """Guards against a rejection that cannot be retried, because the API replays it for the old key."""
     app = SampleApp(app_db)
     kept: dict[str, httpx.Response] = {}
@@ -134,7 +138,7 @@ async def test_rejected_effect_is_retried_under_a_new_key(app_db: AppDb) -> None
         assert app_db.transact(lambda conn: check(app_db.on(conn))) == []
 
 
-async def test_event_is_listed_and_found_by_its_subject(app_db: AppDb) -> None:
+async def test_the_dashboard_lists_and_finds_a_failing_event_by_its_subject(app_db: AppDb) -> None:
     """Guards against a page of vendors' ids at 3 a.m., when all that is known is the number of an order."""
     app = SampleApp(app_db)
 
@@ -196,7 +200,7 @@ async def test_events_that_fail_for_one_cause_form_one_incident_group(app_db: Ap
         assert (await page.get("/api/incidents")).json()["total"] == 0
 
 
-async def test_incident_reaches_the_hook_and_the_metric(
+async def test_the_on_incident_hook_is_retried_until_it_succeeds(
     app_db: AppDb,
 ) -> None:
     """Guards against work that waits until a customer calls, because the dashboard is not watched all day."""

@@ -43,7 +43,7 @@ async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "
     return event
 
 
-async def test_developer_sees_a_failed_event_fixes_it_and_retries(
+async def test_a_failed_test_event_can_be_retried_from_the_development_page_after_a_fix(
     app_db: AppDb,
 ) -> None:
     """Guards against a handler that can only be tried with an account and a tunnel."""
@@ -87,7 +87,7 @@ async def test_developer_sees_a_failed_event_fixes_it_and_retries(
         assert missing.status_code == 404
 
 
-async def test_an_api_without_a_key_is_faked_and_serves_a_placeholder_page(
+async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_placeholder_url(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a first try that ends where the vendor's checkout page would be."""
@@ -137,7 +137,9 @@ async def test_a_test_event_is_resent_as_a_duplicate_or_as_a_new_event(app_db: A
         assert (nobody.status_code, "stripe, paystack" in nobody.text) == (404, True)
 
 
-async def test_development_mode_requires_its_token(app_db, monkeypatch, tmp_path, caplog):
+async def test_the_dashboard_in_development_mode_rejects_requests_without_the_dev_token(
+    app_db, monkeypatch, tmp_path, caplog
+):
     """Behind a local proxy or a tunnel, a stranger's request comes from the loopback address."""
     monkeypatch.delenv("LANDED_DEV_TOKEN")
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -154,7 +156,9 @@ async def test_development_mode_requires_its_token(app_db, monkeypatch, tmp_path
     assert (tmp_path / ".cache/landed/dev-token").stat().st_mode & 0o077 == 0
 
 
-async def test_development_mode_never_signs_with_a_configured_secret(app_db, monkeypatch):
+async def test_development_mode_never_signs_test_events_with_a_real_webhook_secret(
+    app_db, monkeypatch
+):
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "s" * 32)
     app = SampleApp(app_db)
     app.landed.webhooks(Paystack("s" * 32))

@@ -24,7 +24,9 @@ from tests.both_databases.sample_app import SampleApp, note
     [("sqlite", None), ("sqlite", "sqlite+aiosqlite"), ("postgres", "postgresql+asyncpg")],
     indirect=["app_db"],
 )
-async def test_a_dry_run_reports_effects_and_failures(app_db, driver, tmp_path, monkeypatch):
+async def test_a_replay_dry_run_reports_effects_and_handler_failures_and_stores_nothing(
+    app_db, driver, tmp_path, monkeypatch
+):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     app = SampleApp(app_db, driver)
 

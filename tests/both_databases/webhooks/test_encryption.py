@@ -164,7 +164,9 @@ async def test_no_table_contains_a_payload_in_plain_text(
     assert b"ch_1" in tables["landed_effects.effect_key"], "what is searched by stays"
 
 
-async def test_a_lost_encryption_key_loses_payloads_and_nothing_else(app_db: AppDb) -> None:
+async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_repeats_nothing(
+    app_db: AppDb,
+) -> None:
     """Guards against an application that repeats its work, or fails everywhere, because a key is missing."""
     sample_app = declared(app_db)
 
@@ -282,7 +284,9 @@ async def test_work_stored_before_encryption_was_enabled_runs_once_it_is_encrypt
     assert entries(app_db) == []
 
 
-async def test_payload_cannot_be_confirmed_by_hashing_a_guess(app_db: AppDb) -> None:
+async def test_stored_fingerprints_are_not_plain_sha256_hashes_of_the_payload(
+    app_db: AppDb,
+) -> None:
     """Guards against a digest kept for comparing, by which an amount or a name is found by trying."""
     sample_app = declared(app_db)
     seen: set[bytes] = set()
@@ -410,7 +414,7 @@ async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detec
     assert (operation.reason, PERSON in operation.subject + operation.after) == ("asked to", False)
 
 
-async def test_names_option_erases_an_address_used_as_a_key(
+async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_effect_key(
     app_db: AppDb,
 ) -> None:
     """Guards against personal data that remains in a key, and against a repeated greeting after its erasure."""
@@ -446,7 +450,7 @@ async def test_names_option_erases_an_address_used_as_a_key(
     assert greeted == [PERSON]
 
 
-async def test_error_that_mentions_a_subject_is_erased(app_db: AppDb) -> None:
+async def test_erase_removes_an_attempts_error_text_that_mentions_the_person(app_db: AppDb) -> None:
     """Guards against personal data in a provider's response about an unrelated object."""
     sample_app = SampleApp(app_db)
     hold()
@@ -466,7 +470,7 @@ async def test_error_that_mentions_a_subject_is_erased(app_db: AppDb) -> None:
         assert not any(b"ann.smith" in one for kept in stored(app_db).values() for one in kept)
 
 
-async def test_erasing_one_subject_keeps_the_events_effects_for_others(
+async def test_erasing_one_person_keeps_the_payloads_of_the_same_events_effects_for_other_people(
     app_db: AppDb,
 ) -> None:
     """Guards against an erasure that takes everybody with it who was paid on the same day."""
@@ -489,7 +493,9 @@ async def test_erasing_one_subject_keeps_the_events_effects_for_others(
     assert (b"ann.smith" in left, b"bob@" in left) == (False, True)
 
 
-def test_erasing_an_order_leaves_a_customer_of_the_same_number(app_db: AppDb) -> None:
+def test_the_erasure_search_for_an_order_does_not_match_a_customer_with_the_same_id(
+    app_db: AppDb,
+) -> None:
     """Guards against events about "77", which may be about anything."""
     sent = [worker_lives.arrival(type=type) for type in ("order.paid", "customer.moved")]
     sent = [replace(one, event=replace(one.event, id=one.event.type, subject="77")) for one in sent]
@@ -521,7 +527,7 @@ async def test_erasure_reports_payloads_that_it_could_not_search(
         assert run(erase) == 0
 
 
-async def test_unfinished_work_keeps_its_payload_until_it_finishes(
+async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishes(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a charge that is sent without its amount, since its order was erased meanwhile."""
@@ -572,7 +578,9 @@ async def test_payload_access_is_audited_and_listed(
         ]
 
 
-def test_application_passes_encryption_keys_to_the_constructor(app_db: AppDb) -> None:
+def test_the_constructor_sets_the_encryption_keys_and_rejects_different_keys_in_one_process(
+    app_db: AppDb,
+) -> None:
     payload_keys._HELD.clear()
     Landed("tests", sessionmaker(app_db.engine), encryption_keys=[TWO, ONE])
     assert payload_keys.get_encryption_keys() == payload_keys.PayloadKeys([TWO, ONE])

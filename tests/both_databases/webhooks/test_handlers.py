@@ -102,7 +102,7 @@ def test_a_handlers_writes_effects_and_completion_commit_together(app_db: AppDb)
         assert [event.data.id for event in made.seen] == ["i1"]
 
 
-def test_two_events_that_enqueue_the_same_effect_share_it(app_db: AppDb):
+def test_two_events_that_enqueue_the_same_effect_key_create_one_effect(app_db: AppDb):
     def handler(event, db):
         made.collect.later(db, f"{event.data.id}/collect", CHARGE)
 
@@ -152,7 +152,9 @@ def test_two_workers_that_hold_one_event_run_its_handler_once(app_db: AppDb):
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
-def test_a_lost_commit_response_costs_no_attempt(app_db: AppDb, monkeypatch, is_kept: bool):
+def test_a_connection_lost_during_a_handlers_commit_does_not_count_as_a_failed_attempt(
+    app_db: AppDb, monkeypatch, is_kept: bool
+):
     with shop(app_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
         dialect = made.runtime.engine.dialect
@@ -174,7 +176,9 @@ def test_a_lost_commit_response_costs_no_attempt(app_db: AppDb, monkeypatch, is_
 
 
 @pytest.mark.parametrize("point", ["crash-7", "crash-8"])
-def test_a_row_is_incremented_exactly_once_despite_a_kill(app_db: AppDb, point: str):
+def test_a_handlers_update_applies_exactly_once_when_the_worker_is_killed_around_the_commit(
+    app_db: AppDb, point: str
+):
     """A real process, killed by the system after its statement, before and after the commit."""
 
     def grow(_event, db):
@@ -193,7 +197,7 @@ def test_a_row_is_incremented_exactly_once_despite_a_kill(app_db: AppDb, point: 
         assert row_of(made).state == "done"
 
 
-def test_a_handlers_orm_session_writes_in_its_transaction(app_db: AppDb):
+def test_a_handlers_session_commit_is_rolled_back_if_the_handler_then_raises(app_db: AppDb):
     class Base(DeclarativeBase):
         pass
 
@@ -260,7 +264,9 @@ def test_handler_that_always_fails_opens_an_incident_and_an_alert(app_db: AppDb)
         assert made.billed() == {"good": 1200}
 
 
-def test_failure_with_an_unstorable_message_is_counted_and_parked(app_db: AppDb):
+def test_a_handler_error_with_nul_or_surrogate_characters_is_stored_and_the_task_is_parked(
+    app_db: AppDb,
+):
     def handler(event, db):
         raise ValueError("no customer '\0\ud800'")
 
@@ -286,7 +292,9 @@ def conflicting(made: Shop, event: Any, db: Session) -> None:
 @pytest.mark.parametrize(
     ("handler", "kind"), [(mismatching, "effect_payload_conflict"), (conflicting, "order_conflict")]
 )
-def test_effect_conflict_opens_an_incident_at_once(app_db: AppDb, handler, kind: str):
+def test_a_handler_that_enqueues_a_conflicting_effect_opens_an_incident_without_retries(
+    app_db: AppDb, handler, kind: str
+):
     with shop(app_db, lambda event, db: handler(made, event, db)) as made:
         with made.sessions.begin() as db:
             made.collect.later(db, "known", CHARGE)
@@ -342,7 +350,7 @@ def breaks_the_transaction(event, db):
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_event_is_retained_with_a_reason_for_any_handler_failure(
+def test_any_handler_failure_keeps_the_event_queued_and_records_the_error(
     app_db: AppDb, handler, reason: str
 ):
     with shop(app_db, handler) as made:
@@ -387,7 +395,7 @@ def test_tasks_of_an_unregistered_handler_stay_queued(app_db: AppDb):
         assert work(made) == 0, "it does not keep everybody busy"
 
 
-def test_tasks_without_a_function_form_one_incident_that_names_the_release(
+def test_a_task_whose_handler_was_removed_opens_one_incident_that_names_the_release(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ):
     """Guards against two cards for one event, one of which stays in progress permanently."""
@@ -482,7 +490,9 @@ def test_a_handler_in_an_endless_statement_is_interrupted_and_the_worker_survive
         assert made.billed() == {"i1": 1200}, "another run does it"
 
 
-def test_claims_that_might_expire_before_their_handlers_finish_are_released(app_db: AppDb):
+def test_a_worker_releases_claimed_tasks_whose_leases_might_expire_before_they_finish(
+    app_db: AppDb,
+):
     """Claimed together, handled in turn: the last ones are left to other workers."""
     with shop(app_db) as made:
         for number in range(3):
@@ -496,7 +506,7 @@ def test_claims_that_might_expire_before_their_handlers_finish_are_released(app_
         assert sorted(event.id for event in made.seen) == ["i0", "i1", "i2"]
 
 
-def test_handler_that_opens_a_connection_is_detected_and_parked(app_db: AppDb):
+def test_a_handler_that_opens_a_socket_under_no_sockets_fails_and_is_parked(app_db: AppDb):
     with socket.create_server(("127.0.0.1", 0)) as bank:
 
         def handler(_event, _db):
@@ -569,7 +579,9 @@ def test_the_database_server_also_enforces_the_handler_timeout(app_db: AppDb):
         assert row_of(made).state == "done"
 
 
-def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(app_db: AppDb):
+def test_a_task_lease_is_renewed_while_its_handler_runs_and_expires_when_the_worker_dies(
+    app_db: AppDb,
+):
     """A renewed lease is not taken over. On SQLite it cannot be, because the handler holds the write lock."""
     settings = replace(QUICK, takeover_s=0.3)
     taken: list[Any] = []

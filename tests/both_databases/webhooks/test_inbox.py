@@ -150,7 +150,7 @@ async def until(condition) -> None:
     [("sqlite", "sqlite+aiosqlite"), ("postgres", None), ("postgres", "postgresql+asyncpg")],
     indirect=["app_db"],
 )
-async def test_a_message_is_identified_by_its_id_in_every_mode_and_never_by_its_position(
+async def test_an_inbox_deduplicates_by_message_id_in_every_encoding_and_never_by_broker_offset(
     app_db, driver
 ):
     big = {"count": 2**64 + 1}
@@ -193,7 +193,7 @@ async def test_a_constant_event_type_option_applies_to_an_empty_message(app_db):
 
 
 @on_sqlite
-async def test_a_cloudevent_that_bypasses_the_id_option_is_logged_once(app_db, caplog):
+async def test_an_inbox_logs_once_that_its_id_option_does_not_apply_to_cloudevents(app_db, caplog):
     broker = Memory(*(structured(id, {"n": 7}) for id in "ab"))
     async with Warehouse(app_db, broker, id="{n}") as shop:
         await shop.work()
@@ -264,7 +264,7 @@ async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_generated_messages_all_become_receipts(app_db):
+async def test_an_inbox_acknowledges_every_randomly_generated_message(app_db):
     texts = st.text(st.characters() | st.sampled_from("\0\ud800"), max_size=4)
     names = st.sampled_from(
         ["id", "source", "type", "subject", "time", "sequence", "partitionkey", "x"]
@@ -312,7 +312,9 @@ async def test_a_quarantined_message_blocks_its_order_key_and_keeps_its_position
 
 
 @on_sqlite
-async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(app_db, monkeypatch):
+async def test_a_broker_batch_is_not_acknowledged_until_the_database_has_stored_it(
+    app_db, monkeypatch
+):
     broker, store, seen = Memory(structured("1")), reader_module.store_receipts, []
 
     def fail_three_times(db, arrivals):
@@ -330,7 +332,7 @@ async def test_a_batch_is_held_and_not_acknowledged_while_the_database_fails(app
 
 @on_sqlite
 @pytest.mark.parametrize(("backlogs", "waits"), [([2], 0), ([9, 5, 2], 2), ([9, 9], 1)])
-async def test_reading_waits_for_busy_handlers_but_not_for_blocked_ones(
+async def test_an_inbox_pauses_reading_for_a_handler_backlog_unless_the_backlog_is_stuck(
     app_db, monkeypatch, backlogs, waits
 ):
     monkeypatch.setattr(reader_module, "BACKLOG_MAX", 2)
@@ -382,7 +384,9 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
         assert await shop.incidents() == []
 
 
-async def test_an_outage_pauses_the_outbox_and_uses_up_no_retries(app_db, monkeypatch, caplog):
+async def test_a_broker_outage_pauses_the_outbox_and_uses_up_no_retries(
+    app_db, monkeypatch, caplog
+):
     monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.0)
     broker, shop = Memory(), Warehouse(app_db, Memory())
     broker.error = "refused"
@@ -456,7 +460,7 @@ async def test_development_mode_needs_no_broker(app_db, monkeypatch):
 
 
 @on_sqlite
-async def test_an_inbox_accepts_nothing_over_http(app_db):
+async def test_posting_a_message_to_a_broker_inbox_over_http_gets_403(app_db):
     async with Warehouse(app_db, Memory()) as shop:
         transport = httpx.ASGITransport(shop.landed.asgi())
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
@@ -548,13 +552,13 @@ class SilentWhenIdle(Memory):
         (SilentWhenIdle, "empty batches"),
     ],
 )
-async def test_the_conformance_test_rejects_a_broken_reader(broken, problem):
+async def test_the_broker_conformance_check_fails_for_a_broken_reader(broken, problem):
     broker = broken()
     with pytest.raises(AssertionError, match=problem):
         await check_broker(broker, broker, timeout=0.5)
 
 
-async def test_the_conformance_test_rejects_a_reader_that_hides_an_outage():
+async def test_the_broker_conformance_check_fails_for_a_reader_that_hides_an_outage():
     working, down = Memory(), Memory()
     down.error = "refused"
     await check_broker(working, working)
@@ -600,7 +604,9 @@ async def test_the_decode_function_runs_before_the_other_inbox_options(app_db, d
 
 @on_sqlite
 @pytest.mark.parametrize("id", ["{id}", lambda message: message.body[1]])
-async def test_a_message_that_cannot_be_decoded_waits_for_a_fix(app_db, id):
+async def test_an_undecodable_message_stays_quarantined_until_it_is_released_with_a_decoder(
+    app_db, id
+):
     broker = Memory(packed(1, key="tea"))
     async with Warehouse(app_db, broker, id=id, type="placed") as shop:
         await shop.work()
@@ -619,7 +625,7 @@ async def test_a_message_that_cannot_be_decoded_waits_for_a_fix(app_db, id):
 
 @on_sqlite
 @pytest.mark.parametrize("message", [packed(1), binary("ce_", "1", packed(1).body, "avro/binary")])
-async def test_an_outage_in_any_call_of_decode_quarantines_nothing(app_db, message):
+async def test_a_schema_registry_outage_during_decoding_quarantines_no_message(app_db, message):
     request = httpx.Request("GET", "https://registry.example")
     busy = httpx.HTTPStatusError("busy", request=request, response=httpx.Response(503))
     errors = [httpx.ConnectError("down"), None, ConnectionRefusedError(), None, None, busy]
@@ -640,7 +646,9 @@ async def test_an_outage_in_any_call_of_decode_quarantines_nothing(app_db, messa
 
 @on_sqlite
 @pytest.mark.parametrize("driver", [None, "sqlite+aiosqlite"])
-async def test_an_outage_of_decode_is_an_ordinary_failure_of_the_handler(app_db, driver):
+async def test_a_schema_registry_outage_at_handling_time_is_retried_like_a_handler_failure(
+    app_db, driver
+):
     outages = [ConnectionRefusedError("the registry is down")]
 
     def decode(message):
@@ -663,7 +671,9 @@ async def test_an_outage_of_decode_is_an_ordinary_failure_of_the_handler(app_db,
 
 
 @on_sqlite
-async def test_an_erasure_finds_binary_strings_and_reports_what_it_cannot_search(app_db, capsys):
+async def test_erase_finds_text_in_binary_messages_and_reports_those_it_cannot_search(
+    app_db, capsys
+):
     bodies = b"\0\x1eann@example.comB", b"\0\x22joann@example.comB"
     broker = Memory(*(Message(body, id=str(n)) for n, body in enumerate(bodies)))
     async with Warehouse(app_db, broker, type="placed", decode=lambda _: {}) as shop:

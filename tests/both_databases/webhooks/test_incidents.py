@@ -79,7 +79,9 @@ def parked_row(conn: Connection, db: AppDb) -> None:
     reviews.open_incident(context.on(conn), review)
 
 
-def test_first_of_two_concurrent_operators_wins(app_db: AppDb) -> None:
+def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
+    app_db: AppDb,
+) -> None:
     """Guards against a charge that one operator retries while another marks it as succeeded."""
     app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
     (entry,) = listed(app_db)
@@ -143,7 +145,7 @@ async def test_commands_escape_control_characters_in_stored_data(app_db, capsys)
             assert not options or json.loads(lines[0])
 
 
-def test_work_that_no_worker_takes_is_listed(app_db: AppDb) -> None:
+def test_overdue_work_is_listed_as_an_incident_when_no_worker_is_running(app_db: AppDb) -> None:
     """Guards against an empty incident list while no worker runs."""
     context = app_db.app_context
     app_db.transact(

@@ -74,7 +74,9 @@ KINDS = ["connection", "session", "async connection", "async session"]
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_writes_roll_back_with_the_applications_transaction(app_db: AppDb, kind: str):
+async def test_enqueued_effects_and_messages_roll_back_with_the_applications_transaction(
+    app_db: AppDb, kind: str
+):
     with shop(app_db) as made:
         before = app_db.transact(counts)
         async with users_transaction(made, kind, keeps=False):
@@ -84,7 +86,9 @@ async def test_writes_roll_back_with_the_applications_transaction(app_db: AppDb,
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_writes_commit_with_the_applications_transaction(app_db: AppDb, kind: str):
+async def test_enqueued_effects_and_messages_commit_with_the_applications_transaction(
+    app_db: AppDb, kind: str
+):
     with shop(app_db) as made:
         async with users_transaction(made, kind, keeps=True):
             pass
@@ -154,7 +158,9 @@ def listening(engine: Any):
             event.remove(engine, name, handler)
 
 
-def test_joining_a_transaction_neither_begins_nor_ends_it(app_db: AppDb):
+def test_enqueuing_in_the_applications_transaction_issues_no_begin_commit_or_savepoint(
+    app_db: AppDb,
+):
     with shop(app_db) as made, made.engine.connect() as conn, Session(conn) as db:
         transaction = conn.begin()
         with listening(made.engine) as heard:
@@ -168,7 +174,9 @@ def test_joining_a_transaction_neither_begins_nor_ends_it(app_db: AppDb):
 
 
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
-async def test_every_driver_is_joined_unless_it_is_in_autocommit(app_db: AppDb, driver: str):
+async def test_enqueuing_works_with_every_async_driver_but_raises_in_autocommit_mode(
+    app_db: AppDb, driver: str
+):
     engine = create_async_engine(driver_url(app_db.url, driver))
     with shop(app_db) as made:
         async with AsyncSession(engine) as db, db.begin():
@@ -180,7 +188,7 @@ async def test_every_driver_is_joined_unless_it_is_in_autocommit(app_db: AppDb, 
     await engine.dispose()
 
 
-def test_a_session_in_autocommit_is_rejected(app_db: AppDb):
+def test_enqueuing_in_an_autocommit_session_raises(app_db: AppDb):
     with shop(app_db) as made:
         engine = made.sessions.kw["bind"].execution_options(isolation_level="AUTOCOMMIT")
         with Session(engine) as db, pytest.raises(NotInTransactionError, match="autocommit"):
@@ -189,7 +197,9 @@ def test_a_session_in_autocommit_is_rejected(app_db: AppDb):
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-def test_two_transactions_that_request_one_key_share_one_effect(app_db: AppDb, level: str):
+def test_two_concurrent_transactions_that_enqueue_the_same_key_create_one_effect(
+    app_db: AppDb, level: str
+):
     """The second meets the first one's row after its own snapshot was taken."""
     with shop(app_db) as made:
         engine = create_engine(async_url(app_db), isolation_level=level)
@@ -237,7 +247,7 @@ def wait_for_lock(db: AppDb) -> None:
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_a_deferred_sqlite_transaction_that_read_first_must_be_retried(app_db: AppDb):
+def test_enqueuing_in_a_stale_deferred_sqlite_transaction_raises_a_retryable_error(app_db: AppDb):
     with shop(app_db) as made:
         deferred = create_engine(app_db.url)
 

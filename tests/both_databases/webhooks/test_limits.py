@@ -87,7 +87,9 @@ class LimitedApp(SampleApp):
     ],
 )
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_invalid_limit_is_rejected_at_registration(app_db, limits, message):
+def test_invalid_execution_limits_of_a_function_are_rejected_at_registration(
+    app_db, limits, message
+):
     for kind in KINDS:
         with pytest.raises(ConfigurationError, match=f"^sync: {message}"):
             LimitedApp(app_db, kind, print, **limits)
@@ -96,7 +98,9 @@ def test_invalid_limit_is_rejected_at_registration(app_db, limits, message):
 @pytest.mark.parametrize(
     ("kind", "is_async", "retries"), [("handler", False, 0), ("job", True, 2), ("done", False, 11)]
 )
-async def test_function_is_retried_up_to_its_limit(app_db, kind, is_async, retries):
+async def test_a_failing_function_is_parked_after_its_configured_number_of_retries(
+    app_db, kind, is_async, retries
+):
     calls = []
 
     def fail(db: Session) -> None:
@@ -109,7 +113,7 @@ async def test_function_is_retried_up_to_its_limit(app_db, kind, is_async, retri
         assert (len(calls), app.row().state) == (retries + 1, "parked")
 
 
-async def test_backoff_is_the_first_delay_and_doubles(app_db):
+async def test_the_retry_delay_starts_at_the_backoff_option_and_doubles_up_to_a_cap(app_db):
     async with LimitedApp(app_db, "job", lambda _: 1 / 0, backoff=timedelta(minutes=2)) as app:
         await app.trigger()
         for expected_s in (120, 240, 480, 600):
@@ -123,7 +127,9 @@ async def test_backoff_is_the_first_delay_and_doubles(app_db):
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_a_busy_function_is_rolled_back_at_its_timeout(app_db, is_async):
+async def test_a_job_that_keeps_running_short_queries_is_rolled_back_at_its_timeout(
+    app_db, is_async
+):
     """No single statement or pause is long, so PostgreSQL's own timeouts never fire."""
     ended = threading.Event()
 
@@ -147,7 +153,9 @@ async def test_a_busy_function_is_rolled_back_at_its_timeout(app_db, is_async):
 
 @ON_POSTGRES
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_a_long_timeout_also_raises_the_timeouts_of_postgres(app_db, is_async):
+async def test_a_long_handler_timeout_extends_the_postgres_statement_and_idle_timeouts(
+    app_db, is_async
+):
     def read_timeouts(db: Session) -> None:
         for setting in ("statement_timeout", "idle_in_transaction_session_timeout"):
             db.execute(note(db.scalar(text(f"SHOW {setting}"))))
@@ -160,7 +168,7 @@ async def test_a_long_timeout_also_raises_the_timeouts_of_postgres(app_db, is_as
         assert app.notes() == ["5min", "5min"]
 
 
-async def test_a_crashed_worker_does_not_use_up_the_retries(app_db):
+async def test_a_worker_crash_does_not_count_against_a_jobs_retry_limit(app_db):
     async with LimitedApp(app_db, "job", lambda db: db.execute(note("ran")), retries=0) as app:
         await app.trigger()
         with app_db.engine.begin() as conn:
@@ -171,7 +179,7 @@ async def test_a_crashed_worker_does_not_use_up_the_retries(app_db):
 
 @ON_POSTGRES
 @pytest.mark.parametrize("concurrency", [1, 10])
-async def test_concurrency_is_reached_never_exceeded_and_delays_no_other_function(
+async def test_a_handler_runs_at_exactly_its_concurrency_limit_without_delaying_other_handlers(
     app_db, concurrency
 ):
     """The limit covers both event types. Ten is more than the slots that other functions share."""

@@ -95,7 +95,7 @@ class Shop:
         return await self.request(f"incidents/{incident['id']}", body, by)
 
 
-async def test_unknown_outcomes_with_one_cause_are_resolved_alone_or_together(
+async def test_unknown_outcomes_with_one_cause_can_be_resolved_individually_or_as_a_group(
     app_db: AppDb,
 ) -> None:
     shop = Shop(app_db.url)
@@ -127,7 +127,7 @@ async def test_unknown_outcomes_with_one_cause_are_resolved_alone_or_together(
         assert (await shop.charge.get(1)).value == 7
 
 
-async def test_a_group_resolution_excludes_an_effect_that_joined_later(
+async def test_resolving_an_incident_group_skips_an_effect_added_after_the_operator_viewed_it(
     app_db: AppDb,
 ) -> None:
     shop = Shop(app_db.url)
@@ -168,7 +168,7 @@ async def test_resending_an_unknown_effect_needs_two_operators_for_each_effect(
         assert len(shop.sent) == 5, "a request is used only once"
 
 
-async def test_only_the_conflicting_payload_that_both_operators_saw_is_handled(
+async def test_a_conflicting_payload_is_handled_only_if_both_operators_approved_that_payload(
     app_db: AppDb,
 ) -> None:
     shop, amounts = Shop(app_db.url, second_operator=True), []
@@ -201,7 +201,7 @@ async def test_only_the_conflicting_payload_that_both_operators_saw_is_handled(
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_resolution_copies_no_error_to_an_unencrypted_column(app_db: AppDb) -> None:
+async def test_resolving_an_incident_stores_no_error_text_unencrypted(app_db: AppDb) -> None:
     shop = Shop(app_db.url, encryption_keys=[base64.b64encode(bytes(range(32))).decode()])
 
     class Sink:
@@ -330,7 +330,7 @@ async def test_each_attempt_has_its_own_times_and_traceback(app_db: AppDb) -> No
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_task_retains_its_first_and_its_latest_attempts(
+async def test_a_tasks_capped_attempt_history_keeps_the_first_and_the_latest_attempts(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(history, "KEPT_MAX", 3)
@@ -343,7 +343,9 @@ async def test_a_task_retains_its_first_and_its_latest_attempts(
     assert [line["detail"][-1] for line in lines if line["traceback"]] == ["1", "4", "5"]
 
 
-async def test_tracebacks_are_encrypted_erased_and_deleted(app_db: AppDb) -> None:
+async def test_stored_tracebacks_are_encrypted_cleared_by_erase_and_deleted_by_retention(
+    app_db: AppDb,
+) -> None:
     shop = Shop(app_db.url, encryption_keys=[base64.b64encode(bytes(range(32))).decode()])
     enqueue = add_failing_functions(shop, 1)
     async with shop.running():

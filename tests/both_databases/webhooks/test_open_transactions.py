@@ -37,7 +37,9 @@ def delivery(app: SampleApp, id: str) -> tuple[dict[str, str], bytes]:
     return app.stripe.provider.sign(TYPE, {"id": "481"}, id)
 
 
-async def test_open_transaction_blocks_only_its_own_event(app: SampleApp):
+async def test_an_event_received_in_an_open_transaction_blocks_only_its_own_duplicates(
+    app: SampleApp,
+):
     """Guards against one transaction that, as long as it is open, stops all receiving."""
     stripe = app.stripe
     async with app:

@@ -67,7 +67,9 @@ class Pager:
 
 
 @pytest.mark.parametrize("events", [500, pytest.param(10_000, marks=pytest.mark.long)])
-async def test_undeliverable_alerts_are_bounded_and_block_no_receipt(app_db: AppDb, events: int):
+async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
+    app_db: AppDb, events: int
+):
     pager = Pager()
     landed = Landed(APP_NAME, sessionmaker(create_engine(app_db.url, poolclass=NullPool)))
     landed.on_incident(pager.page)
@@ -195,7 +197,7 @@ def wait_until(condition: Any, *, within_s: float = 60.0) -> None:
         time.sleep(0.02)
 
 
-def test_a_stopped_worker_does_not_resend_attempts_with_unknown_outcomes(
+def test_effects_in_flight_when_a_worker_stops_are_reconciled_and_execute_once(
     app_db: AppDb, bank: FaultyApi, tmp_path: Path, monkeypatch, capsys
 ):
     name = f"stopped_{app_db.dialect}"

@@ -106,7 +106,7 @@ async def test_handler_rollback_undoes_only_its_own_writes(app_db, way):
 
 
 @EACH_WAY
-async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(app_db, way):
+async def test_a_handler_that_ends_the_underlying_transaction_fails_and_stores_nothing(app_db, way):
     """Guards against events that count as handled, and never were. The handler even swallows the error."""
     app = Reminding(app_db, way)
 
@@ -128,7 +128,9 @@ async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(app_db, w
 
 
 @pytest.mark.parametrize(("app_db", "way"), WAYS, indirect=["app_db"])
-async def test_idempotent_function_cannot_end_the_transaction_that_stores_its_response(app_db, way):
+async def test_raw_commit_or_rollback_sql_in_an_idempotent_function_raises_and_stores_nothing(
+    app_db, way
+):
     """Guards against rows that are committed without their key, and made again by the retry."""
     app = Reminding(app_db, way)
 
@@ -149,7 +151,7 @@ async def test_idempotent_function_cannot_end_the_transaction_that_stores_its_re
 
 
 @EACH_WAY
-async def test_effect_is_cancelled_in_the_transaction_that_enqueued_it(app_db, way):
+async def test_an_effect_can_be_cancelled_in_the_transaction_that_enqueued_it(app_db, way):
     app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:
@@ -220,7 +222,7 @@ async def test_a_role_set_by_a_handler_applies_until_the_commit_but_not_to_lande
 
 
 @ON_POSTGRES
-async def test_a_handler_that_lowers_durability_is_committed_durably(app_db, way):
+async def test_a_handler_that_turns_off_synchronous_commit_still_commits_synchronously(app_db, way):
     app = Reminding(app_db, way)
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql("""
@@ -239,7 +241,9 @@ async def test_a_handler_that_lowers_durability_is_committed_durably(app_db, way
 
 
 @ON_SQLITE
-async def test_rollback_by_sqlite_fails_one_handler_and_stores_none_of_its_writes(app_db, way):
+async def test_an_implicit_sqlite_rollback_fails_only_that_handler_and_stores_none_of_its_writes(
+    app_db, way
+):
     """After it, every statement would commit itself."""
     app = Reminding(app_db, way)
 
@@ -268,7 +272,7 @@ async def test_handler_gets_the_applications_connection_settings(app_db, way):
 
 
 @EACH_WAY
-async def test_a_listener_runs_only_after_the_real_commit(app_db, way):
+async def test_a_handlers_after_commit_listener_runs_only_after_the_database_commit(app_db, way):
     app, heard = Reminding(app_db, way), []
 
     def work(db: Session, id: str) -> None:
@@ -283,7 +287,9 @@ async def test_a_listener_runs_only_after_the_real_commit(app_db, way):
 
 
 @EACH_WAY
-async def test_a_session_that_chooses_its_engine_stays_in_the_transaction(app_db, way, monkeypatch):
+async def test_a_session_that_overrides_get_bind_still_writes_in_the_handlers_transaction(
+    app_db, way, monkeypatch
+):
     """As Flask-SQLAlchemy's does, and one that routes to replicas."""
     app = Reminding(app_db, way)
     engine = app.sessions.kw["bind"]
@@ -365,7 +371,9 @@ async def test_an_idempotent_function_may_use_a_session_without_autobegin(app_db
 @pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")
 @pytest.mark.parametrize(("app_db", "way"), WAYS[2:3], indirect=["app_db"])
 @pytest.mark.parametrize("autocommit", [False, True])
-async def test_applications_begin_hooks_do_not_affect_landeds_transactions(app_db, way, autocommit):
+async def test_handlers_work_when_a_connect_listener_sets_the_drivers_autocommit_mode(
+    app_db, way, autocommit
+):
     """SQLAlchemy's manual sets it in a listener."""
     app = Reminding(app_db, way)
 

@@ -115,7 +115,7 @@ class Shop(SampleApp):
 
 @on_sqlite
 @pytest.mark.parametrize("name", SAMPLES)
-async def test_an_event_is_handled_once_and_a_forgery_is_rejected(app_db, name):
+async def test_each_payment_providers_webhook_is_handled_once_and_a_forgery_gets_401(app_db, name):
     kind, sign, event, repeat, type, expected = SAMPLES[name]
     genuine = sign(event)
     changed = genuine._replace(body=genuine.body.replace(b"1", b"2").replace(b"=PD", b"=PE"))
@@ -149,7 +149,7 @@ async def test_a_changed_adyen_result_is_a_new_event_and_forgeries_are_rejected(
 
 
 @on_sqlite
-async def test_adyen_repeats_with_other_details_share_an_incident(app_db):
+async def test_adyen_redeliveries_with_the_same_changed_field_are_grouped_into_one_incident(app_db):
     firsts = [adyen_item(pspReference=id) for id in "AB"]
     async with Shop(app_db, Adyen([SECRET, OTHER_SECRET]), "AUTHORISATION") as shop:
         await shop.post(*map(payments.adyen, firsts), payments.adyen(firsts[0], OTHER_SECRET))
@@ -161,7 +161,7 @@ async def test_adyen_repeats_with_other_details_share_an_incident(app_db):
 
 
 @on_sqlite
-async def test_braintree_finds_its_signature_among_those_of_many_keys(app_db):
+async def test_a_braintree_webhook_with_signatures_for_many_keys_is_accepted(app_db):
     async with Shop(app_db, Braintree(SECRET), "subscription_went_past_due") as shop:
         assert await shop.post(payments.braintree(XML, other_keys=499)) == [200]
 
@@ -177,7 +177,7 @@ async def test_braintree_xml_with_entities_is_quarantined(app_db):
         )
 
 
-def test_a_braintree_payload_must_be_only_base64():
+def test_a_braintree_payload_with_non_base64_characters_is_not_parsed():
     body = payments.braintree("<notification><kind>paid</kind></notification>").body
     for prefix, type in ((b"", "paid"), (b"-.", "")):
         (event,) = Braintree(SECRET).read({}, body.replace(b"bt_payload=", b"bt_payload=" + prefix))
@@ -210,12 +210,14 @@ def verify(delivery: Delivery, url: str = CERTIFICATE_URL) -> int:
         (CERTIFICATE_URL, "test:"),
     ],
 )
-def test_an_attacker_cannot_choose_the_certificate_url(downloads, old, new):
+def test_a_paypal_webhook_with_an_untrusted_certificate_url_gets_401_without_a_download(
+    downloads, old, new
+):
     assert verify(payments.paypal(CAPTURE), CERTIFICATE_URL.replace(old, new)) == 401
     assert downloads.urls == []
 
 
-def test_a_failed_certificate_download_is_a_503_and_downloads_are_limited(downloads):
+def test_a_failed_paypal_certificate_download_gives_503_and_downloads_are_rate_limited(downloads):
     genuine = payments.paypal(CAPTURE)
 
     def fail():
@@ -240,7 +242,7 @@ def test_a_failed_certificate_download_is_a_503_and_downloads_are_limited(downlo
     assert downloads.urls == [CERTIFICATE_URL] * (len(failures) + 1) + [CERTIFICATE_URL + "0"]
 
 
-def test_no_webhook_waits_for_the_certificate_download_of_another(downloads):
+def test_a_slow_paypal_certificate_download_does_not_block_other_webhooks(downloads):
     genuine, started, release = payments.paypal(CAPTURE), Event(), Event()
     assert verify(genuine) == 200
     downloads.respond = lambda: (started.set(), release.wait(60), httpx.Response(404))[-1]
@@ -253,7 +255,9 @@ def test_no_webhook_waits_for_the_certificate_download_of_another(downloads):
 
 
 @on_sqlite
-async def test_a_stranger_cannot_delay_a_delivery_that_has_the_token(app_db, caplog):
+async def test_a_paypal_webhook_with_the_url_token_bypasses_the_certificate_download_rate_limit(
+    app_db, caplog
+):
     def to(secret: str) -> str:
         return urlsplit(PayPal(secret).webhook_url("https://shop.example/paypal?shop=7")).query
 
@@ -306,7 +310,7 @@ def notice(id: str, secret: str = SECRET) -> Delivery:
 @pytest.mark.parametrize(
     ("app_db", "is_custom"), [("sqlite", True), ("postgres", False)], indirect=["app_db"]
 )
-async def test_every_change_notice_is_handled_in_the_order_of_its_object(app_db, is_custom):
+async def test_identical_change_notices_are_all_handled_in_order_per_payment(app_db, is_custom):
     custom = Webhook(
         "mollie",
         verify=lambda *_: True,
@@ -344,7 +348,7 @@ async def test_mollies_url_token_is_required_and_is_not_stored(app_db):
 # --- Fields that differ between repeats
 
 
-async def test_conflicts_share_an_incident_for_each_set_of_fields(app_db):
+async def test_payload_conflicts_are_grouped_into_one_incident_per_set_of_differing_fields(app_db):
     def deliveries(**changes):
         data = {"cents": 5, "lines": [{"at": 1}], "seen": 1} | changes
         return [
@@ -419,7 +423,9 @@ async def has_incident(app) -> bool:
 
 @on_sqlite
 @pytest.mark.parametrize("name", APIS)
-async def test_an_unknown_outcome_is_retried_with_the_same_key(app_db, name):
+async def test_a_payment_api_call_with_an_unknown_outcome_is_retried_with_the_same_key(
+    app_db, name
+):
     create, header, (credential, value) = APIS[name]
     responses = [LOST, 409, 201]
     if name == "adyen":
@@ -435,14 +441,16 @@ async def test_an_unknown_outcome_is_retried_with_the_same_key(app_db, name):
 
 @on_sqlite
 @pytest.mark.parametrize("name", APIS)
-async def test_a_providers_validation_error_rejects_the_effect(app_db, name):
+async def test_a_422_from_a_payment_provider_marks_the_effect_as_rejected(app_db, name):
     invalid = httpx.Response(422, json={"errorCode": "137"})
     assert (await call(app_db, APIS[name][0](), [invalid]))[0] == "rejected"
 
 
 @on_sqlite
 @pytest.mark.parametrize("driver", [None, "sqlite+aiosqlite"])
-async def test_paypals_token_is_renewed_and_its_outage_is_not_an_unknown_outcome(app_db, driver):
+async def test_a_paypal_effect_succeeds_after_an_expired_token_and_a_token_endpoint_outage(
+    app_db, driver
+):
     api = PayPal.api("id", "s", deduplicates=False)
     state, writes = await call(app_db, api, [401, 204], tokens=[503, 401], driver=driver)
     assert (state, [one["authorization"] for one in writes]) == (
@@ -453,7 +461,9 @@ async def test_paypals_token_is_renewed_and_its_outage_is_not_an_unknown_outcome
 
 @on_sqlite
 @pytest.mark.parametrize("deduplicates", [True, False])
-async def test_paypal_blocks_a_write_that_it_would_not_deduplicate(app_db, deduplicates):
+async def test_a_write_that_paypal_does_not_deduplicate_is_blocked_or_sent_only_once(
+    app_db, deduplicates
+):
     api = PayPal.api("id", "s", deduplicates=deduplicates)
     state, writes = await call(app_db, api, [LOST, 200], path="/v2/invoicing/invoices/I1/send")
     assert state != "confirmed"

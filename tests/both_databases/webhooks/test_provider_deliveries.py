@@ -44,7 +44,7 @@ async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb)
         assert "3eZbrw1aB" not in forged.text
 
 
-async def test_a_malformed_member_of_a_batch_does_not_affect_the_others(
+async def test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_events(
     app_db: AppDb,
 ) -> None:
     """Guards against events that are lost, or handled twice, because they came with a bad or a known one."""
@@ -78,7 +78,7 @@ async def test_a_malformed_member_of_a_batch_does_not_affect_the_others(
         assert (await deliver(app, sendgrid, full)).status_code == 200
 
 
-async def test_sms_is_handled_once_and_acknowledged_without_a_reply(
+async def test_a_twilio_sms_is_handled_once_and_acknowledged_with_empty_twiml(
     app_db: AppDb,
 ) -> None:
     """Guards against a customer who is sent our acknowledgement as a text message."""

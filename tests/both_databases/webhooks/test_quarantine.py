@@ -57,7 +57,7 @@ def release(db, receipt_id, action=None, source_config=SHOP, engine=None):
     )
 
 
-def test_event_that_is_still_unacceptable_is_not_released(app_db):
+def test_releasing_a_quarantined_event_whose_type_is_still_unsupported_is_rejected(app_db):
     receipt_id = set_aside(app_db)
     with pytest.raises(ActionRejectedError, match="unsupported_type"):
         release(app_db, receipt_id, source_config=STRICTER)
@@ -124,7 +124,7 @@ def test_a_released_event_reuses_an_effect_that_another_event_caused(app_db):
     assert (rows["landed_effects"], rows["landed_effect_causes"]) == (1, 2)
 
 
-def test_concurrent_duplicates_of_an_action_are_applied_once(app_db):
+def test_concurrent_duplicates_of_a_quarantine_release_are_applied_once(app_db):
     receipt_id = set_aside(app_db)
     action = perform()
     engines = [app_db.open() for _ in range(4)]
@@ -140,13 +140,13 @@ def test_concurrent_duplicates_of_an_action_are_applied_once(app_db):
 
 
 @pytest.mark.parametrize(("actor", "reason"), [("ann", ""), ("ann", "  "), ("", "why")])
-def test_action_needs_an_actor_and_a_reason(app_db, actor, reason):
+def test_releasing_a_quarantined_event_requires_an_actor_and_a_reason(app_db, actor, reason):
     receipt_id = set_aside(app_db)
     with pytest.raises(ActionRejectedError, match="an actor and a reason"):
         release(app_db, receipt_id, perform(reason, actor))
 
 
-def test_rejected_event_is_completed_and_stays_a_duplicate(app_db):
+def test_an_event_rejected_from_quarantine_is_finished_and_its_redelivery_is_a_duplicate(app_db):
     receipt_id = set_aside(app_db)
     app_db.transact(lambda conn: actions.reject_quarantine(app_db.on(conn), perform(), receipt_id))
     again = app_db.transact(
@@ -198,7 +198,7 @@ def claimed(db):
     return names
 
 
-def test_skip_unblocks_the_group_and_the_skipped_message_is_never_sent(app_db):
+def test_skipping_a_failed_outbox_message_unblocks_its_order_key_and_cancels_the_message(app_db):
     head, _, _ = queued(app_db)
     app_db.transact(lambda conn: outbox.park(app_db.on(conn), head, error="500", is_skipping=True))
     assert claimed(app_db) == ["k-2", "z-1"]

@@ -20,7 +20,7 @@ def keep(db, *arrivals):
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), arrivals))
 
 
-def test_batch_reports_exactly_its_duplicate(app_db):
+def test_storing_a_batch_reports_only_already_stored_events_as_duplicates(app_db):
     a = {name: worker_lives.arrival(name) for name in ("m1", "m2", "m3", "m4")}
     keep(app_db, a["m2"])
     first = keep(app_db, a["m1"], a["m2"], a["m3"])
@@ -31,13 +31,13 @@ def test_batch_reports_exactly_its_duplicate(app_db):
         assert worker_lives.counts(conn)["landed_receipts"] == 4
 
 
-def test_event_that_occurs_twice_in_a_group_is_stored_once(app_db):
+def test_an_event_that_occurs_twice_in_one_batch_is_stored_once(app_db):
     taken = keep(app_db, worker_lives.arrival("m1"), worker_lives.arrival("m1"))
     assert [type(t) for t in taken] == [StoredReceipt, DuplicateReceipt]
     assert taken[0].receipt_id == taken[1].receipt_id
 
 
-def test_duplicate_writes_no_row(app_db):
+def test_storing_a_duplicate_event_writes_no_row(app_db):
     kept = keep(app_db, worker_lives.arrival("m1"))[0]
     with app_db.engine.connect() as conn:
         before = worker_lives.counts(conn)
@@ -58,7 +58,7 @@ def test_equal_ids_from_two_sources_are_two_events(app_db):
     assert type(keep(app_db, worker_lives.arrival("e", source="a"))[0]) is DuplicateReceipt
 
 
-def test_similar_identities_are_stored_separately(app_db):
+def test_event_ids_that_differ_only_in_case_spacing_or_unicode_form_get_separate_receipts(app_db):
     composed, decomposed = (unicodedata.normalize(form, "é") for form in ("NFC", "NFD"))
     pairs = [
         ("a", "bc"),
@@ -101,7 +101,7 @@ def test_a_conflicting_duplicate_payload_is_stored_once(app_db):
     assert sorted(kinds) == ["alert", "handler"]
 
 
-def test_equivalent_json_documents_are_one_payload(app_db):
+def test_a_redelivery_with_reformatted_json_is_a_duplicate_and_not_a_conflict(app_db):
     keep(app_db, worker_lives.arrival("e", b'{"a":1,"b":"\\u00e9"}'))
     assert isinstance(
         keep(app_db, worker_lives.arrival("e", '{ "b": "é", "a": 1.0 }'.encode()))[0],
@@ -152,7 +152,7 @@ def test_concurrent_deliveries_of_one_event_create_one_receipt(app_db):
     assert len({r.receipt_id for r in results}) == 1
 
 
-def test_sequence_numbers_of_a_serial_key_have_no_gaps_across_groups(app_db):
+def test_sequence_numbers_of_an_order_key_have_no_gaps_across_batches(app_db):
     for group in range(3):
         keep(
             app_db,

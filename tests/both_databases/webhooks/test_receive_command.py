@@ -121,7 +121,9 @@ def backfilled(cli: Cli, path: Path, *lines: str, **options: str) -> dict[str, A
     return cli.json("replay", "start", replay_id, "--app", cli.target)
 
 
-def test_replay_is_planned_approved_run_and_reported_with_its_gap(cli: Cli, tmp_path: Path):
+def test_a_backfill_report_lists_the_manifest_events_missing_before_and_after_the_run(
+    cli: Cli, tmp_path: Path
+):
     manifest = tmp_path / "manifest.jsonl"
     manifest.write_text("\n".join(json.dumps(["shop", f"i{n}"]) for n in range(4)))
     report = backfilled(
@@ -137,7 +139,7 @@ def test_replay_is_planned_approved_run_and_reported_with_its_gap(cli: Cli, tmp_
     assert (code, len(out.splitlines())) == (0, 2)
 
 
-def test_file_changed_after_approval_is_rejected(cli: Cli, tmp_path: Path):
+def test_a_replay_does_not_start_if_its_file_changed_after_approval(cli: Cli, tmp_path: Path):
     path = tmp_path / "a.jsonl"
     path.write_text(stored("i1"))
     words = ["replay", "create", "shop", "--app", cli.target, "--file", str(path)]
@@ -153,7 +155,7 @@ def test_file_changed_after_approval_is_rejected(cli: Cli, tmp_path: Path):
     assert (code, "has changed since the replay was planned" in err) == (1, True)
 
 
-def test_a_quarantined_event_is_shown_retried_and_explained(
+def test_the_cli_shows_retries_and_explains_a_quarantined_event(
     cli: Cli, app_db: AppDb, tmp_path: Path
 ):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1", "new.type"), stored("i2", "odd.type"))
@@ -181,7 +183,7 @@ def test_a_quarantined_event_is_shown_retried_and_explained(
     assert cli("incidents", "list", *database)[:2] == (0, "No open incidents\n")
 
 
-def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, app_db: AppDb):
+def test_the_cli_lists_an_unknown_outcome_and_requests_its_lookup(cli: Cli, app_db: AppDb):
     def make_unknown(conn):
         contracts.register(app_db.on(conn), worker_lives.API, worker_lives.REPLAYS)
         made = effects.request(app_db.on(conn), worker_lives.intent("k1")).effect_id
@@ -211,7 +213,7 @@ def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, app_db: AppDb):
         (["discard"], ["--approver", "ann"], "cancelled"),
     ],
 )
-def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_none(
+def test_resolving_an_unknown_outcome_needs_a_reason_and_an_approver_or_an_explicit_waiver(
     cli: Cli, app_db: AppDb, resolution: list[str], approval: list[str], state: str
 ):
     app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
@@ -235,7 +237,9 @@ def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_n
     assert cli("incidents", "resolve", "collect/k", "lookup", "--app", cli.target)[0] == 1
 
 
-def test_doctor_reports_violations_and_changes_nothing(cli: Cli, app_db: AppDb, tmp_path: Path):
+def test_doctor_reports_tasks_without_a_function_and_violated_invariants(
+    cli: Cli, app_db: AppDb, tmp_path: Path
+):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1"))
     code, out, _ = cli("doctor", "--database", cli.url)
     assert (code, out.splitlines()[-1]) == (0, "every invariant holds")
@@ -269,7 +273,9 @@ def test_doctor_names_a_session_whose_transaction_stays_open(cli: Cli, app_db: A
     assert reported == []
 
 
-def test_paused_replay_is_resumed_with_a_reason(cli: Cli, tmp_path: Path, app_db):
+def test_resuming_a_paused_replay_requires_a_reason_and_is_audited(
+    cli: Cli, tmp_path: Path, app_db
+):
     path = tmp_path / "held.jsonl"
     path.write_text(stored("i1"))
     create = ["replay", "create", "shop", "--app", cli.target, "--file", str(path)]
@@ -289,7 +295,7 @@ def test_paused_replay_is_resumed_with_a_reason(cli: Cli, tmp_path: Path, app_db
     assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
 
 
-def test_a_selection_that_changed_since_its_preview_is_not_released(
+def test_a_bulk_quarantine_release_is_rejected_if_the_events_changed_since_the_preview(
     cli: Cli, app_db: AppDb, tmp_path: Path
 ):
     def aside(*ids: str) -> None:
@@ -320,7 +326,9 @@ def test_a_selection_that_changed_since_its_preview_is_not_released(
     assert [row.actor for row in kept] == ["ann"] * 3
 
 
-def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, app_db: AppDb):
+def test_a_paused_queue_is_listed_as_an_incident_and_resuming_it_is_audited(
+    cli: Cli, app_db: AppDb
+):
     cli("migrate", "--app", cli.target)
     app_db.transact(
         lambda conn: pauses.pause(app_db.on(conn), "effect:acme", by="publish", why="410 Gone")
@@ -350,7 +358,7 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, app_
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_retention_explain_shows_the_periods(cli: Cli):
+def test_the_retention_explain_command_shows_the_retention_period_and_response_ttl(cli: Cli):
     assert cli.json("retention", "explain", cli.target) == {
         "retention_s": 14 * 86_400,
         "response_ttl_s": 14 * 86_400,

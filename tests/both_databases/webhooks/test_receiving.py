@@ -117,7 +117,7 @@ async def test_any_valid_signature_is_accepted_during_secret_rotation(app_db: Ap
             assert set(conn.execute(select(receipts.c.auth_key_id)).scalars()) == {"shop-1"}
 
 
-async def test_old_timestamp_is_rejected_and_a_new_signature_is_accepted(
+async def test_a_webhook_with_an_old_timestamp_gets_401_and_is_accepted_once_signed_again(
     app_db: AppDb,
 ):
     async with door(app_db) as at:
@@ -146,7 +146,7 @@ async def test_excessive_size_depth_or_signature_count_is_rejected(app_db: AppDb
         assert (await at.post(many)).status_code == 400
 
 
-async def test_an_endless_body_is_not_read_to_its_end(app_db: AppDb):
+async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_limit(app_db: AppDb):
     read = 0
 
     async def endless():
@@ -174,7 +174,7 @@ async def test_an_endless_body_is_not_read_to_its_end(app_db: AppDb):
         assert read == 6
 
 
-async def test_unknown_type_is_quarantined_with_all_its_records(
+async def test_an_unknown_event_type_is_quarantined_with_a_receipt_an_incident_and_an_alert(
     app_db: AppDb,
 ):
     async with door(app_db, cloudevents()) as at:
@@ -217,7 +217,7 @@ async def test_invalid_or_ambiguous_payload_is_quarantined(app_db: AppDb):
         }
 
 
-async def test_an_ignored_type_is_stored_without_work(app_db: AppDb):
+async def test_an_event_of_an_ignored_type_gets_a_receipt_but_no_task(app_db: AppDb):
     async with door(app_db) as at:
         response = await at.post(at.webhook({"type": "invoice.viewed"}))
         assert response.headers["landed-disposition"] == "ignored"
@@ -227,7 +227,9 @@ async def test_an_ignored_type_is_stored_without_work(app_db: AppDb):
         assert at.counts() == {"receipts": 1}
 
 
-async def test_conflicting_delivery_is_stored_once(app_db: AppDb):
+async def test_a_redelivery_with_a_different_payload_is_stored_once_as_a_conflict_and_not_handled(
+    app_db: AppDb,
+):
     async with door(app_db) as at:
         first = await at.post(at.webhook(INVOICE))
         other = INVOICE | {"data": {"id": "481", "cents": 9900}}
@@ -246,7 +248,7 @@ async def test_conflicting_delivery_is_stored_once(app_db: AppDb):
         assert kinds == ["alert", "handler"], "nothing is handled from the second payload"
 
 
-async def test_a_volatile_payload_field_causes_no_conflict(app_db: AppDb):
+async def test_a_redelivery_that_differs_only_in_a_volatile_field_is_a_duplicate(app_db: AppDb):
     class Counting(StandardWebhooks):
         volatile_paths = (("delivery", "attempt"),)
 
@@ -276,7 +278,7 @@ async def test_a_webhook_source_cannot_deliver_under_another_sources_name(app_db
         assert at.counts()["receipts"] == 2
 
 
-async def test_only_the_addressed_source_sees_a_delivery(app_db: AppDb):
+async def test_a_webhook_is_verified_only_by_the_source_named_in_its_url(app_db: AppDb):
     seen = []
     landed = application(app_db)
     landed.webhooks(Webhook("other", verify=lambda _, body: seen.append(body), read=pytest.fail))
@@ -286,7 +288,9 @@ async def test_only_the_addressed_source_sees_a_delivery(app_db: AppDb):
     assert seen == [b"2"]
 
 
-async def test_similar_identities_are_distinct(app_db: AppDb):
+async def test_cloudevents_with_similar_but_unequal_sources_and_ids_are_not_duplicates(
+    app_db: AppDb,
+):
     pairs = [("a", "bc"), ("ab", "c"), ("a", "BC"), ("a", "b\u00e9"), ("a", "be\u0301")]
     async with door(app_db, cloudevents()) as at:
         for source, id in pairs:
@@ -325,7 +329,7 @@ async def test_every_cloudevents_mode_of_one_event_has_one_identity_and_one_fing
         assert "receipt_conflicts" not in at.counts()
 
 
-async def test_batch_response_marks_only_its_duplicate(app_db: AppDb):
+async def test_receiving_a_batch_reports_only_already_received_events_as_duplicates(app_db: AppDb):
     async with door(app_db, cloudevents()) as at:
 
         async def batch(*ids):
@@ -417,7 +421,9 @@ async def test_standard_webhooks_test_vectors_verify(app_db: AppDb, signed_time)
         assert (await at.post({"content": body, "headers": headers})).status_code == 400
 
 
-async def test_cloudevents_are_read_as_written_and_never_crash(app_db: AppDb):
+async def test_unusual_cloudevents_are_accepted_or_quarantined_without_a_server_error(
+    app_db: AppDb,
+):
     async with door(app_db, cloudevents()) as at:
 
         async def stored_as(made, **headers):
@@ -447,7 +453,9 @@ async def test_cloudevents_are_read_as_written_and_never_crash(app_db: AppDb):
         assert list(dispositions(app_db).values()).count("accepted") == 4
 
 
-async def test_an_id_in_the_body_is_used_verbatim(app_db: AppDb):
+async def test_large_numeric_event_ids_keep_every_digit_and_a_repeated_id_field_is_quarantined(
+    app_db: AppDb,
+):
     provider = Stripe(whsec())
     async with door(app_db, provider) as at:
 
@@ -461,7 +469,9 @@ async def test_an_id_in_the_body_is_used_verbatim(app_db: AppDb):
         assert await deliver(b'"id":"a","id":"b"') == "quarantined"
 
 
-async def test_unknown_endpoints_and_too_many_deliveries_are_rejected(app_db: AppDb):
+async def test_an_unknown_webhook_endpoint_gets_403_and_exceeding_the_rate_limit_gets_429(
+    app_db: AppDb,
+):
     async with door(app_db, rate_limit=2.0) as at:
         rejected = [
             await at.post(at.webhook(INVOICE), "nobody"),
@@ -492,7 +502,7 @@ async def test_webhook_handshake_allows_only_configured_origins(app_db: AppDb):
         assert "webhook-allowed-origin" not in denied.headers
 
 
-async def test_an_asymmetric_signature_is_checked(app_db: AppDb):
+async def test_a_valid_ed25519_webhook_signature_is_accepted_and_a_forgery_gets_401(app_db: AppDb):
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     private = Ed25519PrivateKey.generate()
@@ -518,7 +528,7 @@ async def test_signatures_and_tokens_are_not_stored(app_db: AppDb):
         assert set(kept) == {"content-type", "webhook-id", "webhook-timestamp", "user-agent"}
 
 
-async def test_a_body_that_never_arrives_times_out(app_db: AppDb):
+async def test_a_webhook_whose_body_never_arrives_times_out_with_400(app_db: AppDb):
     async with door(app_db, bounds=ReceiverLimits(body_s=0.01)) as at:
         sent = []
 
@@ -533,11 +543,11 @@ async def test_a_body_that_never_arrives_times_out(app_db: AppDb):
         assert sent[0]["status"] == 400
 
 
-def test_a_secret_is_never_shown():
+def test_the_repr_of_a_signature_scheme_omits_its_secret():
     assert SECRET.decode() not in repr(StandardScheme(keys=(KEY,)))
 
 
-async def test_strings_that_the_database_cannot_store_are_quarantined(app_db: AppDb):
+async def test_a_webhook_with_strings_that_the_database_cannot_store_is_quarantined(app_db: AppDb):
     structured = [
         b'{"specversion":"1.0","id":"\\ud800","source":"b","type":"c"}',
         b'{"specversion":"1.0","id":"a\\u0000","source":"b","type":"c"}',

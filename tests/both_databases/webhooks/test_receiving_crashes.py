@@ -39,7 +39,9 @@ def is_whole(db: AppDb) -> bool:
         return invariants.check(db.on(conn)) == []
 
 
-def test_fifty_deliveries_to_four_processes_create_one_event(app_db: AppDb, lives: Receivers):
+def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
+    app_db: AppDb, lives: Receivers
+):
     events = [{"id": "e1"}] * 13
     results = lives.live(app_db.url, events, processes=4, at_once=True)
     responses = [response for result in results for response in result["answers"]]
@@ -62,7 +64,7 @@ def test_fifty_deliveries_to_four_processes_create_one_event(app_db: AppDb, live
     ],
     ids=["crash-1", "crash-2 before", "crash-2 after", "crash-3"],
 )
-def test_retry_after_a_kill_before_the_response_creates_one_receipt(
+def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_receipt(
     app_db: AppDb, lives: Receivers, kill, is_kept: bool
 ):
     (died,) = lives.live(app_db.url, [{"id": "e1"}], **kill)
@@ -75,7 +77,7 @@ def test_retry_after_a_kill_before_the_response_creates_one_receipt(
     assert is_whole(app_db)
 
 
-def test_worker_finds_the_event_after_a_kill_following_the_response(
+def test_an_event_is_handled_although_the_receiver_is_killed_right_after_responding(
     app_db: AppDb, lives: Receivers
 ):
     (died,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e2"}], point="crash-4")
@@ -103,7 +105,9 @@ def test_quarantining_is_atomic_when_killed_at_any_statement(app_db: AppDb, live
     assert is_whole(app_db)
 
 
-def test_kill_during_a_group_commit_stores_all_or_nothing(app_db: AppDb, lives: Receivers):
+def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_event(
+    app_db: AppDb, lives: Receivers
+):
     events = [{"id": f"e{n}"} for n in range(5)]
     (died,) = lives.live(app_db.url, events, at_once=True, point="crash-6")
     assert died == {"answers": [], "signal": -signal.SIGKILL}

@@ -64,7 +64,7 @@ def lost_commit(at: Door, *, takes_place: bool):
         dialect.do_commit = commit
 
 
-async def test_no_response_is_sent_before_its_commit(app_db: AppDb):
+async def test_the_receiver_responds_only_after_the_receipt_commits(app_db: AppDb):
     async with door(app_db) as at:
         await ready(at)
         gate = Gate(at.runtime.engine)
@@ -100,7 +100,9 @@ async def test_concurrent_deliveries_share_one_commit(app_db: AppDb):
         assert all(len(found) == 1 for found in by_id.values())
 
 
-async def test_unstorable_event_does_not_fail_its_group(app_db: AppDb, monkeypatch):
+async def test_an_unstorable_event_does_not_fail_the_other_deliveries_in_its_group_commit(
+    app_db: AppDb, monkeypatch
+):
     # On a busy machine, twenty commits can exceed the time limit for retrying members alone.
     monkeypatch.setattr("landed.inbox.receiver.ALONE_S", 60.0)
     check = "CHECK (event_id <> 'm7')"
@@ -128,7 +130,9 @@ async def test_unstorable_event_does_not_fail_its_group(app_db: AppDb, monkeypat
 
 
 @pytest.mark.parametrize("takes_place", [False, True])
-async def test_lost_commit_response_is_not_acknowledged(app_db: AppDb, takes_place: bool):
+async def test_the_receiver_returns_503_when_the_outcome_of_its_commit_is_unknown(
+    app_db: AppDb, takes_place: bool
+):
     async with door(app_db) as at:
         await ready(at)
         with lost_commit(at, takes_place=takes_place):

@@ -40,7 +40,9 @@ async def handle(at) -> int:
     return seen
 
 
-async def test_redelivery_is_a_duplicate_before_and_after_deletion(app_db: AppDb):
+async def test_redelivery_is_a_duplicate_before_and_after_retention_deletes_the_event(
+    app_db: AppDb,
+):
     async with door(app_db) as at:
         await at.post(at.webhook(INVOICE))
         assert await handle(at) == 1

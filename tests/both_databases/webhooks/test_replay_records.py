@@ -72,7 +72,7 @@ def take(db, replay_id, arrivals, cursor):
     return db.transact(work)
 
 
-def test_replay_needs_approval(app_db):
+def test_a_sensitive_replay_needs_a_second_operator_to_approve_its_exact_plan(app_db):
     made = plan(is_sensitive=True)
     replay_id = draft(app_db, made)
     with pytest.raises(ApprovalMissingError, match="draft"):
@@ -120,7 +120,7 @@ def test_replay_items_and_their_counters_commit_together(app_db):
         assert sorted(labelled) == ["broken", "new"]
 
 
-def test_two_workers_never_take_the_same_items(app_db):
+def test_two_workers_cannot_both_commit_the_same_replay_items(app_db):
     replay_id = running(app_db)
     engines = [app_db.open() for _ in range(2)]
 
@@ -136,7 +136,7 @@ def test_two_workers_never_take_the_same_items(app_db):
     assert loaded(app_db, replay_id)["cursor"] == 1
 
 
-def test_replay_counts_only_new_effects(app_db):
+def test_a_replays_effect_counter_ignores_duplicate_enqueues(app_db):
     replay_id = running(app_db, plan())
     cause = Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", replay_id))
 
@@ -197,7 +197,7 @@ def test_finished_replay_cannot_be_restarted(app_db):
             app_db.transact(operation)
 
 
-def test_gaps_are_measured_exactly_with_a_manifest_and_not_without_one(app_db):
+def test_a_gap_report_lists_missing_events_only_when_given_a_manifest(app_db):
     replay_id = running(app_db)
     app_context = app_db.app_context
     keep = lambda *ids: app_db.transact(  # noqa: E731

@@ -171,7 +171,9 @@ def shop(app_db: AppDb, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     asyncio.run(landed.close())
 
 
-def test_a_backfill_counts_every_item(shop: Shop):
+def test_a_backfill_counts_accepted_duplicate_quarantined_conflicting_and_rejected_items(
+    shop: Shop,
+):
     held = [shop.line(f"i{n}") for n in range(20)]
     first = shop.approved(label="first")
     assert shop.run(first, shop.source(*held)).state == "completed"
@@ -247,7 +249,7 @@ def test_the_replay_rate_limit_holds_across_two_workers_and_a_restart(shop: Shop
         assert taken[start + 10] - taken[start] <= 40, "one second's worth, and one burst"
 
 
-def test_killed_replay_neither_skips_nor_recounts(shop: Shop):
+def test_a_killed_replay_resumes_without_skipping_or_recounting_items(shop: Shop):
     replay_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
     rng = random.Random(3)
@@ -325,7 +327,7 @@ def test_an_approved_replay_accepts_stale_signatures_but_never_invalid_ones(shop
         )
 
 
-def test_replay_yields_to_waiting_live_events(shop: Shop):
+def test_a_replay_waits_while_live_events_are_overdue(shop: Shop):
     assert shop.deliver(shop.line("live")) == "accepted"
     late = update(task_rows).values(ready_at=task_rows.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
@@ -351,7 +353,7 @@ def test_replay_continues_slowly_while_live_events_stay_late(shop: Shop):
     assert [(one.done, one.why) for one in steps] == [(1, None), (1, "live traffic")]
 
 
-def test_replay_does_not_yield_to_a_paused_handler(shop: Shop):
+def test_a_replay_does_not_wait_for_overdue_events_of_a_paused_handler(shop: Shop):
     assert shop.deliver(shop.line("live")) == "accepted"
     late = update(task_rows).values(ready_at=task_rows.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
@@ -364,7 +366,7 @@ def test_replay_does_not_yield_to_a_paused_handler(shop: Shop):
     assert step(replay_context, replay_context.verifier(), replay_id, source).done == 1
 
 
-def test_replay_does_not_yield_to_an_event_that_waits_for_its_order_key(shop: Shop):
+def test_a_replay_does_not_wait_for_a_live_event_blocked_by_its_order_key(shop: Shop):
     for id in ("blocking", "blocked"):
         assert shop.deliver(shop.line(id)) == "accepted"
     with shop.db.engine.begin() as conn:
@@ -382,7 +384,7 @@ def test_replay_does_not_yield_to_an_event_that_waits_for_its_order_key(shop: Sh
     assert step(context, context.verifier(), replay_id, shop.source(shop.line("old"))).done == 1
 
 
-def test_reprocessing_releases_the_events_that_current_handlers_accept(
+def test_reprocessing_releases_the_quarantined_events_that_current_handlers_accept(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ):
     replay_id = shop.approved()

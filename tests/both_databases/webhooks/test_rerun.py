@@ -148,7 +148,9 @@ async def approve_rerun(app: SampleApp, source: str, monkeypatch, capsys) -> Non
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_discarded_handler_is_retained_with_its_event(app_db: AppDb, monkeypatch, capsys):
+async def test_a_rerun_skips_a_discarded_handler_task_for_as_long_as_its_event_is_retained(
+    app_db: AppDb, monkeypatch, capsys
+):
     app, calls = SampleApp(app_db), []
     clock = app.landed.runtime.clock = Clock()
 
@@ -186,7 +188,9 @@ async def test_a_discarded_handler_is_retained_with_its_event(app_db: AppDb, mon
         assert not any(conn.execute(select(t)).all() for t in (receipts, finished_tasks, attempts))
 
 
-async def test_a_rerun_pauses_if_it_cannot_order_an_event(app_db: AppDb, monkeypatch, capsys):
+async def test_a_rerun_pauses_with_an_incident_if_an_events_order_key_cannot_be_computed(
+    app_db: AppDb, monkeypatch, capsys
+):
     app, keys = SampleApp(app_db), {"evt_1": "ann"}
     source = app.landed.webhooks(Stripe(SECRET), name="eu", order_by=lambda one: keys[one.id])
 

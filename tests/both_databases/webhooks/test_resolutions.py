@@ -237,7 +237,7 @@ def states_of(table: Any, column: str) -> set[str]:
     return set(re.findall(r"'(\w+)'", check))
 
 
-def test_every_incident_kind_is_covered() -> None:
+def test_the_resolution_test_cases_cover_every_incident_kind() -> None:
     """Guards against a new state from which no way leads out: it must be given its own here."""
     tables = {
         "outbox": states_of(task_rows, "state") | states_of(finished_tasks, "state"),

@@ -83,7 +83,7 @@ def settle(db):
     return db.transact(lambda conn: retention.finish_receipts(db.on(conn)))
 
 
-def test_a_late_response_is_still_compared_with_an_erased_result(app_db):
+def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detected(app_db):
     _, effect_id = handled_event(app_db)
     app_db.transact(lambda conn: erasure.effect_payloads(conn, [effect_id]))
     app_db.transact(lambda conn: erasure.effect_identities(app_db.on(conn), [effect_id]))
@@ -108,7 +108,7 @@ def test_a_late_response_is_still_compared_with_an_erased_result(app_db):
     assert late(b"another result")
 
 
-def test_data_that_is_still_needed_is_never_erased(app_db):
+def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incidents(app_db):
     app_context = app_db.app_context
     reviewed = handled_event(app_db, "reviewed", "reviewed")
     contradicted = handled_event(app_db, "contradicted", "contradicted")
@@ -161,7 +161,7 @@ def test_data_that_is_still_needed_is_never_erased(app_db):
 SHOP = SourceConfig(name="shop", types={})
 
 
-def test_erasure_leaves_no_readable_trace_of_a_subject(app_db):
+def test_erasing_a_data_subject_leaves_no_readable_trace_in_the_database(app_db):
     secret = "erika-mustermann"
     app_context = app_db.app_context
     arrival = worker_lives.arrival(f"evt-{secret}", f'{{"name":"{secret}"}}'.encode())

@@ -129,7 +129,7 @@ class Shop(SampleApp):
 
 
 @sync_and_async
-async def test_a_later_event_waits_for_an_earlier_one_in_another_handler(app_db, driver):
+async def test_events_with_one_order_key_run_in_order_across_different_handlers(app_db, driver):
     failures = [RuntimeError("once")]
 
     def status(event: ReceivedEvent) -> str:
@@ -171,7 +171,7 @@ async def test_a_quarantined_event_blocks_its_order_key_until_it_is_resolved(
 
 
 @on_sqlite
-async def test_a_misspelled_order_key_is_an_incident_and_never_disables_ordering(app_db):
+async def test_a_misspelled_order_key_field_opens_an_incident_and_the_event_is_not_handled(app_db):
     shop = Shop(app_db, order_by="{custmer}", ignore="other")
     shop.on("charged")
     async with shop:
@@ -186,7 +186,7 @@ async def test_a_misspelled_order_key_is_an_incident_and_never_disables_ordering
 
 
 @pytest.mark.parametrize("how", ["resend", "release"])
-async def test_an_event_without_a_handler_is_handled_later_and_once(app_db, how):
+async def test_an_event_without_a_handler_is_handled_once_after_a_handler_is_deployed(app_db, how):
     async with Shop(app_db, ignore=["invoice.*"], owner="billing") as old:
         for id, type in enumerate(["refunded", "refunded", "disputed", "invoice.sent"]):
             await old.send(str(id), type, {"cents": id})
@@ -205,7 +205,9 @@ async def test_an_event_without_a_handler_is_handled_later_and_once(app_db, how)
         assert [incident["subject"] for incident in await new.incidents()] == ["2"]
 
 
-async def test_the_old_release_enqueues_work_for_handlers_of_the_new_one(app_db):
+async def test_in_a_rolling_deploy_the_old_release_enqueues_events_for_the_new_releases_handlers(
+    app_db,
+):
     old, new = Shop(app_db, ignore="*"), Shop(app_db)
     new.on("refunded")
     async with new, old:
@@ -215,7 +217,7 @@ async def test_the_old_release_enqueues_work_for_handlers_of_the_new_one(app_db)
         assert new.notes() == ["1"]
 
 
-async def test_work_of_a_deleted_handler_is_an_incident_until_the_handler_is_retired(app_db):
+async def test_events_for_a_deleted_handler_open_incidents_until_remove_handler_is_run(app_db):
     old, new = Shop(app_db), Shop(app_db, ignore="refunded")
     old.on("refunded")
     async with old, new:
@@ -230,7 +232,7 @@ async def test_work_of_a_deleted_handler_is_an_incident_until_the_handler_is_ret
         assert await new.incidents() == []
 
 
-async def test_a_renamed_handler_runs_once_while_both_releases_run(app_db):
+async def test_a_renamed_handler_runs_once_per_event_during_a_rolling_deploy(app_db):
     old, new = Shop(app_db), Shop(app_db)
     old.on("paid", name="before")
     new.on("paid", name="after", aliases=["before"])
@@ -302,7 +304,9 @@ async def test_every_form_of_a_cloudevents_time_is_accepted(app_db):
 
 
 @on_sqlite
-async def test_binary_cloudevents_are_quarantined_until_they_are_allowed(app_db):
+async def test_binary_mode_cloudevents_are_quarantined_unless_the_provider_enables_binary_mode(
+    app_db,
+):
     default, binary = (
         Shop(app_db, CloudEvents(KEY)),
         Shop(app_db, CloudEvents(KEY, binary=True, origins="a.example")),
@@ -399,7 +403,7 @@ async def test_shopify_topics_with_one_event_id_are_all_handled_with_their_shop(
 
 
 @on_sqlite
-async def test_twilio_verification_agrees_with_its_sdk(app_db):
+async def test_twilio_signature_verification_agrees_with_the_twilio_sdk(app_db):
     url, sdk = "https://shop.example/in", RequestValidator(SECRET)
     shop = Shop(app_db, Twilio(SECRET, url=url))
     shop.on("message.delivered", "stream", text=lambda event: event.query.get("order", "-"))
@@ -431,7 +435,7 @@ async def test_twilio_verification_agrees_with_its_sdk(app_db):
 
 
 @on_sqlite
-async def test_github_forms_and_large_pushes_are_parsed(app_db):
+async def test_form_encoded_and_very_large_github_webhooks_are_parsed(app_db):
     shop = Shop(app_db, GitHub(SECRET))
     shop.on("push", text=lambda event: event.data["ref"][:4])
     bodies = [urlencode({"payload": '{"ref": "form"}'}), json.dumps({"ref": "huge" * 500_000})]
@@ -444,7 +448,7 @@ async def test_github_forms_and_large_pushes_are_parsed(app_db):
 
 
 @on_sqlite
-async def test_size_and_rate_limits_apply_and_rejections_open_no_incident(app_db, caplog):
+async def test_oversized_and_rate_limited_webhooks_are_rejected_without_an_incident(app_db, caplog):
     async with Shop(app_db, max_body_bytes=200, rate_limit=0.001, ignore="*") as shop:
         sign = shop.source.provider.sign
         statuses = [await shop.post(*sign("paid", "x" * size, str(size))) for size in (200, 1, 2)]
@@ -506,7 +510,7 @@ async def test_a_custom_route_receives_a_webhook_with_or_without_its_own_transac
 
 
 @on_sqlite
-async def test_an_incident_summary_names_its_first_subjects_and_its_detail_names_all(
+async def test_an_incident_summary_lists_three_affected_items_and_incidents_show_lists_all(
     app_db, capsys
 ):
     shop = Shop(app_db)
@@ -521,7 +525,9 @@ async def test_an_incident_summary_names_its_first_subjects_and_its_detail_names
 
 
 @on_sqlite
-async def test_commands_read_the_secret_from_the_environment(app_db, monkeypatch, tmp_path, capsys):
+async def test_replay_commands_read_the_webhook_secret_from_the_environment(
+    app_db, monkeypatch, tmp_path, capsys
+):
     shop = Shop(app_db, Stripe())
     shop.on("paid")
     monkeypatch.setitem(sys.modules, "shop_with_secret", shop)
@@ -592,7 +598,9 @@ async def always(_event: object) -> bool:
         ({}, {"annotation": ReceivedEvent[Session]}, "cannot be converted"),
     ],
 )
-def test_an_invalid_option_is_rejected_where_it_is_written(source, handler, message):
+def test_an_invalid_webhook_source_or_handler_option_raises_at_registration(
+    source, handler, message
+):
     landed = Landed("shop", sessionmaker(create_engine("sqlite:///unused.sqlite")))
 
     def paid(event: handler.pop("annotation", ReceivedEvent), db: Session) -> None: ...

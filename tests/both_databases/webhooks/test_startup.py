@@ -62,7 +62,7 @@ async def collect(api, key: str):
         (replace(ACME, lookup=None, fence=None, tombstone=Tombstone()), "seal|tombstone"),
     ],
 )
-async def test_a_capability_in_a_contract_requires_its_function(
+async def test_startup_fails_if_an_effect_lacks_a_function_that_its_api_contract_requires(
     app_db: AppDb, contract: Contract, needs: str
 ):
     landed = create_app(app_db.url)
@@ -72,7 +72,7 @@ async def test_a_capability_in_a_contract_requires_its_function(
 
 
 @ON_SQLITE
-async def test_a_name_can_be_registered_only_once(app_db: AppDb):
+async def test_registering_a_source_effect_outbox_or_handler_name_twice_is_rejected(app_db: AppDb):
     landed = create_app(app_db.url)
     create_app(app_db.url)  # another application may use the same names
     for register in (
@@ -106,12 +106,12 @@ async def test_registration_after_startup_is_rejected(app_db: AppDb):
                 late()
 
 
-async def test_a_different_application_name_fails_at_startup(app_db: AppDb):
+async def test_startup_fails_on_a_database_that_belongs_to_another_application_name(app_db: AppDb):
     with pytest.raises(ConfigurationError, match=r"belongs to the application 'tests'"):
         await create_app(app_db.url, "another").start()
 
 
-async def test_contracts_are_stored_and_old_versions_can_be_loaded(app_db: AppDb):
+async def test_api_contracts_are_stored_at_startup_and_old_versions_can_be_loaded(app_db: AppDb):
     known = []
     for contract in (replace(ACME, lookup=None), None):
         landed = create_app(app_db.url)
@@ -125,7 +125,7 @@ async def test_contracts_are_stored_and_old_versions_can_be_loaded(app_db: AppDb
         assert len(conn.execute(select(contracts)).all()) == 2
 
 
-async def test_a_database_stores_its_digest_key_and_rejects_another(
+async def test_startup_reuses_the_stored_digest_key_and_rejects_a_different_one(
     tmp_path: Path, monkeypatch, empty_postgres: str
 ):
     for url in (f"sqlite:///{tmp_path}/app.db", empty_postgres):
@@ -167,7 +167,9 @@ MODELS = pytest.mark.parametrize("model", [Charge, ChargeDict, ChargeStruct, Cha
 
 @ON_SQLITE
 @MODELS
-def test_every_kind_of_model_is_stored_as_the_same_bytes(app_db: AppDb, model: Any):
+def test_an_effect_argument_is_stored_as_the_same_json_for_every_model_library(
+    app_db: AppDb, model: Any
+):
     async def send(api, key, charge): ...
 
     send.__annotations__ = {"key": str, "charge": model}
@@ -182,7 +184,7 @@ def test_every_kind_of_model_is_stored_as_the_same_bytes(app_db: AppDb, model: A
 
 
 @MODELS
-def test_every_kind_of_model_validates_an_event(model: Any):
+def test_event_data_is_validated_with_every_supported_model_library(model: Any):
     check = check_of(model)
     good = check({"invoice": "i1", "cents": 1200})
     assert canonical_json(
@@ -192,7 +194,9 @@ def test_every_kind_of_model_validates_an_event(model: Any):
         check({"invoice": "i1"})
 
 
-def test_an_invalid_key_or_argument_is_rejected_before_any_write(app_db: AppDb):
+def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_stores_nothing(
+    app_db: AppDb,
+):
     with shop(app_db) as made, made.sessions.begin() as db:
         made.collect.later(db, "known", CHARGE)
         with pytest.raises(PayloadMismatchError):
@@ -206,7 +210,7 @@ def test_an_invalid_key_or_argument_is_rejected_before_any_write(app_db: AppDb):
         assert db.scalars(select(effects.c.effect_key)).all() == ["known"]
 
 
-async def test_a_charge_and_a_refund_with_one_key_each_execute_once(app_db: AppDb):
+async def test_two_different_effects_with_the_same_key_each_execute_once(app_db: AppDb):
     app = SampleApp(app_db)
 
     async def post(api, key: str):
@@ -224,7 +228,9 @@ async def test_a_charge_and_a_refund_with_one_key_each_execute_once(app_db: AppD
         assert await both[0].get("order/2") is None
 
 
-def test_a_connection_in_use_at_the_close_is_closed_when_it_is_returned(app_db: AppDb):
+def test_a_database_connection_in_use_at_shutdown_is_closed_when_returned_to_the_pool(
+    app_db: AppDb,
+):
     with shop(app_db) as made:
         used = made.runtime.engine.connect()
         driver: Any = used.connection.driver_connection
@@ -236,7 +242,7 @@ def test_a_connection_in_use_at_the_close_is_closed_when_it_is_returned(app_db: 
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("by", ["webhook", "session"])
-async def test_a_commit_wakes_the_worker_of_its_process(app_db: AppDb, by: str):
+async def test_committing_new_work_wakes_an_idle_worker_in_the_same_process(app_db: AppDb, by: str):
     """The worker is idle and polls once an hour, so only the commit can wake it."""
     app, sent = SampleApp(app_db), asyncio.Event()
     effect = app.landed.effect(app.api)(collect)

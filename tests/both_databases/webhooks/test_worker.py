@@ -91,7 +91,7 @@ async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
             select_loops(loops, ["efect"])
 
 
-async def test_all_loops_of_one_api_share_its_rate_limiter(app_db):
+async def test_all_worker_loops_for_one_api_share_one_rate_limiter(app_db):
     """A breaker that the executor opens must also stop the reconciler's resends."""
     async with workers.acme(app_db) as acme:
         loops = create_loops(acme.worker_context)
@@ -134,7 +134,7 @@ async def test_the_worker_runs_until_no_task_is_due(app_db):
             assert far.effects == 3
 
 
-def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(app_db):
+def test_a_worker_cannot_renew_or_finish_a_task_that_another_worker_took_over(app_db):
     app_context = app_db.app_context
     work = schedule.QueueEntry(app_context.new_id(), "effect", "effect:acme", "collect")
     app_db.transact(lambda conn: schedule.put(app_context.on(conn), [work]))
@@ -173,7 +173,7 @@ def flow_of(clock, *, worker_settings=None, on_event=ignore_event):
 
 
 @pytest.mark.parametrize(("is_costly", "most"), [(True, 30), (False, 200)])
-def test_breaker_sends_few_probes_while_each_failure_needs_an_operator(is_costly, most):
+def test_the_circuit_breaker_probes_less_often_when_each_failure_needs_an_operator(is_costly, most):
     from landed.effects.models import Ambiguous
 
     clock, probes = workers.Turned(), 0
@@ -230,7 +230,7 @@ def test_sends_and_resends_together_respect_the_concurrency_limit():
     assert hosts.room(8) == 1
 
 
-def test_lookups_back_off_up_to_a_cap(app_db):
+def test_the_delay_between_effect_status_lookups_grows_with_jitter_up_to_a_cap(app_db):
     worker_context = WorkerContext(
         database=Database(app_db.engine, app_db.app_context).for_worker(),
         registry=Registry(),
@@ -300,7 +300,7 @@ def test_the_worker_runs_until_sigterm_and_exits_with_0(app_db, tmp_path):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_worker_once_processes_due_work_and_prints_the_count(app_db, tmp_path):
+def test_the_worker_command_with_once_processes_due_work_and_prints_the_count(app_db, tmp_path):
     command = ["worker", "shop_app:landed", "--once", "--json", "--queues", "effect"]
     worker = landed(*command, folder=tmp_path, url=app_db.url, app=APP + ENQUEUE)
     out, _ = worker.communicate(timeout=120)
@@ -308,7 +308,7 @@ def test_worker_once_processes_due_work_and_prints_the_count(app_db, tmp_path):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_concurrency_on_the_command_line_sets_the_slots_of_jobs(app_db, tmp_path):
+def test_the_concurrency_flag_sets_how_many_jobs_a_worker_runs_at_once(app_db, tmp_path):
     """The jobs finish only if twelve run at once; the default is eight."""
     jobs = """
 import threading
@@ -341,7 +341,9 @@ with Session(engine) as db, db.begin():
         ("json:JSONDecoder", "not a Landed application"),
     ],
 )
-def test_missing_application_is_a_one_line_error(target, message, capsys):
+def test_the_worker_command_prints_a_one_line_error_if_the_application_is_not_found(
+    target, message, capsys
+):
     from landed.cli.app import run as run_command
 
     assert run_command(["worker", target]) == 2
@@ -361,7 +363,9 @@ def _state(db, effect_id) -> EffectState:
         return worker_lives.seen(conn, effect_id).state
 
 
-def test_worker_command_reports_short_retention_in_one_line(app_db, tmp_path):
+def test_the_worker_command_rejects_retention_shorter_than_an_apis_idempotency_key_lifetime(
+    app_db, tmp_path
+):
     app = APP + (
         "\nfrom landed.providers.services import Stripe\n"
         "landed.effect(Stripe.api('sk_test'), name='pay')(lambda api, id: api.post('/'))\n"

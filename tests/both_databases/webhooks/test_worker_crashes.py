@@ -36,7 +36,7 @@ POINTS = [f"crash-{n}" for n in range(13, 21)]
 
 
 @pytest.mark.parametrize("point", POINTS)
-async def test_a_worker_killed_anywhere_leaves_one_effect(app_db, point):
+async def test_an_effect_executes_once_when_its_worker_is_killed_at_any_crash_point(app_db, point):
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -59,7 +59,7 @@ async def test_a_worker_killed_anywhere_leaves_one_effect(app_db, point):
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("point", ["crash-16", "crash-17", "crash-18", "crash-19"])
 @pytest.mark.parametrize("has_lookup", [True, False])
-async def test_without_a_key_a_killed_worker_never_executes_an_effect_twice(
+async def test_a_killed_worker_never_executes_an_effect_twice_on_an_api_without_idempotency_keys(
     app_db, point, has_lookup
 ):
     contract = worker_lives.NOTHING
@@ -91,7 +91,7 @@ async def test_without_a_key_a_killed_worker_never_executes_an_effect_twice(
         ("crash-25", "", EffectState.UNKNOWN, EffectState.CONFIRMED),
     ],
 )
-async def test_lookup_or_recovery_is_repeated_after_a_worker_is_killed(
+async def test_an_effect_is_still_resolved_after_a_worker_is_killed_during_lookup_or_recovery(
     app_db, point, fault, left, state
 ):
     contract = replace(worker_lives.TOMBSTONED, timeout_s=5.0)

@@ -68,7 +68,7 @@ PROVEN = {
 
 
 @pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.__name__)
-async def test_only_listed_errors_prove_that_nothing_was_sent(kind):
+async def test_only_allowlisted_http_errors_count_as_request_not_sent(kind):
     response = await send_failing(kind("it failed"))
     assert isinstance(response, NotSent if kind in PROVEN else Ambiguous)
 
@@ -76,7 +76,7 @@ async def test_only_listed_errors_prove_that_nothing_was_sent(kind):
 @pytest.mark.parametrize(
     "error", [ValueError("x"), OSError("x"), ssl.SSLError("x"), TimeoutError()]
 )
-async def test_an_unlisted_error_is_an_unknown_outcome(error):
+async def test_an_http_error_outside_the_not_sent_allowlist_is_an_unknown_outcome(error):
     assert isinstance(await send_failing(error), Ambiguous)
 
 
@@ -96,7 +96,7 @@ async def test_a_tls_failure_before_the_request_counts_as_not_sent():
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("fault", ["drop", "half", "wait"])
-async def test_failure_after_connecting_is_ambiguous_and_sent_once(fault):
+async def test_an_http_failure_after_connecting_is_an_unknown_outcome_and_is_not_resent(fault):
     with fake_apis(fault=fault) as far:
         response = await send(far.url + "/effects", timeout_s=2.0)
         assert isinstance(response, Ambiguous)
@@ -104,7 +104,7 @@ async def test_failure_after_connecting_is_ambiguous_and_sent_once(fault):
 
 
 @pytest.mark.real_loop
-async def test_broken_keepalive_connection_is_not_retried():
+async def test_a_request_on_a_broken_keepalive_connection_is_not_resent():
     body = b'{"key": "k1", "pad": "%b"}' % (b"x" * 2_198)
     assert len(body) == 2_222
     with fake_apis(has_keys=False) as far:
@@ -116,7 +116,7 @@ async def test_broken_keepalive_connection_is_not_retried():
 
 
 @pytest.mark.real_loop
-async def test_truncated_response_counts_as_no_response():
+async def test_a_truncated_http_response_is_an_unknown_outcome():
     async def serve(reader, writer):
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nhalf")
@@ -138,7 +138,7 @@ async def test_a_redirect_is_not_followed():
 
 
 @pytest.mark.real_loop
-async def test_the_calls_own_headers_cannot_be_replaced():
+async def test_custom_headers_cannot_override_an_effects_idempotency_key_header():
     with fake_apis() as far:
         await send(far.url + "/effects", headers={"Idempotency-Key": "other", "X-Auth": "s"})
         assert [key for key, _, _ in far.requests] == ["k1"]
@@ -151,18 +151,18 @@ async def test_the_calls_own_headers_cannot_be_replaced():
      "64:ff9b:1::a00:1", "2002:a9fe:a9fe::", "::a9fe:a9fe", "::ffff:0:a00:1", "2001::5601:5601", "fec0::1",
      "168.63.129.16", "::ffff:168.63.129.16", "192.0.0.192"],
 )  # fmt: skip
-def test_internal_addresses_are_not_public(address):
+def test_the_ssrf_check_classifies_internal_addresses_as_not_public(address):
     assert not is_public(address)
 
 
-def test_an_external_address_is_public():
+def test_the_ssrf_check_classifies_external_addresses_as_public():
     assert is_public("93.184.216.34")
     assert is_public("64:ff9b::93.184.216.34")
     assert is_public("2606:2800:220:1:248:1893:25c8:1946")
 
 
 @pytest.mark.real_loop
-async def test_a_user_supplied_internal_address_is_not_called():
+async def test_a_public_only_api_sends_no_request_to_an_internal_address():
     with fake_apis() as far:
         for url in (far.url, f"http://localhost:{far.port}/", "file:///etc/passwd", "http://"):
             assert isinstance(await send(url, api=Api("acme", public_only=True)), NotSent)
@@ -170,7 +170,7 @@ async def test_a_user_supplied_internal_address_is_not_called():
 
 
 @pytest.mark.real_loop
-async def test_the_connection_uses_the_ip_address_that_was_checked():
+async def test_a_request_is_pinned_to_the_ip_address_that_passed_the_ssrf_check():
     pinned = pin_public_address(httpx.Request("POST", "http://93.184.216.34:8080/hook?a=1"))
     assert pinned.url == "http://93.184.216.34:8080/hook?a=1"
     assert pinned.headers["host"] == "93.184.216.34:8080"
@@ -185,12 +185,12 @@ def test_a_fence_header_round_trips(key):
 
 
 @pytest.mark.parametrize("text", ["", "a/b", "a/b/c", "a/b/-1", "a/b/1/2", "a/b/²"])
-def test_invalid_fence_is_rejected(text):
+def test_parsing_a_malformed_fence_header_raises(text):
     with pytest.raises(ValueError, match="fence"):
         fences.parse_fence(text)
 
 
-def test_an_encoded_deadline_is_never_later_than_the_original():
+def test_encoding_a_request_deadline_rounds_down_to_milliseconds():
     assert fences.parse_expires(fences.expires_text(1_999_999)) == 1_999_000
     with pytest.raises(ValueError, match="deadline"):
         fences.parse_expires("soon")

@@ -29,7 +29,7 @@ def logged(function: Any) -> Any:
     return wrapper
 
 
-def test_a_generator_is_rejected_at_startup(app_db: AppDb) -> None:
+def test_registering_a_generator_function_as_a_handler_or_job_raises(app_db: AppDb) -> None:
     app = SampleApp(app_db)
 
     def paid(event: ReceivedEvent, db: Session) -> Any:
@@ -44,7 +44,7 @@ def test_a_generator_is_rejected_at_startup(app_db: AppDb) -> None:
         app.landed.job(logged(expire))
 
 
-async def test_a_coroutine_that_a_sync_handler_returns_is_a_failure(app_db: AppDb) -> None:
+async def test_a_sync_handler_that_returns_a_coroutine_fails_its_task(app_db: AppDb) -> None:
     app = SampleApp(app_db)
 
     @app.stripe.on("paid", retries=0)

@@ -171,7 +171,7 @@ _LISTENERS = (
 
 
 @on_postgres
-async def test_a_checkout_a_job_and_an_enqueue_run_the_documented_number_of_statements(
+async def test_a_checkout_a_job_and_an_enqueue_run_the_documented_number_of_sql_statements(
     app_db: AppDb,
 ):
     counts: dict[str, list[int]] = {"checkout": [], "job": []}
@@ -270,7 +270,7 @@ _ROWS_READ = """
         pytest.param("asyncpg", True, 200_000, 1_000_000, marks=pytest.mark.long),
     ],
 )
-async def test_no_statement_scans_a_table_that_has_grown_since_its_plan_was_cached(
+async def test_cached_worker_query_plans_do_not_scan_tables_that_have_since_grown(
     app_db: AppDb, driver: str, is_analyzed: bool, open: int, finished: int
 ):
     def execute(*statements: str) -> None:
@@ -356,7 +356,7 @@ def _expected(entries: list[QueueEntry], name: str, request: ClaimRequest) -> li
 
 
 @on_postgres
-async def test_a_quick_job_starts_while_slow_ones_fill_their_slots(app_db: AppDb):
+async def test_a_backlog_of_slow_jobs_leaves_a_worker_slot_free_for_another_function(app_db: AppDb):
     app, release, started = App(app_db.url), asyncio.Event(), []
 
     @app.landed.job
@@ -390,7 +390,7 @@ async def test_jobs_that_finish_together_reuse_connections(app_db: AppDb):
     assert len(set(backends)) == 8
 
 
-async def test_only_quick_functions_are_prefetched(monkeypatch):
+async def test_a_worker_prefetches_more_tasks_for_a_function_that_finishes_quickly(monkeypatch):
     handler: Any = SimpleNamespace(limits=SimpleNamespace(concurrency=None), names=["job"])
     limiter = slots.Slots([handler], 8, is_serial=False)
     assert limiter.request({}).limit_of("job") == 16
@@ -403,7 +403,9 @@ async def test_only_quick_functions_are_prefetched(monkeypatch):
 
 @on_postgres
 @pytest.mark.parametrize(("deaths", "at_once"), [(1, 3), (2, 1)])
-async def test_the_jobs_of_a_killed_worker_delay_no_other_function(app_db, deaths, at_once):
+async def test_jobs_taken_over_from_a_killed_worker_do_not_delay_other_functions(
+    app_db, deaths, at_once
+):
     app, release, started = App(app_db.url), asyncio.Event(), []
 
     @app.landed.job
@@ -453,7 +455,7 @@ async def test_a_stopping_worker_releases_the_jobs_that_it_has_not_started(app_d
 
 
 @on_postgres
-async def test_synchronous_jobs_do_not_fill_the_workers_pool(app_db: AppDb):
+async def test_synchronous_jobs_do_not_exhaust_the_workers_connection_pool(app_db: AppDb):
     app = App(app_db.url, "psycopg", pool_size=2, max_overflow=0)
     release, started = threading.Event(), []
 
@@ -470,7 +472,7 @@ async def test_synchronous_jobs_do_not_fill_the_workers_pool(app_db: AppDb):
         release.set()
 
 
-async def test_a_worker_engine_that_jobs_would_fill_causes_a_warning(app_db: AppDb):
+async def test_a_worker_warns_if_the_worker_engine_pool_is_too_small_for_its_jobs(app_db: AppDb):
     engine, warnings = create_engine(app_db.engine.url, pool_size=1, max_overflow=0), []
     landed = Landed("tests", sessionmaker(engine), worker_engine=engine)
     landed.runtime.on_event = lambda _, fields: warnings.append(fields.get("message", ""))
@@ -515,7 +517,9 @@ async def test_a_task_overtakes_the_backlog_of_another_function(app_db: AppDb, k
 # --- Wake-ups
 
 
-async def test_delays_and_rate_limits_end_without_a_poll(app_db: AppDb):
+async def test_a_worker_resumes_after_a_retry_backoff_or_rate_limit_without_waiting_for_a_poll(
+    app_db: AppDb,
+):
     app, sent = App(app_db.url), []
     provider = Api("acme", "https://acme.example", rate_limit=10)
     provider.transport = httpx.MockTransport(lambda _: sent.append(1) or httpx.Response(200))
@@ -538,7 +542,7 @@ async def test_delays_and_rate_limits_end_without_a_poll(app_db: AppDb):
 
 @on_postgres
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg_async", "psycopg", "psycopg2"])
-async def test_another_process_wakes_the_worker_even_after_its_listener_was_dropped(
+async def test_an_enqueue_in_another_process_wakes_the_worker_even_after_its_listen_connection_drops(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, driver: str
 ):
     monkeypatch.setattr(notifications, "RECONNECT_S", 0.1)
@@ -558,7 +562,7 @@ async def test_another_process_wakes_the_worker_even_after_its_listener_was_drop
     assert app.recorded == [0, 1, 2, 3]
 
 
-async def test_a_commit_after_a_savepoint_wakes_the_worker(app_db: AppDb):
+async def test_an_enqueue_in_a_savepoint_wakes_the_worker_only_at_the_outer_commit(app_db: AppDb):
     async with App(app_db.url).started() as app:
         woken: list[None] = []
         app.landed.runtime.notify = lambda: woken.append(None)
@@ -592,7 +596,7 @@ async def test_behind_pgbouncer_the_worker_polls_and_does_not_listen(
 
 @on_postgres
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg_async"])
-async def test_a_failover_loses_no_task_and_waits_for_no_lease(
+async def test_after_a_database_failover_a_worker_finishes_all_tasks_without_waiting_for_lease_expiry(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, driver: str
 ):
     """All connections break while a job runs, and the database is unreachable until its failure is lost."""

@@ -91,7 +91,9 @@ async def test_later_many_equals_calling_later_in_a_loop(app_db: AppDb, driver: 
 
 
 @on_postgres
-async def test_debounced_calls_neither_wait_nor_run_twice(app_db: AppDb):
+async def test_concurrent_enqueues_of_a_debounced_job_do_not_block_and_merge_into_one_run(
+    app_db: AppDb,
+):
     app = App(app_db.url)
 
     @app.landed.job(debounce=True)
@@ -122,7 +124,9 @@ async def test_debounced_calls_neither_wait_nor_run_twice(app_db: AppDb):
 
 @on_postgres
 @pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ"])
-async def test_a_debounced_call_is_not_delayed_by_a_concurrent_one(app_db: AppDb, isolation: str):
+async def test_an_immediate_debounced_enqueue_is_not_postponed_by_a_concurrent_delayed_enqueue(
+    app_db: AppDb, isolation: str
+):
     app = App(app_db.url, isolation_level=isolation)
 
     @app.landed.job(debounce=True)
@@ -141,7 +145,7 @@ async def test_a_debounced_call_is_not_delayed_by_a_concurrent_one(app_db: AppDb
         assert (app.recorded, states) == ([1], ["cancelled", "pending"])
 
 
-async def test_debounced_jobs_leave_no_permanent_rows(app_db: AppDb):
+async def test_enqueuing_a_debounced_job_creates_no_permanent_ordering_row(app_db: AppDb):
     app = App(app_db.url)
 
     @app.landed.job(debounce=True)
@@ -153,7 +157,9 @@ async def test_debounced_jobs_leave_no_permanent_rows(app_db: AppDb):
 
 
 @on_postgres
-async def test_a_debounced_job_misses_no_change(app_db: AppDb):
+async def test_a_debounced_job_sees_every_concurrent_commit_and_never_overlaps_itself(
+    app_db: AppDb,
+):
     app, seen, running = App(app_db.url), {}, Counter[int]()
     overlaps: list[int] = []
 
@@ -198,7 +204,7 @@ async def test_a_debounced_call_takes_the_write_lock_on_sqlite(app_db: AppDb):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_an_argument_may_be_named_session(app_db: AppDb):
+async def test_a_job_parameter_may_be_named_session(app_db: AppDb):
     app, expired = App(app_db.url, "asyncpg"), []
 
     @app.landed.job

@@ -34,7 +34,9 @@ async def change(app: App | SampleApp, action: str, kind: str, name: str) -> htt
 
 @on_postgres
 @pytest.mark.parametrize("kind", ["function", "outbox"])
-async def test_claimed_tasks_that_wait_for_a_slot_do_not_start(app_db: AppDb, kind: str):
+async def test_pausing_keeps_claimed_tasks_that_wait_for_a_slot_from_starting(
+    app_db: AppDb, kind: str
+):
     app, started, may_end = App(app_db.url), [], asyncio.Event()
 
     @app.landed.job
@@ -69,7 +71,7 @@ async def test_claimed_tasks_that_wait_for_a_slot_do_not_start(app_db: AppDb, ki
     assert len(set(started)) == total
 
 
-async def test_a_pause_is_audited_and_listed_and_a_deadline_still_applies(app_db: AppDb):
+async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_apply(app_db: AppDb):
     app, sent, results = App(app_db.url), [], {}
 
     @app.landed.effect(Api("bank", "https://bank.example"), on_unknown="retry")

@@ -78,7 +78,7 @@ def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_ste
     assert 150 / (times[-1] - times[0]) >= 0.8 * 50
 
 
-def test_a_resend_takes_priority_over_a_backlog():
+def test_under_a_rate_limit_an_effect_resend_goes_before_the_backlog_of_new_effects():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("drop")
         await deployment.flow(8)
@@ -89,7 +89,7 @@ def test_a_resend_takes_priority_over_a_backlog():
     assert most_within([fact.at_s for fact in sent], 1) == 2
 
 
-def test_a_resend_that_waits_for_the_rate_limit_is_handed_over_at_shutdown():
+def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_without_waiting():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("drop")
         await deployment.flow(5)
@@ -107,7 +107,7 @@ def test_a_resend_that_waits_for_the_rate_limit_is_handed_over_at_shutdown():
     assert 50 < second.at_s - first.at_s < 52
 
 
-def test_the_slot_of_a_killed_worker_is_free_after_its_lease():
+def test_a_killed_workers_concurrency_slot_is_freed_when_its_lease_expires():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("crash")
         await deployment.flow(LEASE_S + 2)
@@ -117,7 +117,9 @@ def test_the_slot_of_a_killed_worker_is_free_after_its_lease():
 
 
 @pytest.mark.parametrize("step", ["admit", "wait_for_slots"])
-def test_a_worker_whose_lease_ends_after_it_took_a_slot_starts_no_attempt(monkeypatch, step: str):
+def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_request(
+    monkeypatch, step: str
+):
     take, ended = getattr(limits.ConcurrencyLimits, step), []
 
     async def take_and_lose(self: Any, claimed: Any, **options: Any) -> Any:

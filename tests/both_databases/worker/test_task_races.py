@@ -69,7 +69,7 @@ async def shop_with_job(db: AppDb, isolation: str, **options: Any) -> AsyncItera
 
 @pytest.mark.parametrize("fails", [False, True])
 @pytest.mark.parametrize("method", ["reschedule", "cancel"])
-async def test_changing_a_job_waits_while_it_runs_and_renewing_its_lease_does_not(
+async def test_a_running_job_blocks_cancel_and_reschedule_but_not_lease_renewal(
     app_db: AppDb, method: str, fails: bool
 ):
     options = {"after": timedelta(days=1)} if method == "reschedule" else {}
@@ -94,7 +94,7 @@ async def test_changing_a_job_waits_while_it_runs_and_renewing_its_lease_does_no
 
 
 @pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-async def test_a_job_that_outlasts_a_renewal_commits_at_its_first_attempt(
+async def test_a_job_whose_lease_is_renewed_while_it_runs_commits_at_its_first_attempt(
     app_db: AppDb, isolation: str
 ):
     async with shop_with_job(app_db, isolation) as shop:
@@ -133,7 +133,7 @@ async def test_a_running_job_stays_with_its_worker_after_its_lease_has_expired(
 
 @pytest.mark.parametrize("isolation", ["REPEATABLE READ", "SERIALIZABLE"])
 @pytest.mark.parametrize("is_visible", [False, True])
-async def test_an_enqueue_whose_duplicate_finished_after_its_snapshot_creates_nothing(
+async def test_an_enqueue_raises_if_the_same_job_finished_after_the_transactions_snapshot(
     app_db: AppDb, isolation: str, is_visible: bool
 ):
     async with shop_with_job(app_db, isolation) as shop:
@@ -160,7 +160,7 @@ def take_over(db: AppDb) -> list[queue.Claim]:
     return db.transact(claim)
 
 
-async def test_a_failure_is_delayed_although_another_worker_claimed_the_job_meanwhile(
+async def test_a_failed_jobs_retry_backoff_applies_even_if_another_worker_claimed_it_meanwhile(
     app_db: AppDb,
 ):
     async with shop_with_job(app_db, "REPEATABLE READ") as shop:
@@ -180,7 +180,9 @@ async def test_a_failure_is_delayed_although_another_worker_claimed_the_job_mean
         assert scalar(app_db, "SELECT ready_at > created_at FROM landed.landed_tasks")
 
 
-async def test_a_running_worker_leaves_time_to_store_a_failure_before_it_takes_over(app_db: AppDb):
+async def test_a_worker_taking_over_a_job_waits_for_the_previous_worker_to_store_its_failure(
+    app_db: AppDb,
+):
     async with shop_with_job(app_db, "REPEATABLE READ") as shop:
         shop.may_end.set()
         shop.call("later", 7, fails=True)
@@ -204,7 +206,9 @@ async def test_a_running_worker_leaves_time_to_store_a_failure_before_it_takes_o
         assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
 
 
-async def test_an_expired_lease_is_counted_once_and_its_job_keeps_a_slot(app_db: AppDb):
+async def test_an_expired_lease_counts_as_one_failure_and_the_reclaimed_job_holds_a_concurrency_slot(
+    app_db: AppDb,
+):
     async with shop_with_job(app_db, "READ COMMITTED", key="{order}", concurrency=1) as shop:
         shop.may_end.set()
         shop.call("later", 7)
@@ -221,7 +225,9 @@ async def test_an_expired_lease_is_counted_once_and_its_job_keeps_a_slot(app_db:
         assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
 
 
-async def test_a_worker_that_lost_its_lease_merges_no_debounced_job(app_db: AppDb):
+async def test_a_worker_that_lost_its_lease_does_not_swallow_a_newly_enqueued_debounced_job(
+    app_db: AppDb,
+):
     async with shop_with_job(app_db, "READ COMMITTED", debounce=True) as shop:
         shop.call("later", 7)
         stalled = take_over(app_db)
@@ -237,7 +243,9 @@ async def test_a_worker_that_lost_its_lease_merges_no_debounced_job(app_db: AppD
         assert shop.runs == [7, 7]
 
 
-async def test_a_claim_ends_if_its_worker_stops_reading_the_result(app_db: AppDb, monkeypatch):
+async def test_the_database_session_of_a_worker_frozen_while_claiming_tasks_is_terminated(
+    app_db: AppDb, monkeypatch
+):
     monkeypatch.setattr(deadlines.Server, "idle_s", 0)
     sent: list[Any] = []
 

@@ -40,7 +40,7 @@ async def run_once(app: App, job: Any, app_db: AppDb) -> None:
 
 
 @pytest.mark.parametrize("writes_around_session", [False, True])
-async def test_a_rollback_undoes_only_the_writes_of_the_session(
+async def test_a_rollback_inside_a_task_undoes_only_the_writes_made_through_its_session(
     app_db: AppDb, driver: str, *, writes_around_session: bool
 ):
     app_db.transact(lambda conn: conn.execute(text("CREATE TABLE rows (n int)")))
@@ -67,7 +67,7 @@ async def test_a_rollback_undoes_only_the_writes_of_the_session(
 @pytest.mark.parametrize(
     "fault", ["SELECT pg_terminate_backend(pg_backend_pid())", "SET TRANSACTION READ ONLY"]
 )
-async def test_an_outage_at_the_start_of_a_task_uses_up_no_attempt(
+async def test_a_database_outage_at_the_start_of_a_task_does_not_count_as_an_attempt(
     app_db: AppDb, driver: str, fault: str
 ):
     app, faults, runs = App(app_db.url, driver), [fault], []

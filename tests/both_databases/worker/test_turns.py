@@ -78,7 +78,7 @@ async def test_tenants_are_scheduled_round_robin(app_db: AppDb, kind: str):
     assert min(counts["big"], counts["large"]) >= 7, shop.ran
 
 
-async def test_tasks_without_a_tenant_share_a_function_with_a_backlog(app_db: AppDb):
+async def test_tasks_without_a_tenant_get_a_fair_share_beside_a_tenants_backlog(app_db: AppDb):
     shop = Shop(app_db.url)
     await shop.landed.start()
     shop.enqueue("job", {"first": 3, "none": 12, "big": 24})

@@ -25,7 +25,7 @@ def add(page: Page, what: str) -> None:
     page.get_by_role("button", name="Add").click()
 
 
-def test_the_example_opens_and_saves_without_a_network_and_without_a_server(
+def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_server(
     shop: Shop, browser: Browser
 ) -> None:
     """Guards against a guide that shows what does not run."""

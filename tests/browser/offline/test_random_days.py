@@ -160,13 +160,17 @@ def day(playwright: Playwright, shop: Shop, folder: Path, seed: int, steps: int)
     return network.did + Counter(saved=len(landed))
 
 
-def test_a_random_session_loses_and_duplicates_nothing(playwright, shop, tmp_path):
+def test_a_browser_session_with_random_faults_loses_and_duplicates_no_event(
+    playwright, shop, tmp_path
+):
     """Guards against combinations of disconnections, lost responses and kills."""
     assert day(playwright, shop, tmp_path, seed=1, steps=20)["saved"] > 5
 
 
 @pytest.mark.long
-def test_ten_minutes_of_random_sessions_lose_and_duplicate_nothing(playwright, shop, tmp_path):
+def test_ten_minutes_of_browser_sessions_with_random_faults_lose_and_duplicate_no_event(
+    playwright, shop, tmp_path
+):
     """The same, at length."""
     first = random.randrange(10**6) if os.environ.get("LANDED_TEST_AFRESH") else 100
     ends, seed, did = time.monotonic() + 600, first, Counter[str]()

@@ -28,9 +28,7 @@ def test_two_devices_converge_on_the_same_events(shop, device, name):
     assert [event["isMine"] for event in b.page.evaluate("events")] == [False, True, False]
 
 
-def test_a_stream_resumes_from_the_local_copy_after_the_server_stops_or_is_killed(
-    shop, device, name
-):
+def test_a_browser_catches_up_on_events_after_the_server_stops_or_is_killed(shop, device, name):
     """Guards against a copy with gaps, and against a server that waits indefinitely for its streams."""
     a, b = device("ann").tab(name), device("ben").tab(name)
     a.save("milk")
@@ -74,7 +72,9 @@ def test_trimmed_and_deleted_events_are_removed_from_the_local_copy(shop, device
     b.shows("anew")
 
 
-def test_an_own_event_that_was_trimmed_before_it_was_read_back_is_removed(shop, device, name):
+def test_a_browser_removes_its_sent_event_if_the_log_trimmed_it_before_it_was_read_back(
+    shop, device, name
+):
     """Guards against an event that landed and is shown as if it were still there."""
     ann = device()
     ann.context.route("**/offline/events?*", lambda route: route.abort())
@@ -132,7 +132,7 @@ def test_the_local_copy_holds_32_aggregates_and_evicts_the_least_recently_used(d
     assert seen == [32, 0]
 
 
-def test_a_different_log_resets_the_local_copy(shop, device, name):
+def test_a_browser_resets_its_local_copy_when_the_servers_log_is_replaced(shop, device, name):
     """Guards against a view that joins the history of one log to that of another."""
     a, b = device("ann").tab(name), device("ben").tab(name)
     a.save("milk", "bread")
@@ -152,7 +152,7 @@ def test_a_different_log_resets_the_local_copy(shop, device, name):
     b.shows("w", "x", "y", "z", "e")
 
 
-def test_a_restored_log_replaces_the_local_copy_and_accepts_pending_events(
+def test_after_a_log_restore_a_browser_replaces_its_local_copy_and_sends_its_pending_events(
     shop, device, name, tmp_path
 ):
     """Guards against a copy that joins what the log has lost to what came after it."""
@@ -186,7 +186,7 @@ def test_a_restored_log_replaces_the_local_copy_and_accepts_pending_events(
     ben.tab(name).shows(*now)
 
 
-def test_a_recreated_aggregate_is_treated_as_a_new_one(shop, device, name):
+def test_a_browser_drops_the_old_events_of_a_deleted_and_recreated_aggregate(shop, device, name):
     """Guards against a copy of the old one that goes on with the new one, where that has as many versions."""
     ann = device("ann")
     a, b = ann.tab(name), device("ben").tab(name)

@@ -63,7 +63,9 @@ def begin(browser: Browser, replicas: tuple[Shop, Shop], name: str) -> Iterator[
     ann.context.close()
 
 
-def test_a_late_write_by_a_slow_replica_is_not_duplicated(replicas, begin, name):
+def test_an_event_commits_once_when_a_slow_replica_writes_it_after_the_browsers_retry(
+    replicas, begin, name
+):
     """Guards against an event that lands twice because two processes have it."""
     first, second = replicas
     tab, late = begin("milk")
@@ -76,7 +78,9 @@ def test_a_late_write_by_a_slow_replica_is_not_duplicated(replicas, begin, name)
     assert second.has(name) == ["milk", "bread"]
 
 
-def test_a_rejection_waits_until_no_slow_replica_can_write_the_event(replicas, begin, name):
+def test_a_browser_reports_no_rejection_while_a_slow_replica_can_still_commit_the_event(
+    replicas, begin, name
+):
     """Guards against "rejected" for an event that is committed a moment later."""
     first, second = replicas
     second.ask("/rules", {"forbidden": ["gin"]})  # it runs the newer release

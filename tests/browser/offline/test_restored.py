@@ -91,7 +91,7 @@ def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing_in_the_bro
     tab.shows("one", "two", "three", "four")
 
 
-def test_a_restored_device_recognizes_its_events_in_every_aggregate(
+def test_a_device_restored_from_a_backup_duplicates_no_event_in_any_aggregate(
     shop, open_profile, name, tmp_path
 ):
     """Guards against a new identity while events of the old one wait, which the log would take for new."""
@@ -108,7 +108,7 @@ def test_a_restored_device_recognizes_its_events_in_every_aggregate(
     assert (shop.has(name), shop.has(f"{name}2")) == (["milk"], ["nails"])
 
 
-def test_a_cloned_device_gets_a_new_identity_at_the_first_conflict(
+def test_a_cloned_device_gets_a_new_client_id_at_the_first_sequence_conflict(
     shop, open_profile, name, tmp_path
 ):
     """Guards against two devices that keep taking each other's sequence numbers."""

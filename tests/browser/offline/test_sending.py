@@ -27,7 +27,9 @@ def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, 
 
 
 @pytest.mark.parametrize("shows_what_landed", [True, False])
-def test_a_lost_response_causes_no_duplicate(shop, device, name, shows_what_landed):
+def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(
+    shop, device, name, shows_what_landed
+):
     """Guards against a resend under a new number. An event is committed if a response or the log shows it."""
     ann, lost = device(), []
     if not shows_what_landed:
@@ -62,7 +64,9 @@ def test_a_lost_response_causes_no_duplicate(shop, device, name, shows_what_land
     ],
     ids=lambda answer: str(answer["status"]) + answer.get("content_type", "")[-4:],
 )
-def test_a_response_from_another_server_changes_nothing(shop, device, name, response):
+def test_a_response_from_a_captive_portal_or_proxy_leaves_the_event_queued(
+    shop, device, name, response
+):
     """Guards against a hotel's portal, a proxy or a login form that is taken for the log's word."""
     ann = device()
     tab = ann.tab(name)
@@ -77,7 +81,9 @@ def test_a_response_from_another_server_changes_nothing(shop, device, name, resp
     assert shop.has(name) == ["milk"]
 
 
-def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_decides(shop, device, name):
+def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_drops_the_event(
+    shop, device, name
+):
     """Guards against a rejection that blocks everything, and against one that is silently skipped."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     tab = device().tab(name)
@@ -96,7 +102,9 @@ def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_decides(shop,
     assert shop.has(name) == ["milk", "bread"]
 
 
-def test_the_pages_callback_handles_rejected_events(shop, device, name):
+def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_continues(
+    shop, device, name
+):
     """Guards against a rejection that only the user can resolve."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     page = device().blank()
@@ -136,7 +144,9 @@ def test_a_committed_event_is_never_reported_as_rejected(shop, device, name):
     assert shop.has(name) == ["gin"]
 
 
-def test_a_forbidden_aggregate_is_rejected_and_the_others_continue(shop, device, name):
+def test_an_event_for_a_forbidden_aggregate_is_rejected_while_other_aggregates_sync(
+    shop, device, name
+):
     """Guards against a browser that writes wherever it likes."""
     shop.ask("/rules", {"barred": [f"{name}2"]})
     tab = device().tab(name)
@@ -146,7 +156,7 @@ def test_a_forbidden_aggregate_is_rejected_and_the_others_continue(shop, device,
     until(lambda: shop.has(name) == ["milk"])
 
 
-def test_a_temporarily_unwritable_aggregate_is_paused_and_the_others_continue(shop, device, name):
+def test_events_for_a_busy_aggregate_stay_queued_while_other_aggregates_sync(shop, device, name):
     """Guards against one busy thing that holds up a whole device."""
     shop.ask("/rules", {"busy": [f"{name}2"]})
     tab = device().tab(name)
@@ -161,7 +171,7 @@ def test_a_temporarily_unwritable_aggregate_is_paused_and_the_others_continue(sh
     assert shop.has(f"{name}2") == ["x"]
 
 
-def test_one_users_events_are_never_committed_as_anothers(shop, device, name):
+def test_a_users_queued_events_are_not_sent_while_another_user_is_signed_in(shop, device, name):
     """Guards against a device that several people use."""
     ann = device("ann")
     tab = ann.tab(name)
@@ -212,7 +222,7 @@ def test_saving_never_waits_for_the_network(device, name):
     ann.context.unroute_all()
 
 
-def test_an_hour_without_a_network_costs_few_requests(device, name):
+def test_the_browser_queue_backs_off_to_few_requests_during_an_hour_offline(device, name):
     """Guards against a loop that empties a phone's battery; and it goes on after any number of failures."""
     ann, tries = device(is_own=True), []
     ann.context.route("**/offline/events*", lambda route: (tries.append(route), route.abort()))
@@ -229,7 +239,7 @@ def test_an_hour_without_a_network_costs_few_requests(device, name):
     tab.retry()
 
 
-def test_a_page_of_another_origin_sends_with_its_token(shop, device, name):
+def test_a_cross_origin_page_sends_events_with_its_bearer_token(shop, device, name):
     """Guards against a module that works only beside its server."""
     ann, sent = device(), []
     page = ann.context.new_page()
@@ -250,7 +260,7 @@ def test_a_page_of_another_origin_sends_with_its_token(shop, device, name):
     assert {request.headers.get("authorization") for request in sent} == {"Bearer t"}
 
 
-def test_a_page_saves_events_of_the_applications_aggregate_class(shop, device, name):
+def test_browser_events_are_validated_against_the_applications_aggregate_class(shop, device, name):
     """Guards against permanently storing an event that no server could read."""
     stock = f"stock{name}"
     tab = device().tab(name)
@@ -261,7 +271,7 @@ def test_a_page_saves_events_of_the_applications_aggregate_class(shop, device, n
     assert until(lambda: tab.status()["rejected"])[0]["code"] == "invalid_event"
 
 
-def test_an_event_that_no_server_would_accept_is_rejected_before_it_is_saved(device, name):
+def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device, name):
     """Guards against an event that permanently blocks all later ones."""
     tab = device().tab(name)
     rejected = tab.page.evaluate(

@@ -10,7 +10,9 @@ from tests.browser.offline.devices import until
 CLEAR = {"storageTypes": "indexeddb"}
 
 
-def test_a_full_store_reports_that_nothing_was_saved_and_still_sends(shop, device, name):
+def test_with_full_browser_storage_saving_fails_and_queued_events_are_still_sent(
+    shop, device, name
+):
     """Guards against "saved" without room, and against a queue that a full disk stops."""
     ann = device()
     session = ann.context.new_cdp_session(ann.blank())
@@ -78,7 +80,7 @@ def test_storage_cleared_under_an_open_page_is_recreated_and_reports_lost_events
     tab.shows("milk", "bread")
 
 
-def test_storage_is_reopened_after_the_browser_aborts_the_open(shop, device, name):
+def test_the_queue_reopens_indexeddb_after_the_browser_aborts_the_first_open(shop, device, name):
     """Guards against caching a failed open: clearing the storage aborts one that is in progress."""
     ann = device(is_own=True)
     ann.context.add_init_script(
@@ -101,7 +103,9 @@ def test_storage_is_reopened_after_the_browser_aborts_the_open(shop, device, nam
     assert shop.has(name) == ["milk"]
 
 
-def test_losing_storage_during_a_save_stores_the_event_exactly_once(shop, device, name):
+def test_an_event_is_saved_once_when_the_indexeddb_connection_is_lost_during_the_save(
+    shop, device, name
+):
     """Guards against two events, or none, where a browser loses its storage and does not say what it kept."""
     tab = device().tab(name)
     tab.page.evaluate(
@@ -132,7 +136,9 @@ def test_a_private_window_works_and_reports_that_storage_is_not_persistent(shop,
     assert shop.has(name) == ["milk"]
 
 
-def test_a_wrong_clock_affects_only_the_displayed_time(shop, device, name):
+def test_a_wrong_device_clock_affects_event_timestamps_but_not_order_or_delivery(
+    shop, device, name
+):
     """Guards against delays, ordering and rejections that depend on a clock that users can set."""
     ann = device(is_own=True)
     page = ann.context.new_page()
@@ -153,7 +159,9 @@ def test_a_wrong_clock_affects_only_the_displayed_time(shop, device, name):
     assert first["ms"] > second["ms"]
 
 
-def test_a_logout_clears_the_store_or_reports_pending_events(device, name):
+def test_clearing_the_queue_fails_with_unsent_events_and_otherwise_deletes_its_database(
+    device, name
+):
     """Guards against what one user leaves behind for the next."""
     ann = device()
     tab = ann.tab(name)

@@ -21,7 +21,7 @@ def test_two_tabs_share_one_ordered_queue(shop, device, name):
     assert shop.has(name) == things
 
 
-def test_a_frozen_tab_does_not_block_sending(shop, device, name):
+def test_a_frozen_tab_does_not_block_another_tab_from_sending(shop, device, name):
     """Guards against browsers that stop a tab which holds the lock."""
     ann = device()
     one, two = ann.tab(name), ann.tab(name)
@@ -30,7 +30,9 @@ def test_a_frozen_tab_does_not_block_sending(shop, device, name):
     until(lambda: shop.has(name) == ["milk"])
 
 
-def test_a_tab_resumes_receiving_events_after_another_tab_took_over(shop, device, name):
+def test_a_tab_receives_events_again_after_the_tab_that_took_over_syncing_closes(
+    shop, device, name
+):
     """Guards against a page that waits to send, has nothing to send, and never shows new events."""
     ann = device()
     one = ann.tab(name)
@@ -48,7 +50,7 @@ def test_a_tab_resumes_receiving_events_after_another_tab_took_over(shop, device
     one.shows("milk", "bread")
 
 
-def test_nine_tabs_share_one_stream(shop, device, name):
+def test_nine_tabs_all_receive_events_despite_the_browsers_connection_limit(shop, device, name):
     """Guards against a browser that has no connection left: it gives a host six."""
     ann = device()
     tabs = [ann.tab(name) for _ in range(9)]
@@ -58,7 +60,9 @@ def test_nine_tabs_share_one_stream(shop, device, name):
     assert shop.has(name) == ["milk"]
 
 
-def test_an_event_never_disappears_or_appears_twice_across_tabs(shop, device, name):
+def test_a_displayed_event_never_disappears_or_appears_twice_while_two_devices_write(
+    shop, device, name
+):
     """Guards against a gap, or an overlap, between "waits here" and "is in the log"."""
     a, b = device("ann").tab(name), device("ben").tab(name)
     a.page.evaluate(

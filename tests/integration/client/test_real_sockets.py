@@ -82,7 +82,7 @@ def guarded(number, version, seq, value=b"x" * 2_222):
         (truncate(20, half_close()), {"eof"}),
     ],
 )
-async def test_a_request_that_the_server_read_is_never_resent(step, reasons):
+async def test_the_log_client_never_resends_a_write_that_the_server_has_read(step, reasons):
     hostile, healthy = node(script=[[step]]), node()
     async with scene(hostile, healthy) as pool:
         with pytest.raises(OutcomeUnknownError) as raised:
@@ -94,7 +94,7 @@ async def test_a_request_that_the_server_read_is_never_resent(step, reasons):
         assert [frame.request for frame in hostile.frames] == [again, again]
 
 
-async def test_a_node_that_closes_without_reading_leaves_a_sent_write_unknown():
+async def test_a_write_to_a_node_that_resets_the_connection_is_never_wrongly_reported_as_not_sent():
     for seed in range(30):
         delay_s = Random(seed).random() * 0.002
         hostile = node(greeting=after(delay_s, rst()))
@@ -111,7 +111,7 @@ async def test_a_node_that_closes_without_reading_leaves_a_sent_write_unknown():
         assert seen is None or seen.outcome in {Outcome.NOT_SENT, Outcome.UNKNOWN}
 
 
-async def test_a_node_that_refuses_connections_is_skipped():
+async def test_the_log_client_skips_a_node_that_refuses_connections():
     with socket.socket() as placeholder:
         placeholder.bind((HERE, 0))
         rejecting = f"{HERE}:{placeholder.getsockname()[1]}"
@@ -125,7 +125,7 @@ async def test_a_node_that_refuses_connections_is_skipped():
         await healthy.stop()
 
 
-async def test_an_end_of_stream_while_idle_is_seen_before_the_next_request():
+async def test_the_log_client_reconnects_when_the_server_closed_an_idle_connection():
     hostile = node(script=[[both(reply(), after(0.02, fin()))]])
     async with scene(hostile) as pool:
         await pool.write(write(1))
@@ -134,7 +134,7 @@ async def test_an_end_of_stream_while_idle_is_seen_before_the_next_request():
         assert [frame.connection for frame in hostile.frames] == [0, 1]
 
 
-async def test_waiting_requests_survive_a_reset_of_every_connection():
+async def test_unsent_writes_still_succeed_after_every_pooled_connection_is_reset():
     hostile = node(script=[[after(0.05, rst())], [after(0.05, rst())]])
     async with scene(hostile, max_connections=2, pipeline_depth=1) as pool:
         calls = [pool.write(write(n)) for n in range(1, 6)]
@@ -145,7 +145,7 @@ async def test_waiting_requests_survive_a_reset_of_every_connection():
         ]
 
 
-async def test_a_cancelled_read_leaves_no_stale_response():
+async def test_the_response_to_a_cancelled_read_is_not_returned_to_the_next_read():
     hostile = node(default=hold())
     async with scene(hostile) as pool:
         cancelled = asyncio.create_task(pool.read(read(1)))
@@ -171,7 +171,7 @@ async def test_sockets_use_tcp_nodelay():
         assert connected.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) != 0
 
 
-async def test_a_silent_server_times_out_on_a_real_clock():
+async def test_a_write_to_a_silent_server_times_out_with_an_unknown_outcome():
     hostile = node(default=silence())
     async with scene(hostile, request_timeout_s=0.1) as pool:
         began = asyncio.get_running_loop().time()
@@ -182,7 +182,7 @@ async def test_a_silent_server_times_out_on_a_real_clock():
             await pool.write(write(), timeout_s=0)
 
 
-async def test_errors_over_real_sockets_are_typed():
+async def test_the_log_client_raises_typed_errors_for_a_missing_aggregate_and_a_lost_connection():
     hostile = node(script=[[error(1001), fin()]])
     async with scene(hostile) as pool:
         with pytest.raises(AggregateMissingError):

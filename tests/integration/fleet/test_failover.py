@@ -107,7 +107,7 @@ async def test_a_standby_takes_over_and_no_acknowledged_write_is_lost_or_duplica
 @pytest.mark.parametrize(
     "layout", [Layout("postgres", "memory"), Layout("postgres", "postgres")], ids=str
 )
-async def test_ten_failovers_lose_and_duplicate_nothing(
+async def test_ten_postgres_failovers_lose_and_duplicate_no_write(
     layout: Layout, replicas: int, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     await fail_over_and_over(layout, tmp_path, replicas=replicas, rounds=ROUNDS, test=request)
@@ -194,7 +194,7 @@ async def loaded(
     ],
     ids=str,
 )
-async def test_a_primary_that_was_paused_during_failover_acknowledges_nothing(
+async def test_an_old_primary_that_resumes_after_a_failover_acknowledges_no_write(
     layout: Layout, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     async with asyncio.timeout(2 * RESPONSE_WITHIN_S):
@@ -228,7 +228,7 @@ async def test_an_unreplicated_commit_is_lost_in_failover_and_reappears_on_the_o
 
 
 @pytest.mark.long
-async def test_the_checkers_detect_writes_lost_in_a_failover_without_a_synchronous_standby(
+async def test_the_history_check_detects_writes_lost_in_a_failover_without_a_synchronous_standby(
     tmp_path: Path,
 ) -> None:
     with pair_of(is_strict=False) as pair:

@@ -122,7 +122,7 @@ def check_the_checkers(recorder: Recorder) -> None:
     ],
     ids=str,
 )
-async def test_kills_of_replicas_and_databases_lose_and_duplicate_nothing(
+async def test_killing_service_replicas_and_databases_loses_and_duplicates_no_write(
     layout: Layout, server: Server, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     await suffer(layout, server, tmp_path, replicas=2, rounds=3, test=request)
@@ -131,7 +131,7 @@ async def test_kills_of_replicas_and_databases_lose_and_duplicate_nothing(
 @pytest.mark.long
 @pytest.mark.parametrize("replicas", [2, 5])
 @pytest.mark.parametrize("layout", LAYOUTS, ids=str)
-async def test_twenty_rounds_of_kills_lose_and_duplicate_nothing(
+async def test_twenty_rounds_of_killing_replicas_and_databases_lose_and_duplicate_no_write(
     layout: Layout, replicas: int, server: Server, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     of_layout = server if "postgres" in layout else None

@@ -75,13 +75,13 @@ def ignore(event: ReceivedEvent, db: Session) -> None: ...
         pytest.param(lambda text: [text[n:] for n in range(0, len(text), 50)], id="memory"),
     ],
 )
-def test_the_check_detects_quadratic_growth(run):
+def test_the_linear_cost_assertion_detects_quadratic_growth(run):
     with pytest.raises(AssertionError, match="grows faster"):
         assert_linear(run, {"letters": repeat("a")}, growth.HEADER_BYTES)
 
 
 @pytest.mark.parametrize("framework", ["fastapi", "flask", "django"])
-def test_cost_of_a_route_is_linear(framework, tmp_path):
+def test_an_idempotent_routes_cost_is_linear_in_the_request_size(framework, tmp_path):
     module = "tests.integration.hostile_input.routes"
     command = [sys.executable, "-m", module, framework, str(tmp_path / "shop.sqlite")]
     ran = forked.run(command, cwd=Path(__file__).parents[3], timeout=280)
@@ -89,7 +89,7 @@ def test_cost_of_a_route_is_linear(framework, tmp_path):
 
 
 @pytest.mark.parametrize("name", PROVIDERS)
-def test_cost_of_a_webhook_is_linear(landed, name):
+def test_the_cost_of_receiving_a_webhook_is_linear_in_its_size(landed, name):
     provider = PROVIDERS[name](**({"binary": True} if name == "CloudEvents" else {}))
     provider.load_for_testing()
     provider.load = lambda _: None
@@ -156,7 +156,7 @@ def test_an_unsigned_webhook_is_not_parsed(landed):
     asyncio.run(landed.close())
 
 
-def test_cost_of_comparing_two_payloads_is_linear():
+def test_the_cost_of_comparing_two_payloads_is_linear_in_their_size():
     def payloads(size: int) -> list[bytes]:
         members = [{f"{n:08}": value for n in range(size // 40)} for value in (1, 2)]
         return [json.dumps({"n" * (size // 2): one}).encode() for one in members]
@@ -164,19 +164,19 @@ def test_cost_of_comparing_two_payloads_is_linear():
     assert_linear(lambda pair: find_differences(*pair, ()), {"members below a long name": payloads})
 
 
-def test_an_id_that_is_too_large_to_index_is_replaced():
+def test_a_webhook_event_id_too_large_to_index_is_replaced_and_marked_as_a_parse_error():
     for id, is_stored in (("x" * 2048, True), ("\u4e00" * 1000, False)):
         body = json.dumps({"id": id, "type": "paid"}).encode()
         (found,) = read_provider_events(providers.Stripe(), {}, body)
         assert (found.id == id, found.parse_error is None) == (is_stored, is_stored)
 
 
-def test_an_oversized_batch_is_stored_as_one_receipt():
+def test_a_webhook_batch_of_over_10000_events_is_kept_as_one_unsplit_event():
     for amount, stored in ((10_000, 10_000), (10_001, 1)):
         assert len(providers.SendGrid().read({}, json.dumps([0] * amount).encode())) == stored
 
 
-def test_cost_of_a_broker_message_is_linear(landed):
+def test_the_cost_of_reading_a_broker_message_is_linear_in_its_size(landed):
     inbox = landed.inbox(
         "orders", "nats://127.0.0.1/orders", id="{id}", type="paid", max_body_bytes=200_000
     )
@@ -207,7 +207,7 @@ def test_cost_of_a_broker_message_is_linear(landed):
     asyncio.run(landed.close())
 
 
-def test_cost_of_a_providers_response_is_linear_and_bounded(landed):
+def test_the_cost_of_an_api_response_is_linear_in_its_size_and_bounded_for_gzip_bombs(landed):
     responses, api = [], Api("customers", "https://customer.example", max_response_bytes=1_000_000)
     api.transport = httpx.MockTransport(lambda _: responses[-1])
 
@@ -246,7 +246,7 @@ def test_cost_of_a_providers_response_is_linear_and_bounded(landed):
         runner.run(stack.aclose())
 
 
-def test_cost_of_a_responses_text_is_linear():
+def test_the_cost_of_decoding_response_text_is_linear_in_the_content_type_length():
     def text(kind: str, body: bytes = b"a") -> str:
         headers, stream = {"content-type": f"text/plain; {kind}"}, httpx.ByteStream(body)
         fake = httpx.MockTransport(lambda _: httpx.Response(200, headers=headers, stream=stream))
@@ -263,7 +263,7 @@ def test_cost_of_a_responses_text_is_linear():
         assert text(kind, b"a-99") == "a-99", "Punycode takes quadratic time"
 
 
-def test_cost_of_an_error_that_quotes_a_response_is_linear():
+def test_the_cost_of_masking_and_formatting_an_error_is_linear_in_its_length():
     def format(text: bytes) -> None:
         mask_urls(text.decode("latin-1"))
         format_traceback(ValueError(text.decode("latin-1")))
@@ -289,7 +289,7 @@ def test_an_error_shows_only_the_host_of_a_url(url, shown):
     assert mask_urls(f"Failed {url} twice") == f"Failed {shown} twice"
 
 
-def test_cost_of_a_dashboard_request_is_linear(landed):
+def test_the_cost_of_a_dashboard_request_is_linear_in_its_size(landed):
     landed.webhooks(providers.Stripe("s" * 32)).on("paid")(ignore)
     app = FastAPI()
     landed.install(app, auth=lambda request: request.headers.get("operator"), worker=False)
@@ -318,7 +318,7 @@ def test_cost_of_a_dashboard_request_is_linear(landed):
             )
 
 
-def test_cost_of_a_browser_request_is_linear():
+def test_the_cost_of_a_browser_sync_request_is_linear_in_its_size():
     users = ["ann"]
     landed = Landed("shop", "memory:", caller=lambda: users[-1])
     landed.browser_sync(key=lambda _user, name: name, check=lambda *_: None)
@@ -357,7 +357,7 @@ def test_cost_of_a_browser_request_is_linear():
         assert post(b"not JSON") == post(b"not JSON", "recover") == 401
 
 
-def test_cost_of_ids_with_equal_hashes_is_linear():
+def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_number():
     def repair(ids: list[UUID]) -> None:
         plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0)
 
@@ -377,7 +377,7 @@ def test_cost_of_ids_with_equal_hashes_is_linear():
             assert_linear(run, {run.__name__: lambda n: list(map(colliding_id, range(n)))}, 640)
 
 
-def test_cost_of_a_log_request_is_linear():
+def test_the_cost_of_a_log_server_request_is_linear_in_its_size():
     numbers = count(1)
 
     def many_events(amount: int) -> list[Write]:

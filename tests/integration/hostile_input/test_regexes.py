@@ -96,5 +96,5 @@ def test_each_regular_expression_takes_linear_time(path):
         (r"key=.*&next=.*;", "fullmatch"),
     ],
 )
-def test_the_check_detects_backtracking(pattern, method):
+def test_the_slow_regex_finder_detects_backtracking(pattern, method):
     assert find_slow_input(re.compile(pattern), method)

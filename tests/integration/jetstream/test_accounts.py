@@ -38,7 +38,7 @@ class OnJetStream(Deployment):
 
 
 @pytest.mark.long
-async def test_kills_of_replicas_nodes_and_servers_lose_and_duplicate_nothing(
+async def test_killing_service_replicas_log_nodes_and_nats_servers_loses_and_duplicates_no_write(
     tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     """Guards against a fault that shows only through the whole service."""

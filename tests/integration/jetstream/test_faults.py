@@ -172,7 +172,7 @@ async def test_no_acknowledged_write_is_lost_or_duplicated_when_writers_die_or_p
 
 
 @pytest.mark.long
-async def test_nothing_acknowledged_is_lost_or_duplicated_by_any_fault(
+async def test_random_log_node_and_nats_server_faults_lose_and_duplicate_no_acknowledged_write(
     tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     """The same with every fault, in any order, ``LANDED_TEST_FAULTS`` of them."""

@@ -86,7 +86,7 @@ async def until_writes(node: Node) -> None:
             await asyncio.sleep(0.01)
 
 
-async def test_a_client_is_redirected_to_the_leader(
+async def test_a_log_client_connected_to_a_follower_node_is_redirected_to_the_leader(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a failover that needs an operator, or a new URL in every application."""
@@ -104,7 +104,7 @@ async def test_a_client_is_redirected_to_the_leader(
         await log.close()
 
 
-async def test_a_deposed_writer_returns_neither_a_stale_version_nor_an_unknown_outcome(
+async def test_a_deposed_log_leader_rejects_reads_and_writes_with_not_leader(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a caller that takes a write which landed for one that did not."""
@@ -141,7 +141,7 @@ async def test_a_nats_server_election_does_not_change_the_logs_writer(
         assert second.engine.not_leader == NotLeader(first.address)
 
 
-async def test_a_new_node_does_not_write_while_another_is_ahead_of_the_stream(
+async def test_a_new_log_node_does_not_become_leader_while_another_node_is_ahead_of_the_nats_stream(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a log that begins anew although a node still has what the servers lost."""
@@ -164,7 +164,7 @@ async def test_a_new_node_does_not_write_while_another_is_ahead_of_the_stream(
     await node.close()
 
 
-async def test_servers_that_do_not_flush_are_rejected(
+async def test_opening_a_log_fails_unless_its_nats_servers_are_known_to_fsync_every_write(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a power cut that takes everything which was acknowledged."""
@@ -178,13 +178,13 @@ async def test_servers_that_do_not_flush_are_rejected(
     flushing.check_flushing(nobody._replace(accepts_data_loss=True))
 
 
-async def test_the_error_explains_how_to_connect_to_a_log_on_jetstream() -> None:
+async def test_connecting_directly_to_a_nats_url_raises_an_error_that_suggests_log_serve() -> None:
     """Guards against an address that works in one command and gives a riddle in another."""
     with pytest.raises(ConfigurationError, match="landed log serve --engine 'nats://"):
         await connect("nats://a,b,c/orders?file=orders.db")
 
 
-async def test_the_leader_writes_a_snapshot_after_enough_changes(
+async def test_the_log_leader_writes_a_snapshot_when_one_is_due(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a stream that grows without bound, and that only tools can copy."""

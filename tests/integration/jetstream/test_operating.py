@@ -65,7 +65,7 @@ async def test_a_log_is_moved_to_jetstream_and_back(
     assert "a copy never overwrites a log" in capsys.readouterr().err
 
 
-async def test_doctor_reports_the_leader_and_the_flush_settings(
+async def test_doctor_reports_the_log_leader_and_the_nats_fsync_settings(
     nats_cluster: NatsServers, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a fault of the servers that shows when it is too late."""

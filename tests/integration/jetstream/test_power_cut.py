@@ -139,7 +139,7 @@ async def test_a_power_cut_on_all_servers_loses_nothing_that_was_acknowledged(
     assert await after_cuts(tmp_path, "always", request) == 0
 
 
-async def test_default_server_flushing_loses_acknowledged_writes_in_a_power_cut(
+async def test_default_nats_fsync_settings_lose_acknowledged_writes_in_a_power_cut(
     tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     """Shows that the test above can fail, and why such servers are rejected."""

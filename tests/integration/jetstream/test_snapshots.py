@@ -17,7 +17,7 @@ from tests.integration.jetstream.one_node import store_on, writing
 from tests.support.jetstream import NatsServers
 
 
-async def test_a_node_that_joins_after_a_purge_begins_with_the_snapshot(
+async def test_a_log_node_that_joins_after_a_stream_purge_starts_from_the_snapshot(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a log that can only be read from its beginning, which is purged."""
@@ -41,7 +41,7 @@ async def test_a_node_that_joins_after_a_purge_begins_with_the_snapshot(
     await other.close()
 
 
-async def test_a_snapshot_closes_a_gap_that_every_server_has(
+async def test_a_snapshot_lets_a_log_node_catch_up_past_a_message_missing_on_every_nats_server(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a gap that spread to all servers, and would permanently exclude every other node."""

@@ -114,7 +114,7 @@ async def writer_cut_off(cluster: Cluster) -> None:
     ip("link", "set", cluster.machines[at], "up")
 
 
-async def test_the_majority_partition_continues_and_the_minority_does_not_respond(
+async def test_in_a_network_partition_the_majority_keeps_writing_and_the_isolated_leader_stops(
     tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     """Guards against two logs after a split, and against stale reads from an isolated writer."""

@@ -38,7 +38,7 @@ def api(servers: NatsServers, verb: str, name: str, requested: object = None) ->
     return dict(found)
 
 
-async def test_a_message_that_one_read_omitted_is_requested_again(
+async def test_a_log_node_requests_a_message_again_when_a_stream_read_omits_it(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a gap in a node's file, because the replica that responded is damaged."""
@@ -59,7 +59,7 @@ async def test_a_message_that_one_read_omitted_is_requested_again(
     other.close()
 
 
-async def test_a_node_continues_although_a_server_lacks_its_last_message(
+async def test_a_log_node_catches_up_although_a_nats_server_lacks_the_nodes_last_applied_message(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a node that is permanently excluded, because it was opened beside a damaged server."""
@@ -84,7 +84,7 @@ async def test_a_node_continues_although_a_server_lacks_its_last_message(
     store.close()
 
 
-async def test_a_message_that_no_server_has_stops_a_node(
+async def test_a_log_node_raises_and_stops_at_a_message_missing_on_every_nats_server(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a node that goes on behind a hole, with a log that is not the log."""
@@ -104,7 +104,7 @@ async def test_a_message_that_no_server_has_stops_a_node(
     other.close()
 
 
-async def test_a_file_that_is_ahead_of_the_stream_is_rejected(
+async def test_a_log_node_rejects_a_local_file_that_is_ahead_of_the_nats_stream(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against going on from a stream that lost what was acknowledged."""
@@ -126,7 +126,9 @@ async def test_a_file_that_is_ahead_of_the_stream_is_rejected(
     assert not stream.exists()
 
 
-async def test_a_file_of_another_log_is_rejected(nats_cluster: NatsServers, tmp_path: Path) -> None:
+async def test_a_log_node_rejects_a_local_file_that_belongs_to_another_log(
+    nats_cluster: NatsServers, tmp_path: Path
+) -> None:
     """Guards against two logs mixed in one file."""
     one, other = nats_cluster.new_name(), nats_cluster.new_name()
     await with_writes(store_on(nats_cluster, one, tmp_path / "1.db"), 1)
@@ -135,7 +137,7 @@ async def test_a_file_of_another_log_is_rejected(nats_cluster: NatsServers, tmp_
         store_on(nats_cluster, other, tmp_path / "1.db").follow()
 
 
-async def test_a_stream_with_an_age_limit_is_rejected(
+async def test_a_log_node_rejects_a_nats_stream_with_a_max_age(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a stream that was made by hand and forgets."""
@@ -150,7 +152,9 @@ async def test_a_stream_with_an_age_limit_is_rejected(
         store_on(nats_cluster, name, tmp_path / "1.db").follow()
 
 
-async def test_a_second_writer_deposes_the_first(nats_cluster: NatsServers, tmp_path: Path) -> None:
+async def test_a_log_node_stops_writing_once_a_second_node_writes_to_the_stream(
+    nats_cluster: NatsServers, tmp_path: Path
+) -> None:
     """Guards against two writers that both succeed."""
     name = nats_cluster.new_name()
     first = store_on(nats_cluster, name, tmp_path / "1.db")

@@ -76,7 +76,7 @@ async def issue(store: AggregateStore, cents: int, *, card: str = "x") -> None:
     await run(store, f"new {card}", b"", Address(Card, card), decide)
 
 
-async def test_a_key_always_returns_its_first_response_even_in_another_process():
+async def test_an_idempotency_key_returns_its_first_response_even_from_another_aggregate_store():
     """Guards against keys that are forgotten, and against a no that becomes a yes later."""
     log = await open_log()
     store = AggregateStore("shop", log)
@@ -107,7 +107,7 @@ async def test_two_applications_that_write_to_one_busy_aggregate_both_succeed():
     assert (await stores[0].get(Address(Card, "x"))).cents == 0
 
 
-async def test_a_renamed_event_keeps_its_name_in_the_log():
+async def test_a_renamed_event_method_reads_old_events_only_if_it_declares_the_stored_name():
     """Guards against histories that cannot be read after a method was renamed."""
 
     class Renamed(Aggregate, name="Card"):
@@ -133,7 +133,7 @@ async def test_a_renamed_event_keeps_its_name_in_the_log():
         await AggregateStore("shop", log).get(Address(Forgetful, "x"))
 
 
-def test_changes_that_cannot_be_replayed_are_rejected_where_they_occur():
+def test_a_mistyped_event_argument_or_an_assignment_outside_an_event_raises_immediately():
     """Guards against events that are written and can never be read."""
     with record_events():
         card = Card("x")
@@ -146,7 +146,7 @@ def test_changes_that_cannot_be_replayed_are_rejected_where_they_occur():
     assert Card("y").notes is not card.notes
 
 
-async def test_a_read_only_aggregate_accepts_no_events():
+async def test_calling_an_event_method_on_an_aggregate_loaded_for_reading_raises():
     """Guards against changes that seem to work and reach no log."""
     seen = await AggregateStore("shop", await open_log()).get(Address(Card, "x"))
     with pytest.raises(ConfigurationError, match="@landed"):
@@ -207,7 +207,7 @@ def test_an_event_accepts_pydantic_models():
     assert again.wishes == order.wishes == [Wish(item="tea")]
 
 
-def test_aggregate_names_map_to_ids_and_uuids_are_used_unchanged():
+def test_aggregate_string_ids_are_hashed_to_uuids_and_uuid_ids_are_used_unchanged():
     names = AggregateStore("shop", None)._names  # type: ignore[arg-type]
     own = "8e03978e-40d5-43e8-bc93-6894a57f9324"
     assert names.aggregate("Card", own.upper()).id == UUID(own)
@@ -231,7 +231,7 @@ def meter(factor: int) -> type[Aggregate]:
     return Meter
 
 
-async def test_a_long_history_is_not_read_from_its_start(monkeypatch):
+async def test_an_aggregate_with_a_long_history_is_loaded_from_its_snapshot(monkeypatch):
     """Guards against a restart after which a busy aggregate takes seconds, and a state of other rules."""
     monkeypatch.setattr(Snapshots, "every", 10)
     monkeypatch.setattr(Snapshots, "lookup_after", 3)
@@ -267,7 +267,7 @@ class Requested:
         return await self._log.read(read, timeout_s=timeout_s)
 
 
-async def test_a_renamed_class_does_not_silently_lose_its_history():
+async def test_loading_a_renamed_aggregate_class_raises_until_a_class_declares_the_stored_name():
     """Guards against cards that are all new again, because their class has another name."""
     log = await open_log()
 
@@ -327,7 +327,9 @@ async def test_an_old_response_is_erased_and_its_key_never_executes_again():
 RATES = {"tea": 2}
 
 
-def test_a_snapshot_depends_on_all_code_that_produced_it(monkeypatch):
+def test_the_snapshot_code_digest_changes_with_the_closures_and_globals_that_events_use(
+    monkeypatch,
+):
     """Guards against states that were made by rules of yesterday, and would stay."""
 
     def digest(factor: int) -> str:
@@ -350,7 +352,7 @@ def test_a_snapshot_depends_on_all_code_that_produced_it(monkeypatch):
     assert before != digest(1)
 
 
-async def test_an_oversized_write_from_a_stale_state_does_not_hide_the_first_response():
+async def test_a_retry_gets_the_first_response_even_if_stale_state_produces_an_oversized_write():
     class Draft(Aggregate):
         @event
         def written(self, text: str) -> None: ...
@@ -370,7 +372,7 @@ async def test_an_oversized_write_from_a_stale_state_does_not_hide_the_first_res
         assert await write(ahead, "third") == await write(behind, "third")
 
 
-async def test_a_log_with_several_shards_names_the_routing_rule_that_works():
+async def test_a_cross_shard_write_error_suggests_routing_by_org_id():
     async def open_sharded(rule: str) -> EmbeddedLog:
         clock = HostClock(asyncio.get_running_loop().time)
         limits = Limits(num_shards=64, routing_rule=rule)

@@ -130,7 +130,7 @@ def test_an_invalid_function_is_rejected_at_registration(landed):
         ("postgresql+asyncpg://me:p%40s%2Fs@db:5433/x?ssl=require", "host=db port=5433"),
     ],
 )
-def test_aggregates_are_stored_in_the_applications_database(url, place):
+def test_the_default_log_url_is_derived_from_the_applications_database_engine(url, place):
     """Guards against an address that has to be written twice, and another database than was meant."""
     make = create_async_engine if "asyncpg" in url else create_engine
     shown, password = without_password(default_log_url(make(url)))
@@ -148,7 +148,7 @@ def test_asyncpg_connect_args_are_translated_to_libpq_for_the_log():
     assert (found["sslmode"], found["options"]) == ("verify-full", r"-c role=the\ shop")
 
 
-def test_a_command_cannot_read_aggregates_outside_its_transaction(landed):
+def test_reading_aggregate_history_inside_a_command_raises(landed):
     """Guards against a function that waits for itself."""
 
     @landed.once
@@ -204,7 +204,7 @@ def test_the_history_shows_which_events_one_request_wrote(landed):
     assert a[0].request != a[1].request
 
 
-def test_the_log_connection_moves_to_the_servers_event_loop(tmp_path):
+def test_aggregates_stay_accessible_before_during_and_after_the_servers_lifespan(tmp_path):
     """Guards against requests that change threads, and a log that is lost when the server stops."""
     shop = Landed("hosted", f"sqlite:///{tmp_path}/cards.sqlite", caller="anonymous")
 
@@ -235,7 +235,7 @@ def test_the_log_connection_moves_to_the_servers_event_loop(tmp_path):
     asyncio.run(shop.close())
 
 
-def test_an_undecorated_function_is_inspected_only_once(landed, monkeypatch):
+def test_run_sync_inspects_an_undecorated_function_only_once_across_calls(landed, monkeypatch):
     """Guards against calls that take longer to be understood than to be carried out."""
     read = []
 
@@ -253,7 +253,7 @@ def test_an_undecorated_function_is_inspected_only_once(landed, monkeypatch):
     assert len(read) == 1
 
 
-def test_a_server_purges_old_responses_automatically():
+def test_a_running_application_purges_stored_responses_older_than_the_response_ttl():
     """Guards against a configured age that is not enforced."""
     shop = Landed("shop", "memory:", caller="anonymous", response_ttl=timedelta(seconds=-60))
 

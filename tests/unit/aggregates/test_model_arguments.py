@@ -32,7 +32,7 @@ def add(cart: Cart) -> int:
 
 
 @pytest.mark.real_loop
-async def test_aliased_fields_do_not_fall_back_to_their_defaults(tmp_path):
+async def test_aliased_pydantic_fields_in_event_arguments_keep_their_values_on_replay(tmp_path):
     url = f"sqlite:///{tmp_path}/log"
     landed = Landed("shop", url)
     returned = await landed.run(add, key="1", cart="c")
@@ -82,7 +82,7 @@ def next_release(tmp_path):
         ("model", date, date.today),
     ],
 )
-def test_a_new_field_of_a_stored_argument_needs_a_constant_default(
+def test_replaying_old_events_requires_a_constant_default_for_a_field_added_to_an_argument(
     next_release, record, kind, build
 ):
     annotation = RECORDS[record](kind, build)
@@ -101,7 +101,7 @@ def test_a_new_field_of_a_stored_argument_needs_a_constant_default(
             next_release.aggregates.get_sync(Box, "a")
 
 
-def test_aggregates_do_not_share_the_default_of_a_new_argument(next_release):
+def test_each_replayed_aggregate_gets_its_own_copy_of_a_new_event_arguments_default(next_release):
     @dataclass
     class Tally:
         count: int = 0

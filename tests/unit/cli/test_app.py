@@ -48,7 +48,9 @@ def test_the_version_is_printed_as_text_or_json(capsys):
         (KeyboardInterrupt(), 130),
     ],
 )
-def test_a_usage_error_prints_one_line_and_sets_the_exit_code(capsys, scratch, raised, code):
+def test_an_expected_cli_error_sets_its_exit_code_without_a_traceback(
+    capsys, scratch, raised, code
+):
     @scratch.command()
     def fail() -> None:
         raise raised
@@ -89,7 +91,7 @@ def test_wrong_usage_is_exit_code_2(capsys):
         assert err.splitlines()[-1].startswith("Error: ")
 
 
-def test_a_bug_keeps_its_traceback(scratch):
+def test_an_unexpected_exception_in_a_cli_command_propagates_with_its_traceback(scratch):
     @scratch.command()
     def fail() -> None:
         raise ZeroDivisionError

@@ -32,7 +32,7 @@ def test_the_requirements_page_lists_every_conformance_requirement():
 
 
 @pytest.mark.real_loop
-def test_requirements_are_run_on_scratch_logs_and_counted(capsys):
+def test_conform_reports_the_number_of_passed_requirements_for_each_storage_engine(capsys):
     code, out, err = run(capsys, "--only", "versions follow one another")
     assert (0, "") == (code, err)
     assert out == "versions follow one another: held\nheld: memory 1 of 1, SQLite 1 of 1\n"
@@ -55,7 +55,7 @@ def test_conform_checks_a_users_database_and_leaves_it_unchanged(capsys, postgre
 
 
 @pytest.mark.real_loop
-def test_a_failed_requirement_is_named_with_its_location(capsys, monkeypatch):
+def test_conform_prints_a_failed_requirement_with_its_source_location(capsys, monkeypatch):
     requirements = {each.name: each for each in all_requirements()}
 
     async def broken(trial):

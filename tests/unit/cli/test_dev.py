@@ -6,7 +6,7 @@ import pytest
 from landed.cli.app import run
 
 
-def test_send_prints_the_events_timeline(
+def test_dev_send_prints_the_processing_timeline_of_the_sent_event(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against an error of one function that reads as if the event had not been sent."""

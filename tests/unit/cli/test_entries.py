@@ -19,7 +19,7 @@ def run(capsys, *arguments: object) -> tuple[int, str, str]:
     return code, out, err
 
 
-def test_appended_events_are_read_listed_trimmed_and_deleted(tmp_path, capsys):
+def test_the_log_cli_appends_reads_lists_trims_and_deletes_events(tmp_path, capsys):
     url = f"sqlite:///{tmp_path}/log.db"
     for at, value in enumerate(('{"cents": 5}', "plain text")):
         assert run(capsys, "append", url, KEY, value, "--expect", at) == (
@@ -45,7 +45,7 @@ def test_appended_events_are_read_listed_trimmed_and_deleted(tmp_path, capsys):
     assert run(capsys, "list", url) == (0, "", "")
 
 
-def test_changes_are_printed_as_they_are_committed(tmp_path, capsys):
+def test_log_watch_prints_a_committed_event(tmp_path, capsys):
     url = f"sqlite:///{tmp_path}/log.db"
     run(capsys, "append", url, KEY, "first")
     command = [sys.executable, "-m", "landed", "log", "watch", url, "--json"]
@@ -59,7 +59,7 @@ def test_changes_are_printed_as_they_are_committed(tmp_path, capsys):
     )
 
 
-def test_a_value_that_json_cannot_show_is_shown_as_text(tmp_path, capsys):
+def test_log_read_prints_a_malformed_or_too_deeply_nested_json_value_as_a_string(tmp_path, capsys):
     """Guards against one hostile event that keeps an operator from reading a log."""
     url = f"sqlite:///{tmp_path}/log.db"
     for value in ('"\\ud800"', "[" * 5_000):

@@ -23,7 +23,7 @@ def broken(monkeypatch):
     )
 
 
-def test_passing_runs_are_counted_with_their_coverage(capsys):
+def test_explore_prints_the_count_and_coverage_of_passing_simulation_runs(capsys):
     code, out, err = run(capsys, "--seeds", "3", "--start", "40")
     assert (0, "") == (code, err)  # no progress bar without a terminal
     assert out.startswith("3 runs from seed 40, 2 to 5 replicas on memory or SQLite: clean\n")
@@ -39,7 +39,7 @@ def test_explore_prints_its_summary_as_json(capsys):
     assert reported["calls"] > 0
 
 
-def test_failure_prints_a_trace_and_the_replay_command(capsys, broken):
+def test_explore_prints_a_trace_and_a_replay_command_for_a_failed_run(capsys, broken):
     code, out, _ = run(capsys, "--seeds", "25", "--replicas", "3")
     assert code == 1
     assert "\nwhat is wrong\n  a " in out
@@ -64,7 +64,7 @@ def test_a_failure_report_as_json_names_the_seed_and_the_command(capsys, broken)
     assert failure["violations"][0]["sentence"]
 
 
-def test_one_seed_is_replayed_with_its_whole_timeline(capsys):
+def test_explore_prints_the_whole_timeline_of_a_single_seed(capsys):
     code, out, _ = run(capsys, "--seed", "3")
     assert code == 0
     assert out.startswith("seed 3\n    0.0000s  server     server.listening")
@@ -73,7 +73,7 @@ def test_one_seed_is_replayed_with_its_whole_timeline(capsys):
     assert (0, 3, []) == (code, json.loads(out)["seed"], json.loads(out)["violations"])
 
 
-def test_the_sqlite_engine_can_be_chosen(capsys):
+def test_explore_runs_on_sqlite_with_the_engine_option(capsys):
     code, out, _ = run(capsys, "--seeds", "1", "--engine", "sqlite")
     assert code == 0
     assert "on sqlite: clean" in out
@@ -104,7 +104,7 @@ def test_a_simulation_is_rendered_as_a_self_contained_page(capsys, tmp_path):
         assert foreign not in html
 
 
-def test_failure_is_saved_as_text_and_html(capsys, broken, tmp_path):
+def test_explore_saves_a_failed_runs_timeline_as_text_and_html(capsys, broken, tmp_path):
     folder = tmp_path / "wrong"
     code, out, err = run(capsys, "--seeds", "60", "--jobs", "1", "--save", str(folder))
     assert code == 1
@@ -122,7 +122,9 @@ def test_an_html_report_of_passing_runs_requires_a_seed(capsys, tmp_path):
     assert "name a run by --seed" in err
 
 
-def test_unwritable_report_is_a_one_line_error(capsys, tmp_path):
+def test_explore_prints_an_error_without_a_traceback_for_an_unwritable_report_path(
+    capsys, tmp_path
+):
     code, _, err = run(capsys, "--seed", "1", "--html", str(tmp_path / "no" / "run.html"))
     assert code == 2
     assert "cannot write" in err

@@ -26,7 +26,7 @@ def test_every_command_has_a_complete_one_line_summary(capsys, group):
     assert [] == [line for line in shown if line.endswith("...")]
 
 
-def test_command_list_is_not_empty():
+def test_the_help_tests_discover_more_than_35_cli_commands():
     assert len(ALL) > 35  # groups are none of them
 
 

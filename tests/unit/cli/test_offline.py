@@ -57,7 +57,7 @@ def test_sync_sends_queued_events_and_reports_progress(store, tmp_path, capsys):
     assert capsys.readouterr().out == "0 landed, 0 left\n"
 
 
-def test_incomplete_sync_prints_the_reason_and_fails(store, capsys):
+def test_queue_sync_exits_with_1_and_prints_the_reason_if_the_log_is_unreachable(store, capsys):
     nobody = "landed://127.0.0.1:1"
     assert run(["log", "queue", "sync", str(store), "--log", nobody, "--timeout", "0.1"]) == 1
     shown = capsys.readouterr().out
@@ -65,7 +65,9 @@ def test_incomplete_sync_prints_the_reason_and_fails(store, capsys):
     assert "timed out; last error:" in shown
 
 
-def test_operator_can_abandon_and_unblock(store, tmp_path, capsys):
+def test_queue_abandon_drops_a_blocked_event_so_that_the_remaining_events_sync(
+    store, tmp_path, capsys
+):
     block(store)
     log = f"sqlite:///{tmp_path}/log.db"
     assert run(["log", "queue", "sync", str(store), "--log", log]) == 1
@@ -106,12 +108,14 @@ def test_blocked_device_event_is_resolved_with_the_printed_command_while_the_dev
 
 
 @pytest.mark.parametrize("command", [["status"], ["sync", "--log", "memory:"]])
-def test_a_mistyped_path_makes_no_new_queue(command, tmp_path, capsys):
+def test_a_queue_command_on_a_missing_path_fails_without_creating_a_queue_file(
+    command, tmp_path, capsys
+):
     path = tmp_path / "typo.db"
     assert run(["log", "queue", command[0], str(path), *command[1:]]) == 2
     assert "there is no queue at" in capsys.readouterr().err.lower()
     assert not path.exists()
 
 
-def test_a_malformed_key_is_a_usage_error(store, capsys):
+def test_queue_unblock_reports_a_malformed_aggregate_key_as_a_usage_error(store, capsys):
     assert run(["log", "queue", "unblock", str(store), "--key", "x"]) == 2

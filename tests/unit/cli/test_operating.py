@@ -61,7 +61,7 @@ def stored(number: int, type_: str) -> str:
     return json.dumps({"headers": headers, "body": body})
 
 
-def test_replay_and_its_quarantined_events_are_resolved_with_commands(
+def test_an_operator_can_run_a_replay_and_resolve_its_quarantined_events_from_the_cli(
     landed, tmp_path, monkeypatch
 ):
     """Operators' commands share their options and their way to print: one that breaks breaks all."""
@@ -127,7 +127,7 @@ def test_replay_and_its_quarantined_events_are_resolved_with_commands(
     assert landed("retention", "explain", "operated_app:landed")[0] == 0
 
 
-def test_missing_or_malformed_input_is_a_one_line_error(landed):
+def test_operator_commands_print_a_one_line_error_for_missing_or_malformed_input(landed):
     for arguments, message in (
         (("incidents", "list"), "Pass --app"),
         (

@@ -33,7 +33,7 @@ def lower(capsys, path: Path, to: int, *more: str) -> tuple[int, str, str]:
     return run(capsys, "lower-sequence", path, *options, *more)
 
 
-def test_intact_log_passes_the_check(path, capsys):
+def test_log_verify_reports_an_intact_log_as_sound(path, capsys):
     code, out, _ = run(capsys, "verify", path)
     assert (0, "4 entries, 1 aggregates: sound\n") == (code, out)
     code, out, _ = run(capsys, "verify", path, "--json")
@@ -60,7 +60,7 @@ def test_checking_a_damaged_log_never_prints_a_traceback(tmp_path, capsys):
     assert run(capsys, "verify", path)[0] == 1
 
 
-def test_trigger_in_a_log_is_reported_by_name(path, capsys):
+def test_log_verify_fails_and_names_an_unexpected_sqlite_trigger(path, capsys):
     """Guards against a file that changes what is written to it."""
     with raw(path) as connection:
         connection.execute("CREATE TRIGGER thief AFTER INSERT ON packs BEGIN SELECT 1; END")
@@ -71,7 +71,7 @@ def test_trigger_in_a_log_is_reported_by_name(path, capsys):
         pass
 
 
-def test_a_log_in_use_is_copied_as_a_consistent_snapshot(tmp_path, capsys):
+def test_log_backup_copies_an_open_log_as_a_consistent_snapshot(tmp_path, capsys):
     """Guards against a backup that lacks what stands in the write-ahead log."""
     path, copy = tmp_path / "log.db", tmp_path / "copy.db"
     with opened(path) as log:
@@ -89,7 +89,7 @@ def test_a_log_in_use_is_copied_as_a_consistent_snapshot(tmp_path, capsys):
         assert log.versions(key(1)) == [1]
 
 
-def test_damaged_log_reports_each_finding_and_fails(path, capsys):
+def test_log_verify_fails_and_reports_the_position_of_a_corrupt_payload(path, capsys):
     with raw(path) as connection:
         row = next(whole_packs(connection, 0))
         bodies, at = row[2], next(DecodedPack(row).entries()).size
@@ -103,21 +103,23 @@ def test_damaged_log_reports_each_finding_and_fails(path, capsys):
     assert (1, 1) == (code, len(json.loads(out)["findings"]))
 
 
-def test_file_that_is_not_a_log_is_a_one_line_error(tmp_path, capsys):
+def test_log_verify_prints_a_one_line_error_for_a_missing_file(tmp_path, capsys):
     code, out, err = run(capsys, "verify", tmp_path / "nothing.db")
     assert (2, "") == (code, out)
     assert err.startswith("landed: There is no log at ")
     assert err.count("\n") == 1
 
 
-def test_a_log_in_use_is_not_touched(path, capsys):
+def test_lower_sequence_fails_on_a_log_that_is_in_use(path, capsys):
     with opened(path):
         code, _, err = lower(capsys, path, 2)
     assert code == 1
     assert "use landed log serve" in err
 
 
-def test_a_repair_lowers_a_clients_highest_sequence_and_is_listed(path, capsys):
+def test_lower_sequence_lowers_a_clients_highest_sequence_and_appears_in_the_repair_history(
+    path, capsys
+):
     assert (0, f"highest sequence: {2**64 - 1} -> 2\n", "") == lower(capsys, path, 2)
     code, out, _ = lower(capsys, path, 1, "--json")
     assert (0, {"before": 2, "after": 1}) == (code, json.loads(out))
@@ -132,7 +134,7 @@ def test_a_repair_lowers_a_clients_highest_sequence_and_is_listed(path, capsys):
     assert ["lower-sequence", "lower-sequence"] == [repair["action"] for repair in json.loads(out)]
 
 
-def test_highest_sequence_below_a_readable_sequence_is_rejected(path, capsys):
+def test_lower_sequence_rejects_a_value_below_the_sequence_of_a_readable_event(path, capsys):
     with opened(path) as log:
         log.write(key(1), 2, enforce=False)
     code, _, err = lower(capsys, path, 1)
@@ -149,7 +151,7 @@ def test_an_invalid_aggregate_key_is_a_usage_error(path, capsys):
     assert "org/type/id" in err
 
 
-def test_marking_a_log_as_restored_raises_its_epoch(path, capsys):
+def test_marking_a_log_as_restored_increments_its_restore_epoch(path, capsys):
     code, out, _ = run(capsys, "restored", path, "--reason", "backup of May")
     assert (0, "restore epoch: 0 -> 1\n") == (code, out)
     with opened(path) as log:

@@ -54,14 +54,14 @@ def test_an_address_round_trips_through_parsing_and_printing(text, address):
         "host:٣",
     ],
 )
-def test_invalid_address_is_rejected(text):
+def test_an_invalid_listen_address_is_rejected(text):
     with pytest.raises(ConfigurationError, match="--listen"):
         parse_address(text, "--listen")
 
 
 @pytest.mark.parametrize("flag", ["--listen", "--admin"])
 @pytest.mark.parametrize("address", ["0.0.0.0:0", "[::]:0", "10.0.0.1:0", "example.org:0"])
-def test_non_loopback_address_needs_an_explicit_option(capsys, flag, address):
+def test_serving_on_a_non_loopback_address_requires_the_insecure_flag(capsys, flag, address):
     code = door.run(["log", "serve", "--engine", "memory:", flag, address])
     assert 2 == code
     err = capsys.readouterr().err
@@ -121,7 +121,7 @@ class NoonClock:
         ),
     ],
 )
-def test_a_log_event_prints_one_line(form, line):
+def test_a_server_diagnostic_is_logged_as_one_line_even_if_a_value_contains_a_newline(form, line):
     out = io.StringIO()
     log_to(form, NoonClock(), out=out)(
         "server.closed", {"port": 1, "reason": 'a "b"\nc', "none": ""}
@@ -131,14 +131,14 @@ def test_a_log_event_prints_one_line(form, line):
         assert 1 == json.loads(out.getvalue())["port"]
 
 
-def test_frequent_event_names_match_the_emitted_names():
+def test_every_diagnostic_listed_as_verbose_only_appears_in_the_source_code():
     """Guards against a log event that is renamed, and is then printed with every commit."""
     sources = Path(landed.__file__).parent.rglob("*.py")
     recorded = "".join(path.read_text() for path in sources if path.name != "cli/options.py")
     assert {name for name in FREQUENT if f'"{name}"' not in recorded} == set()
 
 
-def test_frequent_events_are_logged_only_with_verbose():
+def test_high_frequency_server_diagnostics_are_logged_only_in_verbose_mode():
     for is_verbose, lines in ((False, 0), (True, len(FREQUENT))):
         out = io.StringIO()
         on_event = log_to(LogFormat.TEXT, NoonClock(), is_verbose=is_verbose, out=out)
@@ -147,7 +147,7 @@ def test_frequent_events_are_logged_only_with_verbose():
         assert lines == out.getvalue().count("\n")
 
 
-def test_closed_log_pipe_does_not_stop_the_server():
+def test_a_broken_pipe_on_the_logging_output_does_not_raise():
     class Gone(io.StringIO):
         def write(self, _text: str) -> int:
             raise BrokenPipeError
@@ -155,7 +155,7 @@ def test_closed_log_pipe_does_not_stop_the_server():
     log_to(LogFormat.TEXT, NoonClock(), out=Gone())("server.closed", {})
 
 
-def test_client_triggered_events_are_limited_to_one_line_per_second():
+def test_diagnostics_that_a_client_can_trigger_are_logged_at_most_once_per_second():
     """Guards against a disk full of lines, written by a stranger who sends garbage."""
     out, clock = io.StringIO(), ManualClock(0)
     on_event = log_to(LogFormat.TEXT, clock, out=out)
@@ -168,7 +168,7 @@ def test_client_triggered_events_are_limited_to_one_line_per_second():
     assert second.endswith("reason=garbage and_more=99")
 
 
-def test_stalled_log_reader_blocks_nothing():
+def test_logging_does_not_block_when_stderr_is_not_being_read():
     """Guards against a server that waits for the reader of its log."""
     program = """
 import sys
@@ -185,7 +185,9 @@ print("went on")
         assert process.wait(60) == 0, "nor does it wait at its end"
 
 
-async def test_commit_with_an_unknown_outcome_exits_with_a_reason(monkeypatch, capsys):
+async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown_outcome(
+    monkeypatch, capsys
+):
     opened = []
 
     async def open_engine(_url, *, limits, clock, on_event):
@@ -238,7 +240,7 @@ libc.fflush(None)
 @pytest.mark.skipif(
     not hasattr(ctypes.CDLL(None), "malloc_info"), reason="the C library is not glibc"
 )
-def test_the_threads_of_a_server_share_one_heap():
+def test_the_log_servers_threads_share_one_malloc_arena():
     reported = subprocess.run(  # a process, since it is set once for all of it
         [sys.executable, "-c", _THREADS_THAT_ALLOCATE], capture_output=True, check=True, timeout=60
     )
@@ -246,7 +248,7 @@ def test_the_threads_of_a_server_share_one_heap():
     assert reported.stdout.count(b"<heap nr=") == 1
 
 
-def test_key_lines_are_parsed_for_any_caller_name(tmp_path, capsys):
+def test_keygen_prints_a_valid_callers_file_entry_for_a_name_that_contains_quotes(tmp_path, capsys):
     """Guards against a callers' file that a Landed command has made unreadable."""
     assert door.run(["log", "keygen", 'the "new" till']) == 0
     path = tmp_path / "callers.toml"
@@ -258,7 +260,9 @@ def test_key_lines_are_parsed_for_any_caller_name(tmp_path, capsys):
     assert "--client-id must be a UUID" in err
 
 
-async def test_a_certificate_is_renewed_although_the_callers_file_is_invalid(tmp_path, monkeypatch):
+async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_is_invalid(
+    tmp_path, monkeypatch
+):
     """Guards against a certificate that runs out because of a mistake in another file."""
     monkeypatch.setattr(cli_serve, "FILES_EVERY_S", 0.01)
     callers, certificate = tmp_path / "callers.toml", tmp_path / "cert.pem"
@@ -282,7 +286,9 @@ async def test_a_certificate_is_renewed_although_the_callers_file_is_invalid(tmp
     assert notes[0] == "server.files_rejected"
 
 
-def test_callers_with_certificates_need_an_authority_when_the_server_starts(tmp_path, capsys):
+def test_the_server_requires_tls_client_ca_at_startup_if_callers_use_client_certificates(
+    tmp_path, capsys
+):
     """Guards against a server that starts and then turns away everybody in its file."""
     callers = tmp_path / "callers.toml"
     callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")

@@ -19,7 +19,7 @@ def landed(tmp_path):
     return Landed("shop", create_engine(f"sqlite:///{tmp_path}/shop.db"))
 
 
-def test_a_synchronous_function_does_not_block_the_event_loop(landed):
+def test_a_synchronous_auth_function_runs_outside_the_event_loop_thread(landed):
     threads = []
 
     def staff(request: "Unresolved"):  # noqa: F821  # as under TYPE_CHECKING
@@ -64,7 +64,7 @@ def default(request: Request, db=Depends(object)): ...  # noqa: B008
 
 
 @pytest.mark.parametrize("auth", [annotated, default])
-def test_an_auth_function_with_a_dependency_is_rejected(landed, auth):
+def test_an_auth_function_that_uses_fastapi_depends_is_rejected(landed, auth):
     with pytest.raises(ConfigurationError, match=f"auth={auth.__name__} uses Depends"):
         landed.install(FastAPI(), auth=auth)
     with pytest.raises(ConfigurationError, match=f"auth={auth.__name__} uses Depends"):
@@ -72,14 +72,16 @@ def test_an_auth_function_with_a_dependency_is_rejected(landed, auth):
 
 
 @pytest.mark.parametrize("auth", [HTTPBasic(), OAuth2PasswordBearer("/"), APIKeyHeader(name="key")])
-def test_a_security_scheme_that_verifies_nothing_is_rejected(landed, auth):
+def test_a_fastapi_security_scheme_that_does_not_verify_credentials_is_rejected_as_auth(
+    landed, auth
+):
     with pytest.raises(ConfigurationError, match="does not verify"):
         landed.install(FastAPI(), auth=auth)
     with pytest.raises(ConfigurationError, match="does not verify"):
         landed.asgi(auth=auth)
 
 
-def test_a_security_scheme_with_its_own_check_is_accepted(landed):
+def test_a_fastapi_security_scheme_subclass_that_overrides_call_is_accepted_as_auth(landed):
     class Verifying(HTTPBasic):
         async def __call__(self, request: Request): ...
 
@@ -88,7 +90,7 @@ def test_a_security_scheme_with_its_own_check_is_accepted(landed):
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("has_browsers", [False, True])
-async def test_each_mount_has_its_own_access_rules(tmp_path, has_browsers):
+async def test_each_asgi_mount_applies_its_own_dashboard_access_rules(tmp_path, has_browsers):
     """Guards against a public port that serves the dashboard of an internal one."""
     engine = create_engine(f"sqlite:///{tmp_path}/shop.db")
     landed = Landed("shop", engine, caller="anonymous")

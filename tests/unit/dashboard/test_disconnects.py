@@ -40,7 +40,7 @@ async def test_disconnect_during_a_dashboard_request_is_not_an_error():
     assert sent == []
 
 
-async def test_disconnect_during_an_idempotent_request_is_not_an_error():
+async def test_a_disconnect_while_reading_an_idempotent_requests_body_raises_an_http_exception():
     """Guards against the same in an application's own functions."""
 
     async def receive() -> dict[str, str]:

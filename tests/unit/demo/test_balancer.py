@@ -112,7 +112,7 @@ async def send(port: int, data: bytes) -> bytes:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the length of the queue is read from Linux")
-async def test_many_connections_may_wait_to_be_accepted():
+async def test_the_balancer_listens_with_a_backlog_of_4096_or_the_system_maximum():
     """Guards against a storm of connections that the kernel drops, each to be tried a second later."""
     async with balancing(responding) as bench:
         info = bench.listening.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 32)
@@ -136,7 +136,9 @@ async def test_requests_are_balanced_round_robin_and_forwarded_unchanged():
 
 
 @pytest.mark.parametrize("broken", [resetting, closing_unread])
-async def test_a_request_without_a_response_is_unknown_and_not_resent(broken):
+async def test_the_balancer_returns_502_and_does_not_resend_when_a_replica_sends_no_response(
+    broken,
+):
     async with balancing(broken, broken) as bench:
         response = await send(bench.port, post())
         assert response.startswith(b"HTTP/1.1 502 ")
@@ -177,7 +179,7 @@ async def test_a_refused_connection_fails_over_to_the_next_replica():
         assert len(bench.nodes[0].requests) == 3
 
 
-async def test_the_balancer_drops_a_response_only_on_request_and_after_the_replica_sent_it():
+async def test_the_lose_response_header_makes_the_balancer_forward_a_post_and_drop_the_response():
     async with balancing(responding) as bench:
         assert await send(bench.port, post("Demo-Lose-Response: 1")) == b""
         assert len(bench.nodes[0].requests) == 1
@@ -200,13 +202,15 @@ async def test_the_balancer_drops_a_response_only_on_request_and_after_the_repli
         (b"GET / HTTP/1.1\r\nX: " + b"x" * 70_000 + b"\r\n\r\n", 431),
     ],
 )
-async def test_a_request_that_cannot_be_forwarded_faithfully_is_rejected(data, status):
+async def test_the_balancer_rejects_a_malformed_or_unsupported_request_without_forwarding_it(
+    data, status
+):
     async with balancing(responding) as bench:
         assert (await send(bench.port, data)).startswith(f"HTTP/1.1 {status} ".encode())
         assert bench.nodes[0].requests == []
 
 
-async def test_a_request_that_never_ends_reaches_no_replica():
+async def test_the_balancer_does_not_forward_a_request_with_a_truncated_body():
     async with balancing(responding) as bench:
         reader, writer = await asyncio.open_connection("127.0.0.1", bench.port)
         writer.write(post()[:-1])

@@ -21,7 +21,7 @@ def shell(script: str) -> list[str]:
     return ["/bin/sh", "-c", script]
 
 
-async def test_a_failed_restart_is_reported_and_retried(
+async def test_a_failed_restart_of_a_child_process_is_reported_and_retried(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     monkeypatch.setattr(processes, "RESTART_PAUSE_S", 0.0)
@@ -57,7 +57,9 @@ async def test_a_failed_restart_is_reported_and_retried(
         assert words in error
 
 
-def test_a_process_that_does_not_restart_is_reported_once(capsys: pytest.CaptureFixture[str]):
+def test_repeated_restart_failures_with_the_same_error_are_printed_once(
+    capsys: pytest.CaptureFixture[str],
+):
     on_event = _report_restart_failures(ignore_event)
     for error in ("no room", "no room", "no memory"):
         on_event("child.failed", {"name": "log", "error": error})

@@ -12,7 +12,9 @@ from landed.db.engines import open_engine
 from tests.support.transactions import transact
 
 
-def test_a_commit_into_a_removed_file_is_not_acknowledged(tmp_path: Path) -> None:
+def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_removed(
+    tmp_path: Path,
+) -> None:
     """Guards against receipts and effects that are gone when the process ends."""
     engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))

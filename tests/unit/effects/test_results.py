@@ -35,7 +35,9 @@ async def test_a_closing_event_loop_does_not_wait_for_unstored_outcomes():
 
 
 @pytest.mark.parametrize("seed", range(40))
-async def test_a_group_commit_waits_for_running_calls_at_most_as_long_as_three_writes(seed):
+async def test_a_group_commit_of_outcomes_waits_for_running_api_calls_at_most_three_write_durations(
+    seed,
+):
     rng, now = random.Random(seed), asyncio.get_running_loop().time
     origin_s, write_s = now(), rng.choice([0.002, 0.01, 0.5])
     starts = [rng.uniform(0, 40 * write_s) for _ in range(rng.randint(1, 30))]

@@ -36,7 +36,7 @@ async def run_for(seconds: float, loop: Any, run: WorkerRun, **options: Any) -> 
     await run_loop(loop, run, **{"on_event": ignore_event, **options})
 
 
-async def test_a_failed_loop_iteration_is_reported_and_the_loop_continues():
+async def test_a_worker_loop_reports_a_storage_failure_and_continues():
     events: list[str] = []
     loop = Scripted(None, None, 1)
     await run_for(10, loop, WorkerRun(), on_event=lambda name, _: events.append(name))
@@ -82,7 +82,7 @@ async def test_a_loop_iteration_that_outlasts_the_grace_period_is_cancelled():
     assert asyncio.get_running_loop().time() - started_s == pytest.approx(6)
 
 
-async def test_the_first_wakeup_is_immediate_and_later_ones_are_combined():
+async def test_the_first_worker_wakeup_is_immediate_and_later_wakeups_are_debounced():
     signal = Signal()
     first = signal.next
     signal.wake_debounced()
@@ -96,7 +96,7 @@ async def test_the_first_wakeup_is_immediate_and_later_ones_are_combined():
 
 
 @pytest.mark.parametrize(("serves_all_queues", "remote_count"), [(True, 0), (False, 1)])
-async def test_other_processes_are_notified_unless_this_one_serves_all_queues(
+async def test_a_wakeup_notifies_other_processes_unless_a_local_worker_serves_all_queues(
     serves_all_queues, remote_count
 ):
     remote: list[None] = []
@@ -108,7 +108,7 @@ async def test_other_processes_are_notified_unless_this_one_serves_all_queues(
 
 
 @pytest.mark.real_loop
-async def test_a_wakeup_skips_a_closed_event_loop():
+async def test_a_wakeup_skips_a_subscriber_whose_event_loop_is_closed():
     wakeup, woken = Wakeup(), asyncio.Event()
     forgotten = wakeup.subscribe(pytest.fail)
 

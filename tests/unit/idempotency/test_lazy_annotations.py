@@ -38,7 +38,7 @@ async def test_a_dependency_may_have_a_type_that_only_the_type_checker_imports(l
             assert (await client.post("/", headers={"Idempotency-Key": "1"})).json() == "5"
 
 
-def test_an_argument_of_an_undefined_type_is_rejected_with_the_fix(landed):
+def test_once_rejects_an_argument_type_imported_only_for_type_checking_and_explains_the_fix(landed):
     def place(db: Session, price: Decimal) -> None: ...
 
     with pytest.raises(ConfigurationError, match="outside of `if TYPE_CHECKING:`"):

@@ -98,14 +98,14 @@ async def aggregate_and_forgotten_return(card: Card) -> dict:
         (session_and_aggregate, "in a projection"),
     ],
 )
-def test_a_function_that_cannot_be_idempotent_fails_at_startup(function, message):
+def test_the_once_decorator_rejects_an_unsupported_function_at_startup(function, message):
     """Guards against a mistake that the first customer's request would find."""
     with pytest.raises(ConfigurationError, match=message):
         landed.once(function)
 
 
 @pytest.mark.parametrize("caller", [None, True])
-def test_a_route_without_a_caller_fails_at_startup(caller):
+def test_the_once_decorator_fails_at_startup_without_a_valid_caller_option(caller):
     """Guards against a caller who gets another caller's response."""
     with pytest.raises(ConfigurationError, match="caller="):
         Landed("shop", create_engine("sqlite://"), caller=caller).once(another_engine)
@@ -114,7 +114,7 @@ def test_a_route_without_a_caller_fails_at_startup(caller):
 @pytest.mark.parametrize(
     ("key", "message"), [("requird", "optional"), (lambda cart: cart, "not a parameter of plain")]
 )
-def test_an_invalid_key_option_fails_at_startup(key, message):
+def test_the_once_decorator_rejects_an_invalid_key_option_at_startup(key, message):
     """Guards against a misspelt setting that lets requests without a key pass."""
 
     async def plain(new: str, db: AsyncSession) -> None: ...
@@ -129,7 +129,7 @@ class User:
 
 
 @pytest.mark.parametrize("caller", [User(1), {"sub": "ann", "exp": 1}, object(), True, ""])
-def test_a_caller_that_differs_on_every_request_is_rejected(caller):
+def test_a_caller_identity_that_would_change_on_a_retry_is_rejected(caller):
     """Guards against keys that belong to an address in memory or to the time of a login."""
     keys = KeyStore("shop", create_engine("sqlite://"))
     with pytest.raises(ConfigurationError, match="same caller on a retry"):
@@ -137,7 +137,7 @@ def test_a_caller_that_differs_on_every_request_is_rejected(caller):
 
 
 @pytest.mark.parametrize("place", [FastAPI(), APIRouter(), Flask("shop"), Blueprint("b", "b")])
-def test_once_above_the_route_decorator_fails_at_startup(place):
+def test_the_once_decorator_placed_above_the_route_decorator_fails_at_startup(place):
     """Guards against a route that calls the bare function, unprotected and silent."""
     with pytest.raises(ConfigurationError, match="below"):
 
@@ -152,7 +152,7 @@ class Routers:
     orders = APIRouter()
 
 
-def test_once_above_a_route_is_found_wherever_its_router_is():
+def test_a_misplaced_once_decorator_is_detected_when_the_router_is_a_class_attribute():
     """Guards against a check that sees only routers with a name of their own in the module."""
     with pytest.raises(ConfigurationError, match="below"):
 
@@ -161,7 +161,7 @@ def test_once_above_a_route_is_found_wherever_its_router_is():
         async def add(db: Annotated[AsyncSession, Depends(list)]) -> None: ...
 
 
-def test_a_streaming_route_fails_at_startup():
+def test_the_once_decorator_on_a_streaming_route_fails_at_startup():
     """Guards against an unannotated response that turns out not to be storable at the first request."""
     with pytest.raises(
         ConfigurationError, match="remove response_class=StreamingResponse from its route"
@@ -211,7 +211,7 @@ async def test_a_route_that_calls_the_undecorated_function_fails_at_startup(tmp_
             pass
 
 
-async def test_a_direct_call_bypasses_idempotency():
+async def test_a_once_decorated_function_can_be_called_directly_without_a_request():
     """Guards against unit tests that need a request."""
 
     @landed.once

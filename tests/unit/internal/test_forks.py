@@ -44,7 +44,9 @@ def in_child(work: Callable[[], object]) -> str:
     return response
 
 
-def test_a_queue_raises_in_a_forked_child_and_works_in_the_parent(tmp_path: Path) -> None:
+def test_a_device_queue_raises_in_a_forked_child_and_still_works_in_the_parent(
+    tmp_path: Path,
+) -> None:
     """Guards against "saved" for an event that no file will hold."""
     queue = DeviceQueue.open(tmp_path / "queue.db")
     queue.enqueue(KEY, 1, b"before")
@@ -79,7 +81,7 @@ def test_a_forked_child_does_not_use_the_parents_connections(tmp_path: Path) -> 
     engine.dispose()
 
 
-def test_closing_a_log_in_a_child_closes_nothing(tmp_path: Path) -> None:
+def test_closing_an_embedded_log_in_a_forked_child_is_a_no_op(tmp_path: Path) -> None:
     """Guards against a child that waits for the parent's threads, or ends the parent's files."""
 
     async def run() -> None:
@@ -96,7 +98,9 @@ def test_closing_a_log_in_a_child_closes_nothing(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
-def test_a_forked_child_of_a_killed_owner_does_not_hold_the_log_lock(tmp_path: Path) -> None:
+def test_the_log_file_lock_is_released_when_its_owner_is_killed_even_if_a_forked_child_lives(
+    tmp_path: Path,
+) -> None:
     """Guards against a service that cannot start again while a process it forked lives."""
     path = tmp_path / "log.db"
     own, theirs = os.pipe()

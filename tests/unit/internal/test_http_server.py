@@ -75,7 +75,7 @@ async def test_a_connection_with_an_unfinished_request_is_closed(monkeypatch, se
     ("host", "has_response"),
     [("evil.example", False), ("127.0.0.1.evil.example:80", False), ("localhost:8080", True)],
 )
-async def test_a_web_page_cannot_pose_as_a_local_client(host, has_response):
+async def test_the_http_server_rejects_a_foreign_host_header_with_421(host, has_response):
     """Guards against pages whose own name leads here, so that their scripts may do all that is open to us."""
     async with serving(is_open=True) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)

@@ -29,14 +29,14 @@ def finds(reference: str, content: str) -> bool:
         urlencode({"to": f"J <{PERSON}>"}),
     ],
 )
-def test_an_email_address_is_found_however_a_sender_escapes_it(content: str) -> None:
+def test_erasure_finds_an_email_address_however_the_sender_escaped_it(content: str) -> None:
     """Guards against an erasure that leaves what was sent as JSON in ASCII, or as a form."""
     assert finds(PERSON, content)
 
 
 @pytest.mark.parametrize("size", [5, 17, 24, 46, 50, 64, 200])
 @pytest.mark.parametrize("factor", [1, 2], ids=["protobuf", "avro"])
-def test_a_binary_string_is_found_by_its_length_prefix(size: int, factor: int) -> None:
+def test_erasure_finds_a_length_prefixed_string_in_a_binary_payload(size: int, factor: int) -> None:
     def encode(text: str) -> bytes:
         high, low = divmod(len(text) * factor, 128)
         return bytes([low + 128, high] if high else [low]) + text.encode() + b"B"
@@ -50,23 +50,23 @@ def test_a_binary_string_is_found_by_its_length_prefix(size: int, factor: int) -
 
 
 @pytest.mark.parametrize("value", [77, "77"])
-def test_a_field_is_found_in_json_that_is_inside_a_string(value: object) -> None:
+def test_erasure_finds_a_field_in_json_nested_inside_a_json_string(value: object) -> None:
     envelope = json.dumps({"Message": json.dumps({"order_id": value})})
     assert finds("order/77", envelope)
     assert not finds("order/7", envelope)
 
 
-def test_cbor_without_a_control_byte_counts_as_binary() -> None:
+def test_erasure_treats_cbor_without_control_bytes_as_a_binary_payload() -> None:
     assert BINARY.search(b"\xa1eemailoann@example.org")
     assert not BINARY.search("é, \N{GRINNING FACE}".encode())
 
 
-def test_erasure_matches_a_number_only_if_it_is_long() -> None:
+def test_erasure_matches_a_long_number_such_as_a_phone_number_but_not_a_short_number() -> None:
     assert finds("4915112345678", '{"phone": "4915112345678"}')
     assert not finds("48100", '{"cents": 48100}')
 
 
-def test_erasure_finds_a_reference_with_an_escaped_slash_but_not_inside_a_longer_one() -> None:
+def test_erasure_finds_a_reference_with_an_escaped_slash_and_ignores_substring_matches() -> None:
     """Guards against an erasure that misses an order, or takes another one with it."""
     assert finds("order/77", json.dumps({"about": "order/77"}).replace("/", "\\/"))
     assert finds("order/7 a", json.dumps({"order_id": "7 a"}))

@@ -91,7 +91,7 @@ def test_a_rejected_url_is_reported_without_its_password(opener: str, address: s
         ("worker", "--port", "{}"),
     ],
 )
-def test_no_command_prints_the_password_of_an_address(
+def test_cli_errors_never_print_the_password_of_a_url(
     command: tuple[str, ...], address: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """A word in the wrong place, which the parser of options repeats."""

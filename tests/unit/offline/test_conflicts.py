@@ -30,7 +30,7 @@ def folded(events) -> example.Trip:
     return reduce(lambda trip, one: example.fold(trip, one[1], one[0]), events, example.Trip())
 
 
-def test_the_last_writers_title_wins_in_whichever_order_the_devices_sync():
+def test_the_latest_title_edit_wins_regardless_of_the_order_in_which_devices_sync():
     edits = [
         (ANN, event(1, example.RENAMED, 10, title="a")),
         (BEN, event(2, example.RENAMED, 30, title="b")),
@@ -39,7 +39,7 @@ def test_the_last_writers_title_wins_in_whichever_order_the_devices_sync():
     assert {folded(order).title for order in permutations(edits)} == {"b"}
 
 
-def test_every_reader_breaks_a_tie_the_same_way():
+def test_title_edits_with_equal_timestamps_have_the_same_winner_in_any_order():
     edits = [
         (ANN, event(1, example.RENAMED, 10, title="a")),
         (BEN, event(2, example.RENAMED, 10, title="b")),
@@ -47,7 +47,7 @@ def test_every_reader_breaks_a_tie_the_same_way():
     assert {folded(order).title for order in permutations(edits)} == {"b"}
 
 
-def test_an_add_survives_a_concurrent_removal():
+def test_a_list_item_added_again_survives_a_concurrent_removal_by_another_device():
     first = (ANN, event(1, example.PACKED, item="rope"))
     again = (ANN, event(2, example.PACKED, item="rope"))
     removed = (BEN, event(3, example.UNPACKED, item="rope", seen=[str(UUID(int=1))]))
@@ -78,7 +78,7 @@ async def test_two_devices_show_their_own_changes_and_converge_after_syncing():
             ben.disk.close()
 
 
-async def test_an_event_whose_response_was_lost_is_not_folded_twice():
+async def test_an_event_both_in_the_log_and_still_queued_is_applied_once_to_the_local_view():
     async with world() as (device, log):
         await example.edit(device.queue, example.PACKED, 1, item="rope")
         pause = log.pause("after_send")

@@ -23,17 +23,17 @@ def run(*seqs: int, attempted_seq: int) -> Run:
     return Run(1, NOTES, tuple(entry(seq) for seq in seqs), attempted_seq)
 
 
-def test_a_sequence_above_all_sent_ones_is_never_attributed_to_this_device():
+def test_a_taken_sequence_that_the_device_never_sent_indicates_a_restored_queue():
     assert classify_taken(run(6, attempted_seq=5), 6, {}) == Regressed(6, "")
     assert classify_taken(run(6, attempted_seq=6), 8, {}) == Regressed(8, "")
 
 
-def test_a_sent_sequence_that_holds_another_event_is_not_attributed_to_this_device():
+def test_a_sent_sequence_that_holds_a_different_event_in_the_log_indicates_a_restored_queue():
     verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
 
 
-def test_only_visible_events_and_their_predecessors_count_as_committed():
+def test_queued_events_count_as_committed_only_up_to_the_last_one_found_in_the_log():
     """Guards against taking silence for a yes."""
     sent = run(1, 2, 3, attempted_seq=2)
     assert classify_taken(sent, 2, {}) == NotVisible()
@@ -52,7 +52,7 @@ async def restored(device: Device, log) -> None:
     device.restore(backup)
 
 
-async def test_a_restored_store_is_detected_and_continues_with_new_sequences():
+async def test_a_queue_restored_from_backup_renumbers_new_events_whose_sequences_are_taken():
     """Guards against a device that waits for its user after a restore."""
     async with world() as (device, log):
         await restored(device, log)
@@ -71,7 +71,7 @@ async def test_a_restored_store_is_detected_and_continues_with_new_sequences():
         assert await device.put("x") == [7]
 
 
-async def test_a_lost_rejection_after_a_restore_is_not_mistaken_for_a_lost_acknowledgement():
+async def test_a_restored_queue_renumbers_and_resends_an_event_whose_rejection_response_was_lost():
     """The rejection of the first send is lost. The second must not mark the event."""
     async with world() as (device, log):
         await device.put("1", "2")
@@ -86,7 +86,7 @@ async def test_a_lost_rejection_after_a_restore_is_not_mistaken_for_a_lost_ackno
         assert await landed(log) == [(1, "1"), (2, "2"), (3, "3"), (4, "new")]
 
 
-async def test_events_that_the_original_store_sent_are_recognized_after_a_restore():
+async def test_a_restored_queue_does_not_duplicate_events_that_were_synced_after_its_backup():
     async with world() as (device, log):
         await device.put("1", "2")
         await device.put("other", key=OTHERS)
@@ -101,7 +101,7 @@ async def test_events_that_the_original_store_sent_are_recognized_after_a_restor
         assert await landed(log, OTHERS) == [(3, "other")], "under the identity that the log knows"
 
 
-async def test_a_cloned_store_gets_a_new_client_id():
+async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event():
     """Guards against two devices that keep taking each other's sequence numbers. Neither loses anything."""
     async with world() as (device, log):
         await device.put("1")
@@ -130,7 +130,7 @@ async def test_a_cloned_store_gets_a_new_client_id():
         copy.disk.close()
 
 
-async def test_another_writer_with_the_queues_client_id_causes_no_loss():
+async def test_the_queue_loses_no_event_when_another_writer_uses_its_client_id():
     """Guards against an application that read the identity in the log, and takes the numbers of pending events."""
     async with world() as (device, log):
         await device.put("mine", "mine too")
@@ -141,7 +141,7 @@ async def test_another_writer_with_the_queues_client_id_causes_no_loss():
         assert device.queue.client_id != CLIENT, "they never meet again"
 
 
-async def test_an_aggregate_is_blocked_if_the_log_cannot_show_the_outcome():
+async def test_a_restored_queue_blocks_an_aggregate_if_trimming_hides_a_sent_events_outcome():
     """Sent once without a response, and the part of the history that would show its outcome is trimmed."""
     async with world() as (device, log):
         await restored(device, log)
@@ -156,7 +156,7 @@ async def test_an_aggregate_is_blocked_if_the_log_cannot_show_the_outcome():
         assert (await device.queue.sync(log)).landed == 1
 
 
-async def test_a_copied_store_keeps_its_client_id_while_a_blocked_event_may_be_committed():
+async def test_a_restored_queue_keeps_its_client_id_until_an_event_with_unknown_outcome_is_abandoned():
     """Guards against a new identity under which the log would take that event for a new one."""
     async with world() as (device, log):
         await restored(device, log)
@@ -172,7 +172,7 @@ async def test_a_copied_store_keeps_its_client_id_while_a_blocked_event_may_be_c
         assert device.queue.client_id != CLIENT
 
 
-async def test_a_restored_store_claims_only_sequences_that_the_log_confirms():
+async def test_a_restored_queue_marks_no_event_synced_that_it_cannot_find_in_the_log():
     """Guards against "synced" for events that are nowhere, after a restore and a trimmed history."""
     async with world() as (device, log):
         backup = device.copy_of_disk()
@@ -189,7 +189,7 @@ async def test_a_restored_store_claims_only_sequences_that_the_log_confirms():
         assert "the log does not show whether it was committed" in blocked.reason
 
 
-async def test_an_outbox_row_that_is_not_visible_in_the_log_is_unknown():
+async def test_resending_an_event_that_was_trimmed_from_the_log_raises_outcome_unknown():
     """Guards against classifying an event as foreign or new when its history is trimmed."""
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
@@ -213,7 +213,7 @@ async def replace_history(log) -> None:
     await log.trim(Trim(NOTES, version, CLIENT))
 
 
-def test_an_attempted_event_that_is_not_visible_requires_manual_review():
+def test_restore_recovery_blocks_a_sent_event_missing_from_the_log_and_renumbers_unsent_events():
     entries = (entry(3), entry(4, is_attempted=False))
     repair = plan_repair(1, NOTES, entries, owners={}, reported=9)
     assert (repair.stuck_at, repair.renumber, repair.synced) == (3, (4,), ())
@@ -221,7 +221,7 @@ def test_an_attempted_event_that_is_not_visible_requires_manual_review():
     assert (repair.stuck_at, repair.renumber, repair.highest_seq) == (None, (4,), 9)
 
 
-def test_an_event_that_an_earlier_recovery_renumbered_is_recognised_by_its_id():
+def test_restore_recovery_recognises_a_previously_renumbered_event_by_its_event_id():
     """Found by a seed: one backup put back twice."""
     owners = {3: EventId(UUID(int=77)), 5: EventId(UUID(int=3))}
     repair = plan_repair(1, NOTES, (entry(3), entry(4)), owners=owners, reported=5)
@@ -231,13 +231,13 @@ def test_an_event_that_an_earlier_recovery_renumbered_is_recognised_by_its_id():
     assert (repair.synced, repair.renumber, repair.stuck_at) == ((3,), (4,), None)
 
 
-def test_events_behind_a_renumbered_event_are_renumbered_too():
+def test_restore_recovery_also_renumbers_the_events_queued_after_a_renumbered_event():
     """Found by a seed: else it would overtake."""
     entries = (entry(3, is_attempted=False), entry(9, is_attempted=False))
     assert plan_repair(1, NOTES, entries, owners={}, reported=5).renumber == (3, 9)
 
 
-async def test_restoring_one_backup_twice_duplicates_nothing():
+async def test_restoring_the_same_queue_backup_twice_duplicates_no_event():
     async with world() as (device, log):
         await device.put("1")
         backup = device.copy_of_disk()
@@ -250,14 +250,14 @@ async def test_restoring_one_backup_twice_duplicates_nothing():
         assert [value for _, value in await landed(log)] == ["lost", "1"]
 
 
-def test_all_events_after_an_uncommitted_event_are_renumbered_with_it():
+def test_restore_recovery_renumbers_all_events_from_the_first_whose_sequence_another_event_took():
     entries = (entry(3), entry(4), entry(9))
     owners = {3: EventId(UUID(int=3)), 4: EventId(UUID(int=77))}
     repair = plan_repair(1, NOTES, entries, owners=owners, reported=0)
     assert (repair.synced, repair.renumber, repair.highest_seq) == ((3,), (4, 9), 4)
 
 
-def test_sequences_above_the_logs_highest_are_not_renumbered():
+def test_restore_recovery_keeps_sequences_above_the_highest_one_in_the_log():
     """Sent or not: no other event has them, so they stay valid."""
     entries = (entry(8), entry(9, is_attempted=False))
     repair = plan_repair(1, NOTES, entries, owners={}, reported=7)

@@ -37,7 +37,7 @@ async def test_three_events_queued_offline_commit_in_order_with_consecutive_sequ
         assert len(log.writes) == 1, "one request for the whole run"
 
 
-async def test_no_expected_version_is_sent_and_the_sequence_is_enforced():
+async def test_sync_writes_with_sequence_enforcement_and_without_an_expected_version():
     async with world() as (device, log):
         await device.put("a")
         await device.queue.sync(log)
@@ -59,7 +59,7 @@ async def test_a_lost_acknowledgement_is_recognized_and_causes_no_duplicate():
         assert [fact["how"] for fact in device.numbers("offline.landed")] == ["taken"]
 
 
-async def test_a_regrouped_batch_is_marked_synced_only_as_far_as_it_committed():
+async def test_a_resent_batch_with_added_events_skips_the_committed_events_and_sends_the_rest():
     async with world() as (device, log):
         await device.put("1", "2", "3")
         log.on_write(LoseResponse())
@@ -73,7 +73,7 @@ async def test_a_regrouped_batch_is_marked_synced_only_as_far_as_it_committed():
         assert await landed(log) == [(n, str(n)) for n in range(1, 6)]
 
 
-async def test_a_late_duplicate_of_a_shorter_batch_duplicates_nothing():
+async def test_a_delayed_write_that_overlaps_a_larger_resent_batch_duplicates_no_event():
     async with world() as (device, log):
         await device.put("1", "2")
         log.on_write(DelayApply(3.0), LoseRequest(), LoseRequest())
@@ -155,7 +155,7 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
         assert (await device.queue.status()).abandoned == 1
 
 
-async def test_an_aggregate_is_tried_again_once_it_is_unblocked():
+async def test_sync_resends_an_aggregates_events_after_the_aggregate_is_unblocked():
     async with world() as (device, log):
         await device.put("a")
         log.on_write(Respond(NotAllowedError("", code=10007)))
@@ -169,7 +169,9 @@ async def test_an_aggregate_is_tried_again_once_it_is_unblocked():
 @pytest.mark.parametrize(
     "rejection", [NotAllowedError("", code=10003), IdentityRejectedError("unknown")]
 )
-async def test_a_device_that_the_server_does_not_know_yet_sends_again(rejection):
+async def test_sync_retries_instead_of_blocking_when_the_server_does_not_recognize_the_device(
+    rejection,
+):
     """Guards against a mistake in a server's file after which an operator must visit every device."""
     async with world() as (device, log):
         await device.put("a")
@@ -178,7 +180,7 @@ async def test_a_device_that_the_server_does_not_know_yet_sends_again(rejection)
         assert await landed(log) == [(1, "a")]
 
 
-async def test_a_deleted_aggregate_blocks_its_queue():
+async def test_sync_blocks_the_queued_events_of_an_aggregate_that_was_deleted_from_the_log():
     async with world() as (device, log):
         await device.put("a")
         await device.queue.sync(log)
@@ -188,7 +190,7 @@ async def test_a_deleted_aggregate_blocks_its_queue():
         assert (blocked.client_seq, blocked.code) == (2, 2006)
 
 
-async def test_a_version_conflict_is_an_error_and_marks_nothing_synced():
+async def test_sync_raises_on_a_version_conflict_and_keeps_the_event_queued():
     async with world() as (device, log):
         await device.put("a")
         log.on_write(Respond(VersionConflictError(expected=1, actual=2)))
@@ -197,7 +199,7 @@ async def test_a_version_conflict_is_an_error_and_marks_nothing_synced():
         assert (await device.queue.status()).queued == 1
 
 
-async def test_a_highest_sequence_below_the_rejected_one_is_an_error():
+async def test_sync_raises_if_the_log_rejects_a_sequence_as_taken_but_reports_a_lower_highest_sequence():
     async with world() as (device, log):
         await device.put("a", "b")
         await device.queue.sync(log)
@@ -216,7 +218,7 @@ async def test_syncing_to_a_closed_log_raises():
             await device.queue.sync(log)
 
 
-async def test_without_a_highest_sequence_each_event_is_looked_up_separately():
+async def test_sync_resends_events_one_by_one_if_a_rejection_omits_the_highest_sequence():
     async with world() as (device, log):
         await device.put("1", "2")
         log.on_write(LoseResponse())
@@ -240,7 +242,7 @@ async def test_without_a_highest_sequence_each_event_is_looked_up_separately():
         assert await landed(log) == [(1, "1"), (2, "2"), (3, "3")]
 
 
-async def test_batches_are_bounded_by_events_and_by_bytes():
+async def test_sync_batches_are_limited_by_event_count_and_by_bytes():
     limits = QueueLimits(run_events_max=3, run_bytes_max=10)
     async with world(limits=limits) as (device, log):
         await device.put("1", "2", "3", "4")
@@ -251,7 +253,7 @@ async def test_batches_are_bounded_by_events_and_by_bytes():
         assert [n for key, n in sizes if key == OTHERS] == [1, 1, 1, 1]
 
 
-async def test_aggregates_are_served_round_robin():
+async def test_sync_sends_the_batches_of_different_aggregates_round_robin():
     async with world(limits=QueueLimits(run_events_max=1)) as (device, log):
         for value in "123":
             await device.put(value)
@@ -273,7 +275,7 @@ async def test_an_event_that_breaks_its_connection_does_not_block_earlier_events
         assert f"event 3 of {NOTES}, sent alone with 5 bytes" in synced.last_error
 
 
-async def test_a_failed_read_of_the_log_marks_nothing_and_is_repeated():
+async def test_sync_retries_a_failed_log_read_when_confirming_an_unacknowledged_write():
     async with world() as (device, log):
         await device.put("a")
         log.on_write(LoseResponse())
@@ -331,7 +333,9 @@ async def test_a_second_sync_sends_nothing_while_the_first_one_runs():
 
 
 @pytest.mark.parametrize("dies_at", [1, 2, 3, 4, 5])
-async def test_a_crash_between_sending_and_marking_resends_the_event(dies_at):
+async def test_an_event_sent_but_not_marked_synced_before_a_crash_is_resent_and_commits_once(
+    dies_at,
+):
     """Guards against a kill after any of five events."""
     async with world(limits=QueueLimits(run_events_max=1)) as (device, log):
         await device.put("1", "2", "3", "4", "5")
@@ -353,7 +357,7 @@ async def test_a_crash_between_sending_and_marking_resends_the_event(dies_at):
         assert device.numbers("offline.landed")[dies_at - 1]["how"] == "taken"
 
 
-async def test_an_unknown_outcome_is_never_marked_synced():
+async def test_an_event_whose_write_has_an_unknown_outcome_stays_queued():
     async with world() as (device, log):
         await device.put("a")
         log.on_write(*[Respond(OutcomeUnknownError(reason)) for reason in ("server", "closing")])

@@ -89,7 +89,7 @@ async def test_the_three_built_in_sequence_sources_are_stable_across_restarts(ri
     assert await assert_restart_stable(world_of(right)) >= 2 * len(VALUES)
 
 
-async def test_the_restart_check_detects_an_in_memory_counter():
+async def test_assert_restart_stable_fails_for_sequences_from_an_in_memory_counter():
     """Deliberately wrong, and even so it takes a detour: the number must pose as an upstream's."""
 
     def make_state():
@@ -126,7 +126,7 @@ async def test_the_restart_check_detects_an_in_memory_counter():
         await assert_restart_stable(make_state)
 
 
-async def test_the_restart_check_detects_a_worker_that_loses_events_or_sends_nothing():
+async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sends_nothing():
     def forgetful():
         waiting = list(VALUES)
 
@@ -163,7 +163,7 @@ def test_a_sequence_cannot_be_constructed_from_an_int():
             from_upstream(wrong)
 
 
-async def test_the_writer_rejects_an_int_as_a_sequence():
+async def test_the_sequenced_writer_rejects_a_plain_int_as_a_sequence():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
         with pytest.raises(TypeError, match="must be a Sequence"):
@@ -173,7 +173,7 @@ async def test_the_writer_rejects_an_int_as_a_sequence():
             SequencedWriter(log, client_id=UUID(int=0))
 
 
-def test_a_sequence_and_its_data_commit_atomically():
+def test_an_allocated_sequence_commits_or_rolls_back_with_the_callers_transaction():
     sql = sqlite3.connect(":memory:")
     with pytest.raises(ConfigurationError, match="Begin the transaction first"):
         allocate_sequence(sql)
@@ -190,7 +190,7 @@ def test_a_sequence_and_its_data_commit_atomically():
         assert allocate_sequence(sql) == 3, "rolled back with its data, so never used"
 
 
-async def test_a_lost_response_is_resolved_and_reusing_a_sequence_for_another_event_raises():
+async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_reused_for_another_event():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
 
@@ -211,7 +211,7 @@ async def test_a_lost_response_is_resolved_and_reusing_a_sequence_for_another_ev
         assert await landed(log) == [(1, "a"), (3, "c")]
 
 
-async def test_a_stream_sequence_source_ignores_another_writers_sequences():
+async def test_from_stream_ignores_the_sequences_of_other_clients():
     async with world() as (_, log):
         event = Event.new(1, b"x", client_seq=50, event_id=event_id("x"))
         await log.write(Write.to(NOTES, [event], client_id=UUID(int=9), expected_version=ANY))

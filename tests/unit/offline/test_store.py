@@ -23,7 +23,7 @@ from landed.log.offline.store import QueueStore
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
-def test_an_event_and_its_sequence_commit_with_the_applications_tables(tmp_path):
+def test_an_enqueued_event_commits_or_rolls_back_together_with_the_applications_rows(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.save(lambda saving: saving.execute("CREATE TABLE view (text TEXT)"))
 
@@ -46,7 +46,7 @@ def test_an_event_and_its_sequence_commit_with_the_applications_tables(tmp_path)
         assert [entry.value for _, entry in queue.pending()] == [b"kept"]
 
 
-def test_every_commit_is_flushed(tmp_path):
+def test_the_queue_database_uses_wal_mode_with_synchronous_full(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         sql = queue._store._sql
         assert sql.execute("PRAGMA synchronous").fetchone() == (2,)
@@ -61,7 +61,7 @@ def test_the_client_id_is_generated_once_and_persisted(tmp_path):
         assert queue.client_id == first
 
 
-def test_the_sequence_counter_never_decreases(tmp_path):
+def test_sql_that_lowers_or_deletes_the_queues_sequence_counter_is_rejected(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         for statement in ("UPDATE counter SET next_seq = 1", "DELETE FROM counter"):
@@ -70,7 +70,7 @@ def test_the_sequence_counter_never_decreases(tmp_path):
         assert queue.status().next_seq == 2
 
 
-async def test_a_sequence_after_pruning_is_above_all_earlier_ones():
+async def test_sequences_are_not_reused_after_synced_events_are_pruned():
     async with world() as (device, log):
         await device.put("a", "b", "c")
         await device.queue.sync(log)
@@ -93,7 +93,7 @@ async def test_synced_events_beyond_the_limit_are_pruned_automatically():
         assert status.pruned_seq >= 6
 
 
-def test_a_repeated_event_id_has_no_effect_and_different_content_is_rejected(tmp_path):
+def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_differs(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         one = UUID(int=7)
         assert queue.enqueue(NOTES, 1, b"a", event_id=one) == queue.enqueue(
@@ -116,7 +116,7 @@ def test_an_invalid_event_is_rejected_before_it_is_saved(tmp_path):
         assert queue.status().next_seq == 1
 
 
-async def test_a_full_store_rejects_saves_until_a_sync_frees_space():
+async def test_a_full_queue_rejects_saves_until_a_sync_frees_space():
     limits = QueueLimits(disk_bytes_max=512 * 1024)
     async with world(limits=limits) as (device, log):
         saved = 0
@@ -151,7 +151,7 @@ def test_a_save_that_exceeds_the_disk_limit_is_rolled_back_entirely(tmp_path):
         assert queue.enqueue(NOTES, 1, b"b").client_seq == 1
 
 
-def test_one_process_owns_a_store_and_the_second_gets_an_error_naming_it(tmp_path):
+def test_opening_a_queue_that_is_already_open_raises_an_error_with_the_owners_pid(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         with pytest.raises(StorageInUseError, match="in use by pid"):
@@ -178,7 +178,7 @@ def test_a_file_that_is_not_a_queue_is_left_unchanged(tmp_path):
 
 
 @pytest.mark.real_loop
-async def test_concurrent_saves_are_atomic_during_housekeeping(tmp_path):
+async def test_concurrent_saves_stay_atomic_while_the_queue_is_pruned(tmp_path):
     from landed.log.offline import AsyncQueue
 
     queue = await AsyncQueue.open(tmp_path / "q.db")
@@ -209,7 +209,7 @@ async def test_concurrent_saves_are_atomic_during_housekeeping(tmp_path):
         assert len(here) == 10
 
 
-def test_a_save_cannot_commit_nest_a_transaction_or_await(tmp_path):
+def test_a_save_callback_cannot_commit_nest_a_transaction_or_be_async(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         with pytest.raises(QueueError, match="transaction is already open"):
             queue.save(lambda saving: queue.enqueue(NOTES, 1, b"a"))
@@ -227,7 +227,7 @@ def test_a_save_cannot_commit_nest_a_transaction_or_await(tmp_path):
 
 
 @pytest.mark.real_loop
-async def test_writers_in_several_threads_queue_and_no_lock_error_reaches_them(tmp_path):
+async def test_saves_from_several_threads_are_serialized_without_lock_errors(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
 
         def write(thread):
@@ -245,7 +245,7 @@ async def test_writers_in_several_threads_queue_and_no_lock_error_reaches_them(t
 
 
 @pytest.mark.real_loop
-def test_the_synchronous_queue_syncs_too(tmp_path):
+def test_the_blocking_queue_api_syncs_events_to_the_log(tmp_path):
     import landed as product
 
     url = f"sqlite:///{tmp_path}/log.db"
@@ -257,7 +257,7 @@ def test_the_synchronous_queue_syncs_too(tmp_path):
 
 
 @pytest.mark.parametrize("point", ["before commit", "after commit", "after send", "after ack"])
-async def test_a_crash_at_any_point_loses_and_renumbers_nothing(point):
+async def test_a_crash_during_save_or_sync_loses_and_renumbers_no_saved_event(point):
     """A real process is killed in tests/integration."""
     async with world() as (device, log):
         saved = await device.put("1", "2")
@@ -310,7 +310,7 @@ async def test_a_batch_is_marked_as_attempted_before_it_is_sent():
         await syncing
 
 
-def test_a_reopened_queue_contains_the_saved_events(tmp_path):
+def test_a_queue_store_can_be_closed_twice_and_raises_when_used_afterwards(tmp_path):
     clock = SystemClock()
     store = QueueStore.open(tmp_path / "q.db", clock=clock)
     store.close()
@@ -332,14 +332,16 @@ def test_a_save_fails_if_the_queues_files_were_removed(tmp_path):
         assert queue.pending()[0][1].value == b"kept"
 
 
-def test_a_queue_is_readable_by_its_user_alone(tmp_path):
+def test_only_the_owning_os_user_can_read_the_queue_files(tmp_path):
     """Guards against events that every user of the machine can read."""
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"private")
         assert {each.stat().st_mode & 0o777 for each in tmp_path.iterdir()} == {0o600}
 
 
-def test_a_full_disk_is_reported_as_the_disk_and_not_as_the_queue_limit(tmp_path, monkeypatch):
+def test_the_queue_full_error_distinguishes_a_full_disk_from_the_queues_size_limit(
+    tmp_path, monkeypatch
+):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         # SQLite reports its page limit and a full disk with the same error code.
         queue._store._sql.execute("PRAGMA max_page_count = 1")

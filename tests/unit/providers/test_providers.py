@@ -174,7 +174,7 @@ def test_only_the_old_and_new_secrets_verify_during_rotation(kind):
 
 
 @pytest.mark.parametrize("kind", [Square, Twilio])
-def test_provider_that_signs_its_url_needs_it_at_startup(kind):
+def test_a_provider_that_signs_the_webhook_url_fails_to_load_without_a_configured_url(kind):
     """Guards against rejecting all deliveries behind a proxy, where the URL differs."""
     with pytest.raises(ConfigurationError, match=rf"{kind.name.upper()}_WEBHOOK_URL.*url="):
         kind(OLD).load({})
@@ -194,7 +194,7 @@ def test_old_delivery_is_rejected_if_the_provider_signs_a_timestamp(kind):
         assert isinstance(vendor.verify(lines(headers), body, at_us), result)
 
 
-def test_a_stored_adyen_event_is_signed_again_as_itself_or_as_a_new_event():
+def test_re_signing_a_stored_adyen_event_keeps_or_replaces_its_id_as_requested():
     """The development page offers both."""
     adyen = Adyen("ab" * 32)
     (first,) = adyen.read({}, adyen.sign("CAPTURE", {}, "e1")[1])
@@ -204,7 +204,7 @@ def test_a_stored_adyen_event_is_signed_again_as_itself_or_as_a_new_event():
     assert [adyen.read({}, body)[0].id for body in bodies] == [first.id, "CAPTURE:e2:true"]
 
 
-def test_the_zendesk_timestamp_is_parsed_as_a_date():
+def test_the_zendesk_signature_timestamp_is_parsed_as_iso_8601_and_checked_for_age():
     """Guards against a time that only our own tests write."""
     time, body = "2026-01-01T00:00:00Z", b'{"id": "2b24", "type": "zen:event-type:user.created"}'
     proof = base64.b64encode(hmac.digest(OLD.encode(), time.encode() + body, "sha256")).decode()
@@ -217,7 +217,7 @@ def test_the_zendesk_timestamp_is_parsed_as_a_date():
     assert isinstance(Zendesk(OLD).verify(headers, body, late_us), RejectedDelivery)
 
 
-def test_unsigned_changes_do_not_create_a_new_twilio_event():
+def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
     """Guards against a captured form whose fields come in another order, or end elsewhere."""
     twilio = Twilio(OLD, url="https://shop.example")
     headers, body = twilio.sign("message.received", {"Body": "10 EUR", "To": "+49"}, id="")
@@ -251,7 +251,7 @@ def test_each_event_in_a_batch_has_its_own_id_and_a_malformed_one_affects_no_oth
     assert (malformed.data, malformed.type, tuple(others)) == (b"{}", "", events)
 
 
-def test_slack_interactions_and_commands_are_events():
+def test_slack_interactions_and_slash_commands_are_parsed_as_events():
     """Guards against a form that is rejected because it is not JSON."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     click = (
@@ -266,7 +266,7 @@ def test_slack_interactions_and_commands_are_events():
 
 @pytest.mark.parametrize("kind", VENDORS)
 @pytest.mark.parametrize("given", [None, "", "short", ["", OLD]])
-def test_application_with_a_weak_secret_imports_but_does_not_start(kind, given):
+def test_a_provider_with_a_weak_secret_can_be_constructed_but_fails_to_load(kind, given):
     """Guards against an unset variable that lets anyone sign, or makes the import fail."""
     vendor = kind(given, **({"url": "https://shop.example"} if kind.signs_url else {}))
     with pytest.raises(ConfigurationError, match=kind.name):
@@ -284,7 +284,7 @@ def test_public_key_is_not_accepted_as_an_hmac_secret(kind, key):
         provider.load(provider.with_test_secret())
 
 
-def test_every_secret_of_a_long_list_is_accepted():
+def test_a_provider_with_twenty_secrets_verifies_a_signature_from_each():
     secrets = [f"{NEW}{number}" for number in range(20)]
     for secret in secrets:
         headers, body = GitHub(secret).sign("push", {}, "1")
@@ -293,7 +293,9 @@ def test_every_secret_of_a_long_list_is_accepted():
 
 
 @pytest.mark.parametrize("configured", ["", "?line=payments"])
-def test_splitting_the_signed_bytes_differently_creates_no_new_twilio_event(configured):
+def test_moving_the_boundary_between_twilios_signed_url_and_body_cannot_forge_a_new_event(
+    configured,
+):
     """Twilio signs the URL and the fields without separators, so their boundaries can be moved."""
     url, forged = "https://shop.example/twilio", b'{"id": "forged", "type": "paid"}'
     fields = {"Body": f"&bodySHA256={sha256(forged).hexdigest()}&", "To": "1"}
@@ -326,7 +328,7 @@ def test_slack_url_verification_echoes_the_challenge():
     assert (read.id, read.type) == ("Ev08", "app_mention")
 
 
-def test_a_custom_provider_can_be_defined_by_two_functions():
+def test_a_custom_provider_can_be_defined_by_a_verify_and_a_read_function():
     """Guards against a check whose result counts as true because it is not empty."""
     acme = Webhook(
         "acme",
@@ -346,7 +348,7 @@ def test_a_custom_provider_can_be_defined_by_two_functions():
 @pytest.mark.parametrize(
     "body", [b"", b"[]", b"{}", b'{"id":null,"type":null}', b"\xff", b"[" * 99_999]
 )
-def test_a_delivery_that_is_not_an_event_is_returned_with_its_bytes_and_an_error(kind, body):
+def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(kind, body):
     """Guards against an authentic delivery that causes an internal error."""
     (event,) = kind(OLD).read({}, body)
     assert event.error
@@ -422,7 +424,9 @@ def test_a_delivery_that_is_not_an_event_is_returned_with_its_bytes_and_an_error
     ],
     ids=["stripe", "github", "shopify", "square", "paystack", "zendesk", "sendgrid"],
 )
-def test_an_event_exposes_its_providers_field_names(vendor, headers, body, event):
+def test_each_provider_extracts_the_expected_event_fields_from_its_sample_delivery(
+    vendor, headers, body, event
+):
     """Guards against an id that changes between deliveries, or that is no id of the event."""
     (read,) = vendor.read(lines(headers), body)
     assert read._replace(data=None) == event
@@ -435,7 +439,7 @@ def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:
     assert b"evt_1" in body
 
 
-def test_the_subject_template_sets_an_events_display_name():
+def test_the_subject_template_builds_an_events_subject_from_its_payload_fields():
     """Guards against events that cannot be found by an order's number, and against one rejected for it."""
     output = ["order/{metadata.order}", "invoice/{number}"]
     stripe = Stripe(OLD, subject=output)

@@ -19,7 +19,7 @@ def secret(text: str = SECRET) -> Any:
     return SecretStr(text)
 
 
-def test_an_api_sends_the_secret_instead_of_asterisks():
+def test_api_headers_contain_the_real_value_of_a_pydantic_secret():
     stripe = Stripe.api(secret("sk_1"))
     stripe.load({})
     assert stripe.resolve_headers() == {"authorization": "Bearer sk_1"}
@@ -37,14 +37,14 @@ def test_the_url_argument_of_stripe_overrides_the_environment():
 
 
 @pytest.mark.parametrize("given", [secret(), [secret()]])
-def test_a_provider_uses_the_secret(given):
+def test_a_webhook_provider_accepts_pydantic_secret_and_url_types(given):
     url: Any = HttpUrl("https://shop.example/hook")
     square = Square(given, url=url)
     assert square.url == "https://shop.example/hook"
     assert square.authentication == Square(SECRET, url=square.url).authentication
 
 
-def test_an_outbox_and_an_inbox_accept_a_url():
+def test_an_outbox_and_an_inbox_accept_pydantic_url_types():
     landed = Landed("shop", create_engine("sqlite:///unused.db"))
     http: Any = HttpUrl("https://partner.example/events")
     topic = landed.outbox("stock", http, secret=secret())
@@ -54,7 +54,7 @@ def test_an_outbox_and_an_inbox_accept_a_url():
     assert landed.inbox("orders", broker)._url == "nats://broker/orders"
 
 
-def test_encryption_keys_may_be_secrets(monkeypatch):
+def test_encryption_keys_can_be_given_as_pydantic_secrets(monkeypatch):
     monkeypatch.setattr(keys, "_HELD", [])
     key = SECRET.removeprefix("whsec_")
     keys.set_encryption_keys([secret(key)])

@@ -202,7 +202,7 @@ async def test_generated_effects_agree_with_the_records_of_their_providers(
 @pytest.mark.long
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("mutation", MUTATIONS)
-async def test_a_broken_row_of_the_outcome_table_is_detected(
+async def test_the_generated_effect_check_detects_a_bug_injected_into_an_outcome_rule(
     app_db: AppDb, mutation: str, tmp_path: Path
 ) -> None:
     cases = [
@@ -217,7 +217,7 @@ async def test_a_broken_row_of_the_outcome_table_is_detected(
     assert bool(violations) == (mutation != CONTROL), "\n".join(violations)
 
 
-def test_every_outcome_row_has_a_mutation_that_still_applies() -> None:
+def test_every_outcome_rule_has_a_mutation_that_applies_to_the_current_source() -> None:
     for name in MUTATIONS:
         compile(mutate_source(name), name, "exec")
     assert {name.partition(":")[0] for name in MUTATIONS} >= {f"row {n}" for n in range(1, 7)}

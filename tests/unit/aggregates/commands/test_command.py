@@ -35,15 +35,17 @@ def _on(decision: object, **changes: object) -> Command[int, int]:
 
 
 @pytest.mark.parametrize("decision", [EVENT, [EVENT], (event for event in [EVENT])])
-def test_a_command_on_one_aggregate_produces_one_or_more_events(decision: object) -> None:
+def test_a_single_aggregate_command_wraps_its_returned_events_in_an_accept_decision(
+    decision: object,
+) -> None:
     assert _on(decision).decide((0,)) == Accept(((EVENT,),))
 
 
-def test_a_rejection_propagates_to_the_caller() -> None:
+def test_a_single_aggregate_command_returns_a_reject_decision_unchanged() -> None:
     assert _on(Reject("no")).decide((0,)) == Reject("no")
 
 
-def test_a_command_without_a_target_or_with_the_nil_key_is_rejected() -> None:
+def test_creating_a_command_without_an_aggregate_or_with_a_nil_uuid_key_raises() -> None:
     with pytest.raises(ValueError, match="nil UUID"):
         _on(EVENT, event_id=UUID(int=0))
     with pytest.raises(ValueError, match="at least one target"):
@@ -98,7 +100,9 @@ async def test_a_malformed_command_is_rejected_without_a_read_or_a_write(cents: 
         assert (a.log.reads, a.log.writes) == ([], [])
 
 
-async def test_one_target_named_twice_is_rejected_before_anything_is_read() -> None:
+async def test_a_command_that_targets_one_aggregate_twice_is_rejected_without_accessing_the_log() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         command: Command[int, int] = Command(
@@ -132,7 +136,9 @@ async def test_an_error_in_a_business_rule_is_raised_before_anything_is_sent() -
         assert a.log.writes == []
 
 
-async def test_a_fingerprint_mismatch_raises_before_anything_is_sent() -> None:
+async def test_a_command_whose_fingerprint_differs_from_that_of_its_events_raises_before_writing() -> (
+    None
+):
     """Guards against retries that are rejected as different requests, but only in another process."""
     async with fleet(1) as it:
         (a,) = it.replicas

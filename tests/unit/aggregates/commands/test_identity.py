@@ -13,7 +13,7 @@ SERVICE = "0d9e9cd1-0000-4000-8000-000000000001"
 OLD = "0d9e9cd1-0000-4000-8000-000000000002"
 
 
-def test_the_service_identity_comes_only_from_configuration() -> None:
+def test_a_service_identity_requires_a_configured_client_id() -> None:
     assert ServiceIdentity.from_config(SERVICE).client_id == UUID(SERVICE)
     with pytest.raises(TypeError):
         ServiceIdentity()
@@ -27,19 +27,19 @@ def test_a_client_identity_must_be_a_valid_uuid(text: str) -> None:
         ServiceIdentity.from_config(SERVICE, other_client_ids=[text])
 
 
-def test_other_client_ids_of_the_service_count_as_its_own() -> None:
+def test_a_service_identity_treats_its_other_configured_client_ids_as_its_own() -> None:
     identity = ServiceIdentity.from_config(SERVICE, other_client_ids=[OLD, SERVICE])
     assert identity.own == {UUID(SERVICE), UUID(OLD)}
     assert identity.other_client_ids == {UUID(OLD)}
 
 
-def test_a_dashed_uuid_key_is_used_unchanged_in_any_letter_case() -> None:
+def test_a_dashed_uuid_idempotency_key_in_any_letter_case_becomes_the_event_id() -> None:
     identity = ServiceIdentity.from_config(SERVICE)
     key = "8e03978e-40d5-43e8-bc93-6894a57f9324"
     assert identity.event_id_of(key) == identity.event_id_of(key.upper()) == UUID(key)
 
 
-def test_a_non_uuid_key_maps_to_one_uuid_regardless_of_client_id() -> None:
+def test_a_non_uuid_idempotency_key_maps_to_the_same_event_id_under_any_client_id() -> None:
     """Guards against old requests that are carried out again because the client id was changed."""
     identity = ServiceIdentity.from_config(SERVICE)
     assert identity.event_id_of("abc") == UUID("33f1ba3a-ea55-5cdc-b785-d7c8d1e9413a")
@@ -59,7 +59,7 @@ def test_callers_with_different_scopes_never_share_an_event_id() -> None:
 
 
 @pytest.mark.parametrize("key", ["", str(UUID(int=0))])
-def test_an_empty_or_nil_key_is_rejected(key: str) -> None:
+def test_an_empty_or_nil_uuid_idempotency_key_is_rejected(key: str) -> None:
     with pytest.raises(ValueError, match="idempotency key must not be"):
         ServiceIdentity.from_config(SERVICE).event_id_of(key)
 
@@ -70,6 +70,6 @@ def test_fingerprint_bytes_match_the_specification() -> None:
     assert made.hex() == ("b8b5296e9d268d92b64e7bcebda0765fbee436f38ae393dc5486489e6833cebf")
 
 
-def test_a_newline_cannot_make_two_fingerprints_collide() -> None:
+def test_a_request_fingerprint_rejects_a_field_value_that_contains_a_newline() -> None:
     with pytest.raises(ValueError, match="must not contain a newline"):
         fingerprint("deposit", ("note", "a\ncents:5"))

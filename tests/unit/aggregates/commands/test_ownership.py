@@ -56,7 +56,7 @@ def _page(*batches: Batch, then: int | None = None) -> Page:
     return Page(batches, then)
 
 
-async def test_the_ownership_read_is_limited_to_one_client_id_and_sequence() -> None:
+async def test_the_sequence_owner_lookup_filters_by_one_client_id_and_client_sequence() -> None:
     script = Script(_page())
     assert await script.owner() == Unwritten()
     filters = script.reads[0].filters
@@ -68,7 +68,7 @@ async def test_the_ownership_read_is_limited_to_one_client_id_and_sequence() -> 
     assert filters.from_version == 1
 
 
-async def test_the_ownership_check_returns_the_version_and_fingerprint_of_a_matching_event() -> (
+async def test_the_sequence_owner_lookup_returns_the_version_and_fingerprint_of_a_matching_event() -> (
     None
 ):
     owner = await Script(_page(_batch(4, 7, MINE))).owner()
@@ -78,35 +78,39 @@ async def test_the_ownership_check_returns_the_version_and_fingerprint_of_a_matc
 
 
 @pytest.mark.parametrize("event_id", [THEIRS, None])
-async def test_a_sequence_with_another_event_id_belongs_to_another_replica(
+async def test_the_sequence_owner_lookup_attributes_a_different_event_id_to_another_request(
     event_id: EventId | None,
 ) -> None:
     assert await Script(_page(_batch(4, 7, event_id))).owner() == ForeignEvent()
 
 
-async def test_a_node_that_ignores_filters_does_not_change_the_ownership_result() -> None:
+async def test_the_sequence_owner_lookup_skips_unrelated_events_if_the_server_ignores_read_filters() -> (
+    None
+):
     noise = [_batch(1, 7, THEIRS, by=FOREIGNER), _batch(2, 6, MINE), _batch(3, 8, THEIRS)]
     assert await Script(_page(*noise)).owner() == Unwritten()
 
 
-async def test_empty_pages_are_followed_to_the_end() -> None:
+async def test_the_sequence_owner_lookup_continues_past_empty_pages() -> None:
     script = Script(_page(then=10), _page(then=20), _page(_batch(25, 7, MINE)))
     assert isinstance(await script.owner(), OwnEvent)
     assert script.froms() == [1, 10, 20]
 
 
-async def test_a_page_that_does_not_advance_fails_the_read() -> None:
+async def test_the_sequence_owner_lookup_raises_if_pagination_does_not_advance() -> None:
     with pytest.raises(ReadFailedError):
         await Script(_page(then=10), _page(then=10)).owner()
 
 
-async def test_a_trimmed_aggregate_is_read_again_from_the_first_version_left() -> None:
+async def test_the_sequence_owner_lookup_restarts_at_the_first_remaining_version_after_a_trim() -> (
+    None
+):
     script = Script(TrimmedError(requested=1, first_version=5), _page(_batch(7, 7, MINE)))
     assert isinstance(await script.owner(), OwnEvent)
     assert script.froms() == [1, 5]
 
 
-async def test_a_second_trim_during_the_ownership_read_is_not_followed() -> None:
+async def test_the_sequence_owner_lookup_gives_up_after_a_second_trim() -> None:
     script = Script(
         TrimmedError(requested=1, first_version=6), TrimmedError(requested=6, first_version=8)
     )
@@ -114,23 +118,23 @@ async def test_a_second_trim_during_the_ownership_read_is_not_followed() -> None
     assert script.froms() == [1, 6]
 
 
-async def test_a_trim_error_without_a_first_version_leaves_the_owner_of_a_sequence_unknown() -> (
+async def test_the_sequence_owner_lookup_finds_no_owner_if_a_trim_error_has_no_first_version() -> (
     None
 ):
     script = Script(TrimmedError(requested=1, first_version=None))
     assert await script.owner() == Unwritten()
 
 
-async def test_a_deleted_aggregate_leaves_the_owner_of_a_sequence_unknown() -> None:
+async def test_the_sequence_owner_lookup_finds_no_owner_on_a_deleted_aggregate() -> None:
     assert await Script(AggregateMissingError(code=1001)).owner() == Unwritten()
 
 
-async def test_a_failed_read_leaves_the_owner_of_a_sequence_unknown() -> None:
+async def test_the_sequence_owner_lookup_propagates_a_read_timeout() -> None:
     with pytest.raises(ReadTimeoutError):
         await Script(ReadTimeoutError()).owner()
 
 
-async def test_a_log_scan_is_bounded_by_server_time_with_a_second_of_slack() -> None:
+async def test_a_log_scan_starts_one_second_before_the_requested_server_time() -> None:
     script = Script(_page(_batch(3, 2, THEIRS), _batch(4, 3, MINE)))
     found = await find_request(
         script.page,

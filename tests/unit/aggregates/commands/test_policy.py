@@ -8,7 +8,7 @@ from landed._internal.errors import ConfigurationError
 from landed.log.aggregates import RetryPolicy
 
 
-def test_policy_defaults_match_the_specification() -> None:
+def test_retry_policy_defaults_match_the_specification() -> None:
     policy = RetryPolicy()
     assert (policy.attempts_max, policy.deadline_s, policy.attempt_timeout_s) == (5, 20.0, 5.0)
     assert (policy.backoff_first_s, policy.backoff_max_s) == (0.05, 1.0)
@@ -34,10 +34,12 @@ def test_policy_defaults_match_the_specification() -> None:
         {"window_s": float("inf")},
     ],
 )
-def test_a_deadline_longer_than_the_window_is_rejected(wrong: dict[str, float]) -> None:
+def test_a_retry_policy_rejects_out_of_range_or_inconsistent_settings(
+    wrong: dict[str, float],
+) -> None:
     with pytest.raises(ConfigurationError):
         RetryPolicy(**wrong)
 
 
-def test_a_deadline_that_just_fits_the_window_is_accepted() -> None:
+def test_a_retry_policy_accepts_a_deadline_that_just_fits_the_idempotency_window() -> None:
     assert RetryPolicy(deadline_s=80.0).deadline_s == 80.0

@@ -33,13 +33,13 @@ def _view(*, version: int, client_seq: int, floor: int = 0) -> View[None]:
     return View(KEY, None, version, client_seq, floor, 0, None)
 
 
-def test_the_generated_transition_page_is_up_to_date() -> None:
+def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() -> None:
     assert printed.PAGE.read_text(encoding="utf-8") == printed.page(), (
         "run: python -m tools.moves --write"
     )
 
 
-def test_every_command_state_except_pause_has_valid_transitions() -> None:
+def test_every_command_state_except_backoff_has_valid_transitions() -> None:
     assert {at for at, _ in TRANSITIONS} == set(Step) - {Step.BACK_OFF}
     for rule in TRANSITIONS.values():
         is_pause = rule.then is Step.BACK_OFF
@@ -47,7 +47,7 @@ def test_every_command_state_except_pause_has_valid_transitions() -> None:
         assert (rule.otherwise is not None) == is_pause
 
 
-def test_every_trigger_is_used_and_every_final_state_is_reachable() -> None:
+def test_the_command_state_machine_uses_every_step_result_and_reaches_every_final_state() -> None:
     assert {saw for _, saw in TRANSITIONS} == set(StepResult)
     ends = {rule.then for rule in TRANSITIONS.values()} | {
         rule.otherwise for rule in TRANSITIONS.values()
@@ -58,7 +58,7 @@ def test_every_trigger_is_used_and_every_final_state_is_reachable() -> None:
     assert set(End) <= ends
 
 
-def test_every_state_can_be_reached_from_the_start() -> None:
+def test_every_command_state_is_reachable_from_the_initial_state() -> None:
     reached, todo = set(), [Step.ENTER]
     while todo:
         at = todo.pop()
@@ -70,7 +70,9 @@ def test_every_state_can_be_reached_from_the_start() -> None:
     assert reached == set(Step) - {Step.BACK_OFF}
 
 
-def test_a_conflict_derives_a_new_sequence_and_an_unknown_outcome_reuses_it() -> None:
+def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_an_unknown_outcome() -> (
+    None
+):
     """The two lines that carry the weight of the whole product."""
     assert TRANSITIONS[Step.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
     for saw in (StepResult.UNKNOWN, StepResult.IN_FLIGHT, StepResult.NOT_SENT, StepResult.BUSY):
@@ -78,7 +80,7 @@ def test_a_conflict_derives_a_new_sequence_and_an_unknown_outcome_reuses_it() ->
         assert TRANSITIONS[Step.SEND, saw].back_to is Step.CATCH_UP
 
 
-def test_a_taken_sequence_is_never_a_success_by_itself() -> None:
+def test_a_duplicate_sequence_error_leads_to_verification_instead_of_success() -> None:
     assert TRANSITIONS[Step.SEND, StepResult.TAKEN].then is Step.VERIFY
     assert TRANSITIONS[Step.VERIFY, StepResult.UNWRITTEN].then is End.UNRESOLVED
 
@@ -112,7 +114,9 @@ def test_a_taken_sequence_is_never_a_success_by_itself() -> None:
         (errors.LocalProtocolError("no"), StepResult.WRITE_REJECTED),
     ],
 )
-def test_every_write_error_maps_to_one_trigger(error: LandedError, saw: StepResult) -> None:
+def test_each_log_write_error_maps_to_its_command_state_machine_trigger(
+    error: LandedError, saw: StepResult
+) -> None:
     assert after_write(error) is saw
 
 
@@ -130,11 +134,13 @@ def test_every_write_error_maps_to_one_trigger(error: LandedError, saw: StepResu
         (errors.LocalProtocolError("no"), StepResult.BROKEN),
     ],
 )
-def test_every_read_error_is_transient_or_permanent(error: LandedError, saw: StepResult) -> None:
+def test_each_log_read_error_is_classified_as_transient_or_permanent(
+    error: LandedError, saw: StepResult
+) -> None:
     assert after_read(error) is saw
 
 
-def test_giving_up_is_unresolved_whenever_an_attempt_may_commit() -> None:
+def test_a_command_that_stops_retrying_ends_unresolved_if_an_attempt_may_still_commit() -> None:
     assert all(
         choose_final_state(saw, is_outcome_unknown=True) is End.UNRESOLVED for saw in StepResult
     )
@@ -152,14 +158,16 @@ def test_giving_up_is_unresolved_whenever_an_attempt_may_commit() -> None:
         (9, 6, AttemptStatus.CONTESTED),
     ],
 )
-def test_an_unknown_attempt_is_classified_by_its_version_and_sequence(
+def test_a_write_of_unknown_outcome_is_classified_by_aggregate_version_and_client_sequence(
     version: int, client_seq: int, weighed: AttemptStatus
 ) -> None:
     attempt = Attempt(client_seqs=(5,), guards=(3,))
     assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
 
 
-def test_one_part_can_prove_that_an_attempt_failed_or_require_an_ownership_check() -> None:
+def test_one_changed_aggregate_marks_a_multi_aggregate_write_as_failed_or_needing_verification() -> (
+    None
+):
     attempt = Attempt(client_seqs=(5, 1), guards=(3, 0))
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)
@@ -168,7 +176,7 @@ def test_one_part_can_prove_that_an_attempt_failed_or_require_an_ownership_check
     assert classify_attempt(attempt, [untouched, requested]) == (AttemptStatus.CONTESTED, (1,))
 
 
-def test_a_derived_sequence_is_above_all_folded_and_known_taken_sequences() -> None:
+def test_the_next_client_sequence_exceeds_every_sequence_known_to_be_used() -> None:
     assert next_seq(_view(version=0, client_seq=0)) == 1
     assert next_seq(_view(version=9, client_seq=6)) == 7
     assert next_seq(_view(version=9, client_seq=6, floor=40)) == 41

@@ -46,7 +46,7 @@ def _fold(
     return folded
 
 
-def test_state_cursor_and_results_are_updated_together() -> None:
+def test_folding_events_updates_the_state_version_and_stored_results_together() -> None:
     step = _fold([_batch(1, cents=5), _batch(2, cents=7)]).step
     assert (step.base, step.version, step.state, step.client_seq) == (0, 2, 12, 2)
     assert [(e.event_id, e.recorded.state, e.recorded.version) for e in step.entries] == [
@@ -56,12 +56,12 @@ def test_state_cursor_and_results_are_updated_together() -> None:
     assert step.entries[0].recorded.fingerprint == fingerprint_of(Deposit(ACCOUNT, 5))
 
 
-def test_only_batches_from_the_same_client_raise_the_sequence() -> None:
+def test_only_events_with_the_current_client_id_advance_the_projections_client_sequence() -> None:
     batches = [_batch(1, seq=3), _batch(2, by=FOREIGNER, seq=900), _batch(3, by=OLD, seq=800)]
     assert _fold(batches).step.client_seq == 3
 
 
-def test_a_result_records_whether_another_service_wrote_it() -> None:
+def test_a_stored_result_records_whether_another_service_wrote_its_event() -> None:
     batches = [_batch(1), _batch(2, by=FOREIGNER), _batch(3, by=OLD)]
     entries = _fold(batches).step.entries
     assert [entry.recorded.other_writer for entry in entries] == [None, FOREIGNER, None]
@@ -80,7 +80,7 @@ def test_result_expiry_uses_the_newest_known_server_time() -> None:
     assert entry.life_ms == 40_000
 
 
-def test_timestamps_that_go_backwards_give_no_negative_age() -> None:
+def test_out_of_order_server_timestamps_do_not_extend_a_stored_results_lifetime() -> None:
     batches = [_batch(1, ms=100_400), _batch(2, ms=100_000)]
     lives = [entry.life_ms for entry in _fold(batches).step.entries]
     assert lives == [100_000, 99_600]
@@ -88,7 +88,7 @@ def test_timestamps_that_go_backwards_give_no_negative_age() -> None:
     assert alone.life_ms == 100_000
 
 
-def test_a_requested_event_id_is_found_regardless_of_its_age() -> None:
+def test_folding_returns_the_result_of_the_requested_event_id_even_if_it_has_expired() -> None:
     batches = [_batch(1, ms=0), _batch(2, ms=10**9)]
     folded = _fold(batches, event_id=_id(1))
     assert folded.view.recorded is not None
@@ -105,7 +105,7 @@ def test_a_version_gap_is_reported_and_stops_the_fold(versions: list[int]) -> No
 
 
 @pytest.mark.parametrize("value", [b"", b"{}", b'{"AmountCents":0}', b'{"AmountCents":"5"}'])
-def test_an_event_that_is_not_understood_is_never_skipped(value: bytes) -> None:
+def test_folding_an_undecodable_event_raises(value: bytes) -> None:
     event = Event.new(1, value, client_seq=1, event_id=None)
     with pytest.raises(UndecodableEventError):
         _fold([Batch(1, SERVICE, None, 0, (event,))])

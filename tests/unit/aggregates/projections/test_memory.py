@@ -70,7 +70,7 @@ async def test_the_memory_projection_evicts_the_least_recently_used_aggregate() 
     assert [(await _look(projection, n)).version for n in (1, 2, 3)] == [1, 0, 1]
 
 
-async def test_an_aggregate_is_evicted_together_with_its_results() -> None:
+async def test_the_memory_projection_evicts_an_aggregate_together_with_its_stored_results() -> None:
     projection: MemoryProjection[int] = MemoryProjection(aggregates_max=1, clock=HandClock())
     await projection.advance(_step(1))
     await projection.advance(_step(2))
@@ -81,7 +81,7 @@ async def test_an_aggregate_is_evicted_together_with_its_results() -> None:
     assert (await _look(projection, 1)).version == 0, "no tail on an empty state"
 
 
-async def test_expired_results_do_not_accumulate() -> None:
+async def test_the_memory_projection_discards_expired_results_as_new_ones_are_stored() -> None:
     clock = HandClock()
     projection: MemoryProjection[int] = MemoryProjection(clock=clock)
     for number in range(10_000):
@@ -103,6 +103,6 @@ async def test_a_different_or_restored_log_is_projected_again(
     assert len(projection) == left
 
 
-def test_a_capacity_of_zero_is_rejected() -> None:
+def test_the_memory_projection_rejects_a_capacity_of_zero() -> None:
     with pytest.raises(ValueError, match="at least 1"):
         MemoryProjection(aggregates_max=0)

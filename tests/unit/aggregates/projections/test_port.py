@@ -78,12 +78,14 @@ async def look(projection: Projection[int], number: int = 1, event: int = 1) -> 
     return view
 
 
-async def test_an_unknown_aggregate_has_the_initial_state(projection) -> None:
+async def test_a_projection_returns_the_initial_state_for_an_unknown_aggregate(projection) -> None:
     assert await look(projection) == View(key(1), 0, 0, 0, 0, 0, None), "even before it met a log"
     assert await look(await met(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
 
 
-async def test_a_result_is_returned_exactly_until_it_expires(projection, clock) -> None:
+async def test_a_projection_returns_a_stored_result_until_the_moment_it_expires(
+    projection, clock
+) -> None:
     await (await met(projection)).advance(step())
     clock.now_ms += 99.9
     assert (await look(projection)).recorded is not None
@@ -92,14 +94,14 @@ async def test_a_result_is_returned_exactly_until_it_expires(projection, clock) 
     assert (view.recorded, view.version) == (None, 1)
 
 
-async def test_load_returns_views_in_the_order_of_the_keys(projection) -> None:
+async def test_a_projection_loads_aggregates_in_the_order_of_the_requested_keys(projection) -> None:
     await (await met(projection)).record([step(3), step(2)])
     keys = (key(2), key(1), key(3))
     views = await projection.load(keys, id_of(1), DOMAIN)
     assert [(view.key, view.version) for view in views] == [(key(2), 1), (key(1), 0), (key(3), 1)]
 
 
-async def test_a_projection_cursor_never_moves_back_but_results_are_still_stored(
+async def test_an_outdated_projection_update_stores_its_results_without_lowering_the_version(
     projection,
 ) -> None:
     await (await met(projection)).advance(step(version=5))
@@ -109,7 +111,9 @@ async def test_a_projection_cursor_never_moves_back_but_results_are_still_stored
     assert view.recorded == RecordedResult(30, 3, b"f")
 
 
-async def test_a_projection_update_that_does_not_start_at_the_cursor_is_ignored(projection) -> None:
+async def test_a_projection_ignores_an_update_that_starts_beyond_its_current_version(
+    projection,
+) -> None:
     await met(projection)
     assert not await projection.advance(step(base=1, version=2))
     assert (await look(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
@@ -119,7 +123,7 @@ async def test_a_projection_update_that_does_not_start_at_the_cursor_is_ignored(
     assert (view.version, view.recorded) == (1, None)
 
 
-async def test_recording_a_write_stores_its_result_even_if_the_cursor_has_passed(
+async def test_a_projection_stores_a_writes_result_even_if_it_is_already_at_a_later_version(
     projection,
 ) -> None:
     await (await met(projection)).advance(step(version=5, recorded_results=()))
@@ -129,7 +133,7 @@ async def test_recording_a_write_stores_its_result_even_if_the_cursor_has_passed
     assert view.recorded == RecordedResult(30, 3, b"f")
 
 
-async def test_recording_a_write_advances_the_cursor_only_from_the_preceding_version(
+async def test_recording_a_write_advances_a_projection_only_from_the_immediately_preceding_version(
     projection,
 ) -> None:
     await (await met(projection)).record([step(base=0, version=1)])
@@ -156,7 +160,9 @@ async def test_merging_results_keeps_the_higher_version_and_the_later_expiry(
     assert (await look(projection)).recorded == RecordedResult(30, 3, b"f")
 
 
-async def test_stored_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
+async def test_a_projection_stores_the_maximum_unsigned_64_bit_sequence_and_timestamp(
+    projection,
+) -> None:
     top = 2**64 - 1
     await (await met(projection)).record([step(client_seq=top, newest_ms=top)])
     await projection.raise_floor(key(), top)
@@ -164,7 +170,9 @@ async def test_stored_numbers_keep_the_whole_range_of_the_protocol(projection) -
     assert (view.client_seq, view.client_seq_floor, view.newest_ms) == (top, top, top)
 
 
-async def test_a_stored_result_may_be_inexact_and_have_no_fingerprint(projection) -> None:
+async def test_a_projection_round_trips_a_result_that_is_marked_inexact_and_has_no_fingerprint(
+    projection,
+) -> None:
     entry = ResultEntry(id_of(1), RecordedResult(10, 1, None, is_exact=False), 100.0)
     await (await met(projection)).record([step(entries=(entry,))])
     assert (await look(projection)).recorded == entry.recorded

@@ -82,7 +82,9 @@ async def test_every_projection_operation_is_one_statement(postgres_url: str) ->
 
 
 @pytest.mark.real_loop
-async def test_load_never_sees_a_cursor_past_an_event_without_its_result(postgres_url: str) -> None:
+async def test_a_concurrent_reader_sees_a_projections_version_and_stored_result_change_atomically(
+    postgres_url: str,
+) -> None:
     async with AsyncExitStack() as stack:
         writer, reader = [open_on(postgres_url) for _ in range(2)]
         for one in (writer, reader):
@@ -110,7 +112,7 @@ async def test_load_never_sees_a_cursor_past_an_event_without_its_result(postgre
 
 
 @pytest.mark.real_loop
-async def test_concurrent_folds_of_one_backlog_write_equal_rows_without_deadlock(
+async def test_replicas_that_project_the_same_events_concurrently_store_equal_rows_without_deadlock(
     postgres_url: str,
 ) -> None:
     async with AsyncExitStack() as stack:
@@ -149,7 +151,7 @@ async def test_concurrent_folds_of_one_backlog_write_equal_rows_without_deadlock
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("kind", ["record", "advance"])
-async def test_an_update_that_waited_for_a_lock_sees_the_current_row(
+async def test_a_projection_update_that_waited_for_a_row_lock_keeps_the_concurrently_written_version(
     postgres_url: str, kind: str
 ) -> None:
     projection = open_on(postgres_url)
@@ -213,7 +215,7 @@ async def test_replicas_with_different_settings_cannot_share_a_database(postgres
 
 
 @pytest.mark.real_loop
-async def test_another_client_id_or_a_rebuild_starts_empty_without_affecting_replicas(
+async def test_a_new_client_id_or_a_rebuild_starts_an_empty_projection_without_affecting_running_replicas(
     postgres_url: str,
 ) -> None:
     async with AsyncExitStack() as stack:
@@ -230,7 +232,7 @@ async def test_another_client_id_or_a_rebuild_starts_empty_without_affecting_rep
             rebuild(postgres_url, "q")
 
 
-async def test_cleanup_never_rebinds_to_a_previous_log(
+async def test_a_slow_background_query_does_not_rebind_the_projection_to_the_previous_log(
     shared_states, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     projection = shared_states.projection(shared_states.name(), CLIENT, lambda: 1_000.0)
@@ -254,7 +256,9 @@ async def test_cleanup_never_rebinds_to_a_previous_log(
 
 
 @pytest.mark.real_loop
-async def test_states_of_another_type_are_rebuilt_from_the_log(postgres_url: str) -> None:
+async def test_projections_with_different_state_types_keep_separate_states(
+    postgres_url: str,
+) -> None:
     async with open_on(postgres_url).running() as _, AsyncExitStack() as stack:
         one: Any = open_on(postgres_url)
         other: Any = open_on(postgres_url, state_type=dict)
@@ -302,7 +306,7 @@ def _sweep_folds(connection: psycopg.Connection[Any]) -> None:
         ("ALTER DATABASE {} SET default_transaction_read_only = on", "is read-only"),
     ],
 )
-async def test_an_unusable_database_raises_a_one_sentence_error(
+async def test_starting_the_projection_on_an_unusable_database_raises_a_descriptive_error(
     postgres_url: str, harm: str, word: str
 ) -> None:
     async with open_on(postgres_url).running():
@@ -315,7 +319,9 @@ async def test_an_unusable_database_raises_a_one_sentence_error(
 
 
 @pytest.mark.real_loop
-async def test_a_role_without_privileges_gets_a_clear_error(postgres_url: str) -> None:
+async def test_starting_the_projection_with_an_unprivileged_database_role_raises_a_privilege_error(
+    postgres_url: str,
+) -> None:
     with admin(postgres_url) as connection:
         connection.execute("CREATE ROLE nobody_much LOGIN")
     try:
@@ -350,7 +356,9 @@ async def test_a_row_lock_timeout_is_a_retryable_failure(
 
 
 @pytest.mark.real_loop
-async def test_a_terminated_session_is_replaced_and_the_step_retried(postgres_url: str) -> None:
+async def test_a_projection_update_reconnects_and_retries_after_its_postgres_session_is_terminated(
+    postgres_url: str,
+) -> None:
     projection = open_on(postgres_url)
     async with projection.running():
         await met(projection)

@@ -11,7 +11,7 @@ from landed.log.projections.base import ExpiringResult, RecordedResult, life_lef
     ("batch_ms", "newest_ms", "left_ms"),
     [(1_000, 1_000, 500.0), (1_000, 1_200, 300.0), (1_000, 1_500, 0.0), (1_400, 1_000, 500.0)],
 )
-def test_remaining_lifetime_is_the_ttl_minus_a_non_negative_age(
+def test_a_stored_results_remaining_lifetime_is_its_ttl_minus_its_age_clamped_at_zero(
     batch_ms: int, newest_ms: int, left_ms: float
 ) -> None:
     assert life_left_ms(batch_ms=batch_ms, newest_ms=newest_ms, life_ms=500.0) == left_ms

@@ -83,7 +83,7 @@ async def test_an_idle_stream_sends_a_heartbeat_every_fifteen_seconds():
             assert loop.time() - before == pytest.approx(15, abs=0.01)
 
 
-async def test_a_slow_listener_loses_intermediate_changes_but_not_the_last_of_an_account():
+async def test_a_slow_stream_listener_skips_intermediate_changes_but_gets_each_accounts_latest():
     async with replicas() as fleet, listening(fleet.services[0]) as stream:
         await stream.next(), await stream.next()
         stream.may_send.clear()
@@ -113,7 +113,7 @@ async def test_the_stream_ignores_aggregates_that_are_not_accounts():
         assert len((await fleet.get("/api/accounts")).json()["accounts"]) == 1
 
 
-async def test_a_feed_that_failed_continues_after_a_resync_and_misses_nothing():
+async def test_the_change_stream_sends_a_resync_and_the_missed_change_after_a_log_feed_failure():
     async with replicas() as fleet, listening(fleet.services[0]) as stream:
         await stream.next(), await stream.next()
         real, failed = fleet.log.feed, asyncio.Event()
@@ -150,7 +150,7 @@ async def test_a_stream_listener_that_is_far_behind_gets_one_resync():
     assert changes == [Change(X, "write", 2)]
 
 
-async def test_two_readers_of_one_feed_page_report_each_change_once():
+async def test_concurrent_reads_of_the_log_feed_notify_a_listener_of_each_change_once():
     async with replicas() as fleet:
         for cents in (1, 2, 3):
             await fleet.deposit(X, cents)
@@ -162,7 +162,7 @@ async def test_two_readers_of_one_feed_page_report_each_change_once():
         assert [change.version for change in reported] == [1, 2, 3]
 
 
-async def test_history_is_never_newer_than_the_returned_balance():
+async def test_account_history_omits_events_newer_than_the_returned_balance():
     async with replicas() as fleet:
         for cents in (1, 2, 3):
             await fleet.deposit(X, cents)
@@ -171,7 +171,7 @@ async def test_history_is_never_newer_than_the_returned_balance():
         assert (history.balance_cents, history.next_version) == (3, None)
 
 
-async def test_concurrent_streams_stay_within_the_limit(monkeypatch):
+async def test_a_change_stream_beyond_the_listener_limit_receives_no_events(monkeypatch):
     monkeypatch.setattr(changes_room, "LISTENERS_MAX", 1)
     async with replicas() as fleet:
         service = fleet.services[0]

@@ -12,7 +12,7 @@ DOCS = Path(__file__).parents[4] / "docs"
 
 
 @pytest.mark.parametrize("code", TABLE)
-def test_every_problem_type_is_documented(code):
+def test_every_http_problem_type_of_the_demo_api_is_documented(code):
     row = TABLE[code]
     outcome = "" if row.outcome is None else row.outcome.value
     retryable = "yes" if row.is_retryable else "no"

@@ -63,7 +63,9 @@ def stored(type_major: int, value: bytes) -> Event:
         ),
     ],
 )
-def test_events_match_the_specified_demo_domain(movement, type_major, payload):
+def test_account_events_round_trip_with_the_specified_type_numbers_and_json_payloads(
+    movement, type_major, payload
+):
     assert int(movement.kind) == type_major
     assert json.loads(encode(movement)) == payload
     assert decode(stored(type_major, encode(movement))) == movement
@@ -130,7 +132,7 @@ def test_an_amount_out_of_range_is_malformed_whatever_the_balance(cents):
         assert malformed.code == "validation_error"
 
 
-def test_a_transfer_to_itself_is_malformed():
+def test_a_transfer_to_the_same_account_is_malformed():
     assert command_of(Transfer(A, A, 5), KEY).malformed is not None
     assert command_of(Transfer(A, B, 5), KEY).malformed is None
 

@@ -83,7 +83,7 @@ async def test_a_rejection_reports_the_balance_and_is_reevaluated_on_retry():
         assert (await fleet.withdraw(X, 150, key="W")).status_code == 200
 
 
-async def test_a_transfer_returns_and_replays_both_parts():
+async def test_a_transfer_returns_both_account_balances_and_a_retry_gets_the_same_response():
     async with replicas(2) as fleet:
         await fleet.deposit(X, 100)
         first = await fleet.transfer(X, Y, 30, key="T")
@@ -98,7 +98,7 @@ async def test_a_transfer_returns_and_replays_both_parts():
 
 
 @pytest.mark.parametrize("value", ["", "   ", "x" * 300, "a,b", '"a', "\x07", str(UUID(int=0))])
-async def test_a_bad_key_is_400_and_nothing_is_written(value):
+async def test_an_invalid_idempotency_key_returns_400_and_writes_nothing(value):
     async with replicas() as fleet:
         response = await fleet.deposit(X, 50, key=value)
         assert response.status_code == 400
@@ -124,7 +124,7 @@ async def test_two_idempotency_key_headers_return_400():
         *(("18446744073709551616", 422), ("-0", 422), ("9" * 5000, 400)),
     ],
 )
-async def test_an_amount_is_an_integer_literal_in_range_or_nothing_is_written(literal, status):
+async def test_a_non_integer_or_out_of_range_amount_is_rejected_and_writes_nothing(literal, status):
     async with replicas() as fleet:
         body = f'{{"amountCents":{literal}}}'
         response = await fleet.post(f"/api/accounts/{X}/deposit", content=body, key="K")
@@ -157,14 +157,14 @@ async def test_a_body_that_two_parsers_could_read_differently_is_400(content):
         assert await fleet.events(X) == []
 
 
-async def test_unknown_members_are_ignored_even_with_huge_numbers():
+async def test_unknown_json_fields_are_ignored_even_if_they_contain_huge_numbers():
     async with replicas() as fleet:
         body = b'{"amountCents":5,"ref":18446744073709551617,"ratio":1e400}'
         response = await fleet.post(f"/api/accounts/{X}/deposit", content=body)
         assert response.json()["balanceCents"] == 5
 
 
-async def test_generic_http_errors_are_problem_documents_too():
+async def test_generic_http_errors_are_returned_as_problem_json():
     async with replicas() as fleet:
         deposit = f"/api/accounts/{X}/deposit"
         text = [("Content-Type", "text/plain"), ("Idempotency-Key", "K")]
@@ -224,7 +224,7 @@ async def test_an_ambiguous_path_or_query_returns_400(path):
         assert (response.status_code, response.json()["code"]) == (400, "BAD_REQUEST")
 
 
-async def test_an_unreached_version_returns_412_and_a_cached_one_needs_no_read():
+async def test_min_version_returns_412_if_not_reached_and_skips_the_log_read_if_already_cached():
     async with replicas(2) as fleet:
         never = await fleet.get(f"/api/accounts/{X}/balance")
         assert never.json() == {"accountId": str(X), "balanceCents": 0, "aggregateVersion": 0}
@@ -251,7 +251,7 @@ async def test_an_unreached_version_returns_412_and_a_cached_one_needs_no_read()
         assert reads == 1
 
 
-async def test_history_is_paginated_with_the_newest_entry_last():
+async def test_account_history_is_paginated_from_oldest_to_newest():
     async with replicas() as fleet:
         for cents in (5, 6, 7):
             await fleet.deposit(X, cents, key=f"00000000-0000-4000-8000-00000000000{cents}")
@@ -275,7 +275,7 @@ async def test_history_is_paginated_with_the_newest_entry_last():
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)  # where a replica can be cold
-async def test_a_trimmed_history_reports_its_start_and_an_uncached_replica_reports_no_balance():
+async def test_trimmed_history_reports_its_first_version_and_a_replica_without_a_cache_returns_500():
     async with replicas(2) as fleet:
         for cents in (5, 6, 7):
             await fleet.deposit(X, cents)
@@ -300,7 +300,7 @@ async def test_a_deleted_account_returns_410_and_is_no_longer_listed():
         assert (await fleet.get("/api/accounts")).json() == {"accounts": []}
 
 
-async def test_concurrent_use_of_one_key_with_two_amounts_commits_one_and_rejects_the_other():
+async def test_concurrent_deposits_with_one_idempotency_key_and_different_amounts_commit_only_one():
     async with replicas(2) as fleet:
         responses = await asyncio.gather(
             fleet.deposit(X, 50, key="K", on=0), fleet.deposit(X, 51, key="K", on=1)
@@ -311,7 +311,7 @@ async def test_concurrent_use_of_one_key_with_two_amounts_commits_one_and_reject
         assert len(await fleet.events(X)) == 1
 
 
-async def test_a_key_identifies_one_request_per_account():
+async def test_an_idempotency_key_is_reusable_on_another_account_but_not_for_another_operation():
     async with replicas() as fleet:
         await fleet.deposit(X, 500, key="abc")
         assert (await fleet.deposit(Y, 700, key="abc")).status_code == 200
@@ -323,7 +323,7 @@ async def test_a_key_identifies_one_request_per_account():
             )
 
 
-async def test_two_callers_with_one_key_never_share_a_response():
+async def test_two_callers_with_the_same_idempotency_key_get_separate_responses():
     async with replicas(caller_header="X-Caller") as fleet:
         alice, bob = {"X-Caller": "alice"}, {"X-Caller": "bob"}
         first = await fleet.deposit(X, 500, key="abc", headers=alice)
@@ -338,7 +338,7 @@ async def test_two_callers_with_one_key_never_share_a_response():
         assert len(await fleet.events(X)) == 2
 
 
-async def test_bodies_are_compared_by_content_and_not_by_formatting():
+async def test_a_retried_request_body_is_compared_by_json_content_and_not_by_formatting():
     async with replicas(2) as fleet:
         bodies = {
             '{"amountCents":100,"memo":"x"}': 200,
@@ -417,7 +417,7 @@ async def test_a_deposit_on_a_warm_replica_costs_one_log_write():
         assert requested == ["write"]
 
 
-async def test_an_idempotency_key_can_be_required():
+async def test_a_deposit_without_an_idempotency_key_returns_400_when_keys_are_required():
     async with replicas(is_key_required=True) as fleet:
         response = await fleet.deposit(X, 50)
         assert (response.status_code, response.json()["code"]) == (400, "BAD_IDEMPOTENCY_KEY")
@@ -461,7 +461,7 @@ async def test_a_replica_is_ready_on_a_log_server_without_a_log_id():
         assert (await fleet.deposit(X, 5)).status_code == 200
 
 
-async def test_without_a_feed_only_the_configured_accounts_are_listed():
+async def test_only_configured_accounts_are_listed_when_the_log_has_no_change_feed():
     async def feed(*_, **__):
         raise NoFeedError
 
@@ -484,7 +484,7 @@ async def test_a_replica_is_ready_only_while_its_log_responds():
         assert rejected.json()["retryable"] is True
 
 
-async def test_an_unknown_outcome_is_reported_and_the_retry_resolves_it():
+async def test_a_deposit_with_an_unknown_outcome_returns_409_and_succeeds_on_retry():
     async with replicas(policy=RetryPolicy(attempts_max=1)) as fleet:
 
         async def lost(_write, **_options):
@@ -498,7 +498,7 @@ async def test_an_unknown_outcome_is_reported_and_the_retry_resolves_it():
         assert (await fleet.deposit(X, 5, key="K")).json()["balanceCents"] == 5
 
 
-async def test_a_stopping_replica_finishes_what_it_executes_before_it_closes_the_log():
+async def test_a_stopping_replica_finishes_running_requests_before_closing_the_log():
     async with replicas() as fleet:
         real, writing, kept = fleet.log.write, asyncio.Event(), []
 
@@ -519,7 +519,7 @@ async def test_a_stopping_replica_finishes_what_it_executes_before_it_closes_the
     assert len(kept) == 1
 
 
-async def test_a_disconnect_in_the_middle_of_a_body_is_not_an_error():
+async def test_a_client_disconnect_in_the_middle_of_the_body_is_reported_as_a_bad_request():
     messages = [
         {"type": "http.request", "body": b'{"by":', "more_body": True},
         {"type": "http.disconnect"},

@@ -21,13 +21,13 @@ def read(*lines: str, scope: str = "", identity: ServiceIdentity = IDENTITY) -> 
     return read_key(lines, identity, scope=scope)
 
 
-def test_quoted_and_unquoted_forms_of_a_string_are_one_key():
+def test_quoted_and_unquoted_idempotency_keys_map_to_the_same_event_id():
     assert read('"abc"').event_id == read("abc").event_id
     assert read('"abc";owner=me; n=1;q').event_id == read("abc").event_id
     assert read(f'"{SOME_UUID}"').event_id == UUID(SOME_UUID)
 
 
-def test_a_uuid_in_upper_and_lower_case_is_one_key_with_or_without_a_scope():
+def test_a_uuid_idempotency_key_is_case_insensitive_with_or_without_a_caller_scope():
     for scope in ("", "alice"):
         upper = read(SOME_UUID.upper(), scope=scope)
         assert upper.event_id == read(SOME_UUID, scope=scope).event_id
@@ -67,7 +67,7 @@ def test_only_a_key_in_dashed_form_is_parsed_as_a_uuid():
         "1;q=2",
     ],
 )
-def test_an_invalid_key_is_rejected_and_not_replaced(value):
+def test_an_invalid_idempotency_key_is_rejected_instead_of_replaced_by_a_generated_key(value):
     with pytest.raises(BadKeyError):
         read(value)
 
@@ -82,7 +82,7 @@ def test_a_key_of_the_maximum_length_is_accepted():
     assert read('"' + "\\\\" * 255 + '"').text == "\\" * 255
 
 
-def test_requests_without_a_key_never_share_one():
+def test_each_request_without_an_idempotency_key_gets_a_distinct_generated_key():
     first, second = read(), read()
     assert first.is_minted
     assert first.event_id != second.event_id
@@ -98,13 +98,13 @@ def test_callers_of_different_scopes_never_share_an_event_id():
     assert len(ids) == 8
 
 
-def test_a_generated_key_replays_within_its_scope():
+def test_a_generated_idempotency_key_maps_to_the_same_event_id_only_for_the_same_caller():
     minted = read(scope="alice")
     assert read(minted.echo, scope="alice").event_id == minted.event_id
     assert read(minted.echo, scope="bob").event_id != minted.event_id
 
 
-def test_a_missing_key_is_rejected_where_one_is_required():
+def test_a_missing_idempotency_key_is_rejected_when_keys_are_required():
     with pytest.raises(BadKeyError):
         read_key((), IDENTITY, scope="", is_required=True)
 

@@ -81,7 +81,7 @@ def reported(outcome):
         ),
     ],
 )
-def test_every_outcome_has_a_problem_type(outcome, expected):
+def test_each_failed_command_outcome_maps_to_its_http_problem_type(outcome, expected):
     assert reported(outcome) == expected
 
 
@@ -90,7 +90,7 @@ def test_a_success_has_no_problem_document():
 
 
 @pytest.mark.parametrize("code", TABLE)
-def test_every_problem_document_has_all_its_members(code):
+def test_every_problem_response_has_the_expected_json_fields_and_headers(code):
     response = respond(problem(code, "why", members={"extra": 2**63}), request_id="r-1")
     document = json.loads(response.body)
     row = TABLE[code]

@@ -93,7 +93,9 @@ def can_be_written(path: Path) -> bool:
         return bool(rows == (3,))
 
 
-def test_cancelling_during_statements_never_crashes_the_process(tmp_path: Path):
+def test_cancelling_a_sqlite_connection_in_use_by_another_thread_never_crashes_the_process(
+    tmp_path: Path,
+):
     """With ``plain`` in place of ``cancelled``, which is how it was done, the child dies of SIGSEGV."""
     command = [sys.executable, "-c", _CHILD, str(tmp_path / "a.db"), "0.6", "cancelled"]
     child = forked.run(command, timeout=120)
@@ -142,7 +144,7 @@ def test_cancelling_interrupts_a_running_statement(conn: CancellableConnection, 
     assert can_be_written(path)
 
 
-def test_an_uninterruptible_statement_is_left_to_its_own_thread(
+def test_cancelling_during_an_uninterruptible_statement_rolls_back_when_the_statement_ends(
     conn: CancellableConnection, path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     """A function of the user's within a statement can hang, and no interrupt reaches it."""
@@ -189,7 +191,7 @@ def test_an_uninterruptible_statement_is_left_to_its_own_thread(
         lambda conn, _cursor: conn.rollback(),
     ],
 )
-def test_calls_after_cancellation_fail_and_store_nothing(
+def test_calls_on_a_cancelled_sqlite_connection_raise_and_store_nothing(
     conn: CancellableConnection, path: Path, call: Any
 ) -> None:
     cursor = conn.execute("SELECT a FROM t")

@@ -34,7 +34,7 @@ def host() -> Host:
     return Host()
 
 
-def test_time_follows_the_wall_clock_while_that_advances(host: Host):
+def test_the_database_clock_follows_a_wall_clock_that_moves_forward(host: Host):
     time = NonDecreasingClock(host)
     for ms in (0, 1, 1000, 86_400_000):
         host.passes(ms)
@@ -43,7 +43,7 @@ def test_time_follows_the_wall_clock_while_that_advances(host: Host):
     assert time.now_us() == host.wall * 1000, "also where it was put forward, or the host slept"
 
 
-def test_time_keeps_advancing_when_the_clock_is_set_back(host: Host):
+def test_the_database_clock_keeps_advancing_when_the_wall_clock_is_set_back(host: Host):
     time = NonDecreasingClock(host)
     before = time.now_us()
     host.wall -= 3_600_000
@@ -56,7 +56,9 @@ def test_time_keeps_advancing_when_the_clock_is_set_back(host: Host):
     assert time.now_us() == host.wall * 1000
 
 
-def test_a_clock_set_back_between_readings_is_detected(host: Host):
+def test_the_database_clock_counts_full_elapsed_time_if_the_wall_clock_is_set_back_between_reads(
+    host: Host,
+):
     time = NonDecreasingClock(host)
     before = time.now_us()
     host.passes(3_600_000)
@@ -64,7 +66,7 @@ def test_a_clock_set_back_between_readings_is_detected(host: Host):
     assert time.now_us() == before + 3_600_000_000
 
 
-def test_a_clock_that_is_slower_than_the_monotonic_one_is_followed(host: Host):
+def test_the_database_clock_follows_a_wall_clock_that_runs_slightly_slow(host: Host):
     time = NonDecreasingClock(host)
     for _ in range(100):
         host.passes(10_000)
@@ -72,7 +74,7 @@ def test_a_clock_that_is_slower_than_the_monotonic_one_is_followed(host: Host):
         assert time.now_us() == host.wall * 1000
 
 
-def test_time_continues_from_a_stored_value(host: Host):
+def test_the_database_clock_continues_from_a_stored_time_ahead_of_the_wall_clock(host: Host):
     stored = (T_MS + 60_000) * 1000
     time = NonDecreasingClock(host)
     assert time.not_below(stored) == 60_000_000
@@ -82,7 +84,7 @@ def test_time_continues_from_a_stored_value(host: Host):
     assert time.now_us() == stored + 10_000
 
 
-def test_time_never_decreases_across_threads():
+def test_the_database_clock_never_decreases_when_read_from_several_threads():
     """A wall clock that trembles, as many threads ask."""
     host = Host()
     time = NonDecreasingClock(host)

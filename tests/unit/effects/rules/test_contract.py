@@ -82,7 +82,7 @@ def test_a_consistent_contract_is_accepted(contract):
     check(contract)
 
 
-def test_weak_guarantees_produce_warnings():
+def test_a_contract_with_weak_guarantees_produces_warnings():
     warnings = " ".join(
         check(
             replace(
@@ -96,7 +96,7 @@ def test_weak_guarantees_produce_warnings():
         assert word in warnings
 
 
-def test_documentation_fields_are_shown_and_never_invented():
+def test_a_contract_description_shows_given_documentation_fields_and_marks_others_not_recorded():
     key = Key(scope="tenant", payload_equality=PayloadEquality.IGNORED)
     given = Contract(source="docs.acme.test", key=key, stores_errors=StoredErrors.ALL)
     names = ("source", "key scope", "payload equality", "stored errors")
@@ -111,7 +111,7 @@ def test_documentation_fields_are_shown_and_never_invented():
     assert {default[name] for name in names} == {"not recorded"}
 
 
-def test_a_resend_limit_is_rejected_if_nothing_is_resent():
+def test_a_contract_that_allows_no_resends_rejects_the_sends_max_option():
     with pytest.raises(ConfigurationError, match="sends_max"):
         Api("acme", contract=Contract(sends_max=3))
 
@@ -122,7 +122,7 @@ def test_an_unlisted_status_is_an_unknown_outcome(code):
 
 
 @pytest.mark.parametrize("code", ["200", "404", "429", "500", "503", "504"])
-def test_no_status_is_safe_by_default(code):
+def test_the_default_contract_classifies_http_statuses_as_ambiguous(code):
     assert isinstance(Contract().classify_status(code), results.Ambiguous)
 
 
@@ -140,7 +140,7 @@ def test_no_status_is_safe_by_default(code):
         ("418", results.Ambiguous),
     ],
 )
-def test_each_listed_status_has_its_declared_meaning(code, kind):
+def test_a_contract_classifies_each_http_status_as_its_status_map_specifies(code, kind):
     contract = Contract(
         statuses=StatusMap(
             success=("200",),
@@ -187,6 +187,6 @@ def test_a_contract_is_parsed_from_its_declaration_unchanged(contract):
     assert again.digest() == contract.digest()
 
 
-def test_a_contract_of_another_version_is_rejected():
+def test_parsing_a_stored_contract_with_an_unknown_field_raises():
     with pytest.raises(ValueError, match="unsupported field"):
         contract_of(FINE.declaration().replace(b'"source"', b'"sauce"'))

@@ -36,11 +36,11 @@ def test_an_apis_key_depends_on_installation_api_type_and_key_alone(parts):
         assert made != idempotency_key(*parts[:at], parts[at] + "x", *parts[at + 1 :])
 
 
-def test_key_parts_cannot_collide_when_joined():
+def test_idempotency_keys_differ_for_inputs_that_concatenate_to_the_same_string():
     assert idempotency_key("a", "bc", "d", "e") != idempotency_key("ab", "c", "d", "e")
 
 
-def test_the_key_derivation_never_changes():
+def test_a_derived_idempotency_key_matches_its_pinned_value():
     assert str(idempotency_key("tests", "acme", "collect", "invoice/1")) == (
         "47d0116d-7efc-8fe6-8bab-9d49ea802413"
     )

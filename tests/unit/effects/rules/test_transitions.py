@@ -86,7 +86,7 @@ def test_a_proven_failure_does_not_resolve_an_earlier_unknown_attempt(happening:
     assert EffectState.RETRY is decide(happening, sure).to
 
 
-def test_a_timeout_is_unknown_and_never_a_failure() -> None:
+def test_an_ambiguous_abandoned_or_in_flight_attempt_moves_the_effect_to_unknown() -> None:
     sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=False)
     for happening in (Trigger.AMBIGUOUS, Trigger.ABANDONED, Trigger.IN_FLIGHT):
         assert EffectState.UNKNOWN is decide(happening, sending).to

@@ -139,7 +139,7 @@ def unknown(key_known_since_us=0, is_final=False):
     )
 
 
-def test_retrying_an_unknown_outcome_needs_a_valid_key_or_a_final_absence():
+def test_resending_after_an_unknown_outcome_needs_a_valid_key_proven_absence_or_allowed_duplicates():
     until = int((86_400 - RESEND_MARGIN_S - 30) * S)
     assert resend_limit_us(unknown(), REPLAYS) == until
     assert may_resend(unknown(), REPLAYS, now_us=until - 1)
@@ -152,7 +152,7 @@ def test_retrying_an_unknown_outcome_needs_a_valid_key_or_a_final_absence():
     assert may_resend(unknown(), tolerated, now_us=2**60)
 
 
-def test_unknown_key_retention_is_limited_to_the_retry_window():
+def test_resends_stop_after_the_retry_window_when_the_apis_key_retention_is_unknown():
     contract = Contract(key=Key(same_key=SameKey.REPLAYS), retry_window_s=3600.0)
     assert resend_limit_us(unknown(key_known_since_us=5), contract) == 5 + 3600 * S
     assert resend_limit_us(unknown(key_known_since_us=None), contract) is None
@@ -174,7 +174,7 @@ def absence(contract, *, checked_s, deadline_s=100.0, newer_s=None):
     )
 
 
-def test_absence_is_final_by_expiry_fence_or_quiescence_and_never_by_time_alone():
+def test_a_not_found_lookup_is_final_by_expiry_fence_or_quiescence_and_never_by_time_alone():
     plain = Contract(lookup=Lookup(lag_s=0.0))
     assert absence(plain, checked_s=10**9) is Finality.NONE
     expiring = Contract(
@@ -195,7 +195,7 @@ def test_absence_is_final_by_expiry_fence_or_quiescence_and_never_by_time_alone(
     assert absence(eventual, checked_s=10**9) is Finality.NONE
 
 
-def test_the_lookup_lag_is_added_after_the_last_possible_execution():
+def test_a_not_found_lookup_is_final_only_once_the_lookup_lag_follows_the_last_possible_execution():
     lagging = Lookup(lag_s=20.0)
     fenced = Contract(fence=Fence(), lookup=lagging)
     assert absence(fenced, checked_s=226.9, newer_s=207) is Finality.NONE, (
@@ -210,7 +210,7 @@ def test_the_lookup_lag_is_added_after_the_last_possible_execution():
     assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) is Finality.QUIESCENCE
 
 
-def test_absence_by_quiescence_has_only_contractual_certainty():
+def test_a_not_found_lookup_after_a_quiet_period_counts_as_contractual_and_not_as_proven():
     assert certainty_of(Finality.QUIESCENCE, so_far=None) is Certainty.CONTRACTUAL
     assert certainty_of(Finality.EXPIRY, so_far=None) is Certainty.PROVEN
     assert certainty_of(Finality.EXPIRY, so_far=Certainty.CONTRACTUAL) is Certainty.CONTRACTUAL

@@ -49,11 +49,11 @@ def event(data=b'{"cents":5}', type="paid", **more):
     )
 
 
-def test_registered_type_is_accepted_with_its_data():
+def test_an_event_of_a_registered_type_is_accepted_with_its_data():
     assert classify(event(), SHOP) == AcceptedEvent(b'{"cents":5}')
 
 
-def test_ignored_event_has_a_reason():
+def test_an_event_of_an_ignored_type_is_classified_as_ignored_with_a_reason():
     assert classify(event(type="viewed"), SHOP) == IgnoredEvent("its type is ignored")
 
 
@@ -66,7 +66,7 @@ def test_ignored_event_has_a_reason():
         (event(parse_error="no JSON"), QuarantineReason.UNPARSEABLE),
     ],
 )
-def test_each_kind_of_unprocessable_event_has_its_own_reason(given_event, reason):
+def test_each_kind_of_unprocessable_event_is_quarantined_with_its_own_reason(given_event, reason):
     disposition = classify(given_event, SHOP)
     assert isinstance(disposition, QuarantinedEvent)
     assert disposition.reason is reason
@@ -91,7 +91,7 @@ def test_excluded_fields_are_omitted_from_the_fingerprint_and_change_its_scheme_
     assert fingerprint_event(one, out).form != fingerprint_event(one).form
 
 
-def test_an_ambiguous_document_is_fingerprinted_by_its_raw_bytes():
+def test_an_event_with_duplicate_json_keys_is_fingerprinted_by_its_raw_bytes():
     assert fingerprint_event(event(b'{"a":1,"a":2}')).form == "raw-1"
 
 

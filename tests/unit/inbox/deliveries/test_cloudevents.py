@@ -31,7 +31,7 @@ def rejected(result):
     return isinstance(result, RejectedDelivery) and result.status == 400
 
 
-def test_all_cloudevents_modes_of_one_event_have_one_identity_and_one_fingerprint():
+def test_a_cloudevent_has_the_same_id_and_fingerprint_in_binary_structured_and_batch_mode():
     (a,) = binary(b'{"a": 1}')
     (b,) = structured({**ATTRIBUTES, "data": {"a": 1.0}})
     (c,) = structured(
@@ -43,14 +43,14 @@ def test_all_cloudevents_modes_of_one_event_have_one_identity_and_one_fingerprin
     assert len({fingerprint_event(e) for e in (a, b, c, d)}) == 1
 
 
-def test_empty_bodies_and_missing_content_types_are_stored_as_bytes():
+def test_a_binary_cloudevent_with_an_empty_body_or_no_content_type_keeps_its_raw_bytes():
     assert binary(b"")[0].data == b""
     (event,) = binary(b"hello", content_type=None)
     assert (event.data, event.content_type) == (b"hello", None)
 
 
 @pytest.mark.parametrize("body", [b"[]", b"null", b'"x"', b"", b"123", b"{", b"\xff"])
-def test_a_structured_body_that_is_no_object_is_bad_syntax(body):
+def test_a_structured_cloudevent_that_is_not_a_json_object_is_rejected(body):
     assert rejected(structured(body))
 
 
@@ -66,18 +66,18 @@ def test_a_structured_body_that_is_no_object_is_bad_syntax(body):
         {"id": "x" * 3000},
     ],
 )
-def test_broken_attributes_are_bad_syntax_in_every_mode(changes):
+def test_a_cloudevent_with_invalid_attributes_is_rejected_in_every_content_mode(changes):
     assert rejected(binary(**changes))
     assert rejected(structured({**ATTRIBUTES, **changes}))
     assert rejected(structured([{**ATTRIBUTES, **changes}], BATCH))
 
 
-def test_a_body_without_any_sign_of_a_cloudevent_is_bad_syntax():
+def test_a_json_request_without_cloudevents_headers_or_content_type_is_rejected():
     headers = {"content-type": ["application/json"]}
     assert rejected(read(headers, b"123"))
 
 
-def test_a_cloudevent_with_ambiguous_data_is_stored_with_its_whole_document():
+def test_a_cloudevent_with_duplicate_keys_in_its_data_keeps_the_whole_body_as_data():
     body = b'{"id":"e","source":"s","type":"t","specversion":"1.0","data":{"a":1,"a":2}}'
     (event,) = structured(body)
     assert (event.id, event.data) == ("e", body)
@@ -102,7 +102,9 @@ def test_percent_encoded_attribute_is_decoded():
         ("100%", "100%"),
     ],
 )
-def test_header_value_follows_the_http_binding(sent, meant):
+def test_a_quoted_or_encoded_cloudevents_header_is_decoded_as_the_http_binding_specifies(
+    sent, meant
+):
     """Guards against one event with two identities, because its sender quoted or encoded a value."""
     (event,) = binary(subject=sent)
     assert event.subject == meant
@@ -146,7 +148,7 @@ def test_arbitrary_document_is_parsed_or_rejected(document):
         assert isinstance(result, tuple | RejectedDelivery)
 
 
-def test_a_missing_content_type_header_is_none() -> None:
+def test_a_cloudevent_without_a_content_type_header_has_no_content_type() -> None:
     headers = {
         "ce-specversion": ["1.0"],
         "ce-id": ["1"],
@@ -176,7 +178,9 @@ ENVELOPE = b'"specversion":"1.0","id":"e","source":"/s","type":"t"'
         ("bad_syntax", b"{" + ENVELOPE + b',"data":{"a":1,"a":2'),
     ],
 )
-def test_later_syntax_errors_and_invalid_unicode_are_rejected_without_raising(reason, body, kind):
+def test_a_cloudevent_with_malformed_json_or_invalid_unicode_is_rejected_with_400(
+    reason, body, kind
+):
     whole = body if kind == STRUCTURED else b"[" + body + b"]"
     found = read({"content-type": [kind]}, whole)
     assert isinstance(found, RejectedDelivery)

@@ -56,7 +56,7 @@ def key_of(found):
     return found.key_id if isinstance(found, Verified) else found.reason
 
 
-def test_test_vectors_verify_only_over_the_raw_bytes():
+def test_a_known_good_signature_verifies_the_raw_body_but_not_a_truncated_or_reformatted_body():
     assert len(BODY) == 68
     assert key_of(vendor(f"t=1767225600,v1={HEX_1}")) == "one"
     assert key_of(standard(f"v1,{B64_1}")) == "one"
@@ -68,7 +68,7 @@ def test_test_vectors_verify_only_over_the_raw_bytes():
 
 @pytest.mark.parametrize("keys", [(ONE,), (TWO,), (ONE, TWO), (TWO, ONE)])
 @pytest.mark.parametrize("order", [(0, 1), (1, 0)])
-def test_during_rotation_any_signature_by_a_known_key_counts(keys, order):
+def test_during_key_rotation_one_signature_by_any_configured_key_verifies_the_webhook(keys, order):
     hexes, texts = [HEX_2, HEX_1], [B64_2, B64_1]
     header = "t=1767225600," + ",".join(f"v1={hexes[n]}" for n in order)
     found = vendor(header, scheme=replace(VENDOR, keys=keys))
@@ -80,7 +80,7 @@ def test_during_rotation_any_signature_by_a_known_key_counts(keys, order):
     assert found.key_id in {key.id for key in keys}
 
 
-def test_a_key_outside_its_validity_period_verifies_nothing():
+def test_a_signature_by_an_expired_or_not_yet_valid_key_is_rejected():
     for late in (
         replace(ONE, not_after_us=NOW),
         replace(ONE, not_before_us=NOW + 1),
@@ -111,7 +111,9 @@ def test_the_number_of_signatures_tried_is_bounded():
     assert key_of(standard("v1,x " * 10_000)) == "unauthenticated"
 
 
-def test_a_body_is_read_once_for_a_key_however_many_signatures_are_sent(monkeypatch):
+def test_a_webhook_body_is_hashed_once_per_signing_key_however_many_signatures_are_sent(
+    monkeypatch,
+):
     """Guards against one forged request with a large body that keeps a processor busy for seconds."""
     read = []
     digest = hmac.digest
@@ -137,7 +139,7 @@ def test_one_changed_byte_breaks_the_signature(body, at, flip):
         assert key_of(vendor(f"t=1767225600,v1={value}", changed)) == "unauthenticated"
 
 
-def test_a_key_never_shows_its_secret():
+def test_the_repr_of_a_signing_key_or_scheme_omits_the_secret():
     assert "landed-test-secret" not in repr(ONE) + repr(STANDARD) + repr(VENDOR)
 
 
@@ -166,7 +168,7 @@ def http_sink(**key):
         {"secret": b"", "public": b""},
     ],
 )
-def test_insecure_key_is_rejected_at_construction(declare, key):
+def test_an_empty_or_too_short_signing_key_is_rejected_at_construction(declare, key):
     """Guards against keys that prove nothing: empty, short, or cut while they were pasted."""
     with pytest.raises(
         ConfigurationError, match=r"k2( is invalid)?: (secret|public)= (is empty|has \d+ bytes)"
@@ -188,7 +190,7 @@ def test_a_secrets_length_is_checked_after_decoding(secret):
         standard_scheme(secret=secret)
 
 
-def test_secrets_work_in_their_providers_formats():
+def test_whsec_secrets_verify_standard_webhooks_and_stripe_signatures_as_issued():
     """Guards against a 401 for each honest delivery after a secret was pasted as it was handed out.
 
     The first is the published example of Standard Webhooks, whose secret is base64 behind its prefix;
@@ -215,7 +217,7 @@ def test_secret_with_invalid_base64_is_rejected_with_a_clear_error():
         standard_scheme(secret=b"whsec_a secret with spaces in it")
 
 
-def test_body_is_hashed_once_per_key(monkeypatch):
+def test_forged_signatures_cost_one_hash_per_key_in_both_hmac_schemes(monkeypatch):
     """Guards against one bogus request that costs a digest of its body for every token and key."""
     digests = []
     real = hmac.digest

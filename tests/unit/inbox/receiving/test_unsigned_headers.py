@@ -75,7 +75,9 @@ def signed(kind, body, content_type=PLAIN):
     ("kind", "content_type"),
     [(StandardWebhooks, PLAIN), (Stripe, PLAIN), (CloudEvents, STRUCTURED), (CloudEvents, BATCH)],
 )
-def test_no_header_turns_a_signed_delivery_into_another_event(kind, content_type):
+def test_changing_or_removing_headers_never_turns_a_signed_webhook_into_another_event(
+    kind, content_type
+):
     """A captured webhook must not be accepted again as many events, or as another one."""
     admit = admitter(kind(SECRET))
     body = json.dumps([EVENT] if content_type == BATCH else EVENT).encode()
@@ -93,14 +95,14 @@ def test_no_header_turns_a_signed_delivery_into_another_event(kind, content_type
         assert admit(without | FORGED, body) in (right, None), name
 
 
-def test_unsigned_attributes_are_accepted_only_with_the_binary_option():
+def test_unsigned_cloudevents_headers_are_accepted_only_when_binary_mode_is_enabled():
     headers = signed(CloudEvents, b"{}") | FORGED
     assert admitter(CloudEvents(SECRET))(headers, b"{}") is None
     ((source, id, type, _),) = admitter(CloudEvents(SECRET, binary=True))(headers, b"{}")
     assert (source, id, type) == ("/elsewhere", "e2", "refunded")
 
 
-def test_a_field_that_stripe_changes_between_deliveries_is_not_a_conflict():
+def test_stripe_deliveries_that_differ_only_in_pending_webhooks_count_as_the_same_event():
     admit = admitter(Stripe(SECRET))
 
     def receive(**changes):

@@ -55,7 +55,7 @@ def test_the_gateway_accepts_only_json_up_to_one_mebibyte():
         pytest.param(b'"\xff"', 0, id="not UTF-8"),
     ],
 )
-def test_an_event_that_a_reader_could_not_decode_is_rejected(data, landed):
+def test_the_gateway_rejects_an_event_whose_data_could_not_be_decoded_later(data, landed):
     """Guards against one user's event that stops an aggregate's loads, streams or handlers for good."""
     event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": "HERE"}
     body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
@@ -70,7 +70,7 @@ def test_an_event_that_a_reader_could_not_decode_is_rejected(data, landed):
 
 
 @pytest.mark.real_loop
-async def test_a_stream_releases_the_resources_of_its_login():
+async def test_the_gateway_closes_the_auth_dependency_before_it_starts_streaming_events():
     """Guards against a session of the database for every reader, for minutes."""
     did: list[str] = []
 

@@ -96,7 +96,7 @@ class Given:
 
 
 @explored
-def test_reads_and_writes_share_a_connection_only_when_no_slot_is_free(world):
+def test_reads_and_writes_share_a_connection_only_when_the_pool_cannot_open_another(world):
     plan = planned(world)
     for connection in world["connections"]:
         given = Given(plan, connection)
@@ -126,7 +126,7 @@ def test_a_connection_is_never_assigned_more_than_its_capacity(world):
 
 
 @explored
-def test_assignment_respects_slots_connection_attempts_and_the_breaker(world):
+def test_the_pool_respects_its_connection_limit_connect_attempt_limit_and_circuit_breaker(world):
     plan = planned(world)
     terms, dials = world["terms"], world["dialling"] + plan.dials
     assert len(world["connections"]) + dials <= terms.cap
@@ -156,7 +156,7 @@ def test_connection_assignment_keeps_the_order_of_waiting_requests(world):
 
 
 @explored
-def test_the_idle_connection_used_last_is_taken_and_stale_ones_are_closed(world):
+def test_the_pool_picks_the_most_recently_used_idle_connection_and_closes_stale_connections(world):
     plan = planned(world)
     for connection in world["connections"]:
         is_due = connection.is_open and is_stale(connection, NOW, IDLE_S)
@@ -197,7 +197,7 @@ def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(wor
 
 
 @explored
-def test_planning_the_assignment_is_deterministic_and_has_no_side_effects(world):
+def test_planning_connection_assignments_is_deterministic_and_has_no_side_effects(world):
     before = [tuple(vars(connection).values()) for connection in world["connections"]]
     first, second = planned(world), planned(world)
     assert first == second
@@ -212,12 +212,12 @@ def plan_for(kinds, held, **changes):
     return assign([Waiter(kind) for kind in kinds], held, now=NOW, **world)
 
 
-def test_the_fullest_connection_of_the_same_kind_is_preferred():
+def test_a_read_is_assigned_to_the_read_connection_with_the_most_pending_requests():
     emptier, fuller = (FakeConnection(kind=Sharing.READ, pending=n) for n in (1, 3))
     assert plan_for([Sharing.READ], [emptier, fuller]).sends[0][1] is fuller
 
 
-def test_another_request_kind_gets_a_new_connection_only_while_a_slot_is_free():
+def test_a_write_opens_a_new_connection_instead_of_joining_reads_unless_the_pool_is_full():
     reading = FakeConnection(kind=Sharing.READ, pending=1)
     assert plan_for([Sharing.CHANGE], [reading]).dials == 1
     changing = plan_for([Sharing.CHANGE], [reading], terms=TERMS._replace(cap=1))
@@ -227,14 +227,14 @@ def test_another_request_kind_gets_a_new_connection_only_while_a_slot_is_free():
     )
 
 
-def test_one_connection_attempt_serves_as_many_waiting_requests_as_a_connection_can_carry():
+def test_the_pool_opens_only_as_many_connections_as_its_waiting_requests_need():
     plan = plan_for([Sharing.READ] * 6, [])
     assert (plan.dials, plan.covered) == (2, 6)
     assert plan_for([Sharing.READ] * 4, []).dials == 1
     assert plan_for([Sharing.ALONE] * 2, []).dials == 2
 
 
-def test_an_exclusive_request_is_not_starved():
+def test_a_request_that_needs_its_own_connection_is_not_overtaken_by_later_reads():
     reading = FakeConnection(kind=Sharing.READ, pending=1)
     plan = plan_for([Sharing.ALONE, Sharing.READ], [reading], terms=TERMS._replace(cap=1))
     assert (plan.sends, plan.dials, plan.rejects_rest) == ([], 0, False)

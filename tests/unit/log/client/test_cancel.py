@@ -24,7 +24,7 @@ from tests.unit.log.client.node import (
 )
 
 
-async def test_after_a_cancelled_read_the_next_one_gets_its_own_response():
+async def test_a_read_after_a_cancelled_read_gets_its_own_response_on_a_new_connection():
     node = HostileNode(default=after(0.1, reply()))
     async with scene(node, max_connections=1) as pool:
         cancelled = asyncio.create_task(pool.read(read(1)))
@@ -63,7 +63,7 @@ async def test_a_response_read_in_the_same_loop_iteration_as_a_cancellation_keep
         assert (len(node.lines), stats(pool).discards, stats(pool).busy) == (1, {}, 0)
 
 
-async def test_a_callers_timeout_is_a_timeout_error_and_the_pools_is_an_unknown_outcome():
+async def test_an_asyncio_timeout_raises_timeout_error_and_a_pool_timeout_raises_outcome_unknown():
     node = HostileNode(default=silence())
     async with scene(node) as pool:
         began = now()
@@ -126,7 +126,7 @@ async def test_a_connection_is_closed_when_all_its_requests_are_cancelled():
         assert stats(pool).busy == stats(pool).idle == 0
 
 
-async def test_cancelling_a_blocking_request_lets_the_others_proceed():
+async def test_cancelling_a_queued_exclusive_request_unblocks_the_requests_behind_it():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=1) as pool:
         first = asyncio.create_task(pool.write(write(1)))

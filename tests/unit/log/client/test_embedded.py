@@ -82,14 +82,14 @@ async def test_the_embedded_log_raises_the_matching_error_for_each_failure(respo
         await log.write(write())
 
 
-async def test_the_embedded_log_returns_a_success():
+async def test_the_embedded_log_returns_the_engines_result_for_write_trim_and_info():
     log = EmbeddedLog(ScriptedEngine(Appended((4,)), Trimmed(), Deleted()))
     assert await log.write(write()) == Appended((4,))
     assert await log.trim(Trim(key(1), 2, CLIENT)) is None
     assert await log.info() == (CLIENT, 3, 8)
 
 
-async def test_a_change_that_is_not_durable_in_time_is_unknown_and_a_read_gets_no_response():
+async def test_an_embedded_log_timeout_raises_outcome_unknown_for_a_write_and_read_timeout_for_a_read():
     log = EmbeddedLog(ScriptedEngine(None, None))
     began = now()
     with pytest.raises(OutcomeUnknownError) as raised:
@@ -100,7 +100,7 @@ async def test_a_change_that_is_not_durable_in_time_is_unknown_and_a_read_gets_n
     assert now() - began == pytest.approx(1.0, abs=0.01)
 
 
-async def test_an_invalid_request_is_rejected_before_it_reaches_the_engine():
+async def test_the_embedded_log_rejects_an_invalid_write_before_it_reaches_the_storage_engine():
     engine = ScriptedEngine()
     log = EmbeddedLog(engine)
     no_event = Write.to(key(1), [], client_id=CLIENT, expected_version=None)
@@ -162,7 +162,7 @@ async def test_one_callers_invalid_value_does_not_affect_other_callers(request_)
         assert [type(response) for response in responses[::2]] == [Appended, Appended]
 
 
-async def test_use_from_another_event_loop_raises_instead_of_hanging(monkeypatch):
+async def test_the_embedded_log_raises_when_used_from_another_event_loop_or_process(monkeypatch):
     engine = ScriptedEngine(Appended((1,)))
     log = EmbeddedLog(engine)
     await log.write(write())
@@ -192,7 +192,7 @@ async def test_the_embedded_log_reads_all_pages():
     assert raised.value.first_version == 4
 
 
-async def test_closing_closes_the_engine_and_rejects_later_calls():
+async def test_closing_the_embedded_log_closes_its_engine_and_rejects_later_calls():
     engine = ScriptedEngine()
     async with EmbeddedLog(engine) as log:
         assert for_decisions(log) is log
@@ -204,7 +204,7 @@ async def test_closing_closes_the_engine_and_rejects_later_calls():
             await ask()
 
 
-async def test_a_cancelled_caller_leaves_the_engine_to_finish():
+async def test_the_embedded_log_tolerates_an_engine_response_that_arrives_after_the_caller_cancelled():
     class Slow(ScriptedEngine):
         def submit(self, request, done, /):
             self.requests.append(request)

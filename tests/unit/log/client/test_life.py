@@ -51,7 +51,7 @@ async def test_the_pool_limits_its_sockets_and_serves_waiters_in_order():
         assert [set(done[:2]), set(done[2:4]), set(done[4:])] == [{1, 2}, {3, 4}, {5}]
 
 
-async def test_a_rejection_does_not_close_the_connection():
+async def test_a_version_conflict_response_does_not_close_the_pooled_connection():
     node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
     async with scene(node) as pool:
         for _ in range(100):
@@ -97,7 +97,7 @@ async def test_the_most_recently_used_connection_is_reused():
         assert stats(pool).discards == {"expired": 1}
 
 
-async def test_an_old_connection_is_replaced_between_requests():
+async def test_a_connection_past_its_maximum_age_is_replaced_between_requests():
     node = HostileNode()
     async with scene(node, max_connection_age_s=10.0) as pool:
         for _ in range(30):
@@ -107,7 +107,7 @@ async def test_an_old_connection_is_replaced_between_requests():
         assert len(node.frames) == 30
 
 
-async def test_an_old_connection_is_replaced_even_if_it_is_never_idle():
+async def test_a_connection_past_its_maximum_age_is_replaced_even_if_it_is_never_idle():
     node = HostileNode(default=after(0.3, reply()))
     async with scene(node, max_connection_age_s=10.0, pipeline_depth=4) as pool:
 
@@ -135,7 +135,7 @@ async def test_a_connection_with_unsolicited_bytes_is_closed():
         assert stats(pool).discards == {"unsolicited": 1}
 
 
-async def test_a_duplicate_response_counts_once_and_closes_the_connection():
+async def test_a_duplicate_response_is_discarded_and_closes_the_connection():
     node = HostileNode(script=[[twice()]])
     async with scene(node) as pool:
         assert value_of(await pool.read(read(1))) == b"1"
@@ -144,7 +144,7 @@ async def test_a_duplicate_response_counts_once_and_closes_the_connection():
         assert stats(pool).discards == {"unsolicited": 1}
 
 
-async def test_waiters_get_new_connections_when_every_busy_one_breaks():
+async def test_waiting_requests_get_new_connections_when_all_busy_connections_are_reset():
     node = HostileNode(script=[[after(1.0, rst())], [after(1.0, rst())]])
     async with scene(node, max_connections=2, pipeline_depth=1) as pool:
         broken = [asyncio.create_task(pool.write(write(n))) for n in (1, 2)]
@@ -219,7 +219,7 @@ async def test_a_connection_freed_as_a_waiter_times_out_is_not_leaked(is_limit_f
         assert 2 not in {frame.request.key.id.int for frame in node.frames}
 
 
-async def test_a_request_that_waits_too_long_for_a_connection_has_sent_nothing():
+async def test_a_request_that_times_out_waiting_for_a_connection_is_reported_as_not_sent():
     node = HostileNode(default=after(10.0, reply()))
     async with scene(node, max_connections=1, pipeline_depth=1, acquire_timeout_s=0.1) as pool:
         holder = asyncio.create_task(pool.write(write(1)))
@@ -233,7 +233,7 @@ async def test_a_request_that_waits_too_long_for_a_connection_has_sent_nothing()
         assert node.writes == 1
 
 
-async def test_closing_rejects_waiters_and_lets_sent_requests_finish():
+async def test_closing_the_pool_rejects_waiting_requests_and_lets_sent_requests_finish():
     node = HostileNode(default=after(1.0, reply()))
     async with scene(node, max_connections=1, pipeline_depth=1) as pool:
         sent = asyncio.create_task(pool.write(write(1)))
@@ -255,7 +255,7 @@ async def test_closing_rejects_waiters_and_lets_sent_requests_finish():
         assert node.writes == 1
 
 
-async def test_a_request_without_a_response_by_the_close_deadline_is_unknown():
+async def test_a_write_still_pending_when_the_pools_close_grace_period_ends_has_an_unknown_outcome():
     node = HostileNode(default=silence())
     async with scene(node, close_grace_s=2.0) as pool:
         sent = asyncio.create_task(pool.write(write(1)))
@@ -269,7 +269,7 @@ async def test_a_request_without_a_response_by_the_close_deadline_is_unknown():
         await until(lambda: not node.up)
 
 
-async def test_closing_does_not_wait_for_a_hanging_connection_attempt():
+async def test_closing_the_pool_does_not_wait_for_a_hanging_connection_attempt():
     node = HostileNode()
     async with running(node):
         pool = pool_of(node)
@@ -283,7 +283,7 @@ async def test_closing_does_not_wait_for_a_hanging_connection_attempt():
             await waiter
 
 
-async def test_closing_during_the_handshake_leaves_no_connection(monkeypatch):
+async def test_closing_the_pool_during_a_handshake_leaks_no_connection(monkeypatch):
     """Guards against an orphaned connection: it has connected, and no pool holds it."""
     node = HostileNode()
     take = PoolConnection.buffer_updated
@@ -306,7 +306,7 @@ async def test_an_unused_pool_can_be_closed():
     assert repr(pool).startswith("<Pool closed")
 
 
-async def test_the_pool_status_is_one_line():
+async def test_the_pool_repr_shows_leader_connection_counts_and_breaker_state_on_one_line():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=1, pipeline_depth=1) as pool:
         tasks = [asyncio.create_task(pool.read(read(n))) for n in (1, 2)]
@@ -321,7 +321,7 @@ async def test_the_pool_status_is_one_line():
         await asyncio.gather(*tasks)
 
 
-async def test_one_timeout_replaces_all_idle_connections():
+async def test_a_request_timeout_makes_the_pool_replace_all_idle_connections():
     """A firewall that silently drops one idle connection has dropped the others too."""
     node = HostileNode(script=[[after(0.05, reply()), silence()]] * 3)
     async with scene(node, max_connections=3, pipeline_depth=1, request_timeout_s=0.5) as pool:

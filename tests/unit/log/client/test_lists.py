@@ -38,7 +38,9 @@ async def test_a_listing_has_every_live_aggregate_once_with_its_latest_version(p
         assert [found async for found in log.aggregates(org=TYPE)] == []
 
 
-async def test_organisations_and_types_are_listed_for_clients_of_the_protocol() -> None:
+async def test_the_log_server_lists_organisations_and_aggregate_types_over_the_wire_protocol() -> (
+    None
+):
     """Guards against a published client that lists what there is, and finds nothing."""
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write(1, 1))
@@ -62,7 +64,7 @@ async def test_an_aggregate_appears_on_only_one_page_of_a_listing() -> None:
         assert sorted(keys) == sorted(key(number) for number in range(1, 30))
 
 
-async def test_an_aggregate_that_is_written_while_it_is_listed_is_not_missing() -> None:
+async def test_a_listing_includes_an_aggregate_that_is_written_concurrently() -> None:
     """Guards against a copy of a log that lacks the busiest aggregates."""
     async with running() as scene:
         log = EmbeddedLog(scene.engine)

@@ -63,7 +63,7 @@ def test_a_long_idle_timeout_requires_an_explicit_option():
         ("[0:0::1]:80", Address("::1", 80)),
     ],
 )
-def test_an_address_is_normalized(text, address):
+def test_parsing_a_node_address_normalizes_it_and_round_trips(text, address):
     assert parse_address(text) == address
     assert parse_address(str(address)) == address
 
@@ -93,7 +93,7 @@ def test_an_address_is_normalized(text, address):
         "memory:?no_such_limit=1",
     ],
 )
-async def test_an_invalid_log_url_is_rejected_with_the_valid_forms(url):
+async def test_connecting_to_an_invalid_log_url_raises_a_configuration_error(url):
     with pytest.raises(ConfigurationError) as raised:
         await connect(url)
     assert str(raised.value)
@@ -117,7 +117,7 @@ async def test_a_memory_url_opens_an_in_process_log():
 
 
 @pytest.mark.real_loop
-async def test_a_pool_belongs_to_one_loop():
+async def test_a_pool_raises_when_used_from_another_event_loop():
     pool = Pool(PoolOptions(addresses=["127.0.0.1:1"]), jitter=Random(1))
     with pytest.raises(landed.NotSentError):
         await pool.read(read())
@@ -130,7 +130,7 @@ async def test_a_pool_belongs_to_one_loop():
     await pool.close()
 
 
-async def test_a_pool_belongs_to_one_process(monkeypatch):
+async def test_a_pool_raises_when_used_from_another_process(monkeypatch):
     node = HostileNode()
     async with scene(node) as pool:
         await pool.read(read())
@@ -141,7 +141,7 @@ async def test_a_pool_belongs_to_one_process(monkeypatch):
         assert len(node.frames) == 1
 
 
-async def test_two_names_for_one_address_are_one_node():
+async def test_the_pool_identifies_a_node_by_its_lower_case_address():
     node = HostileNode()
     async with running(node):
         pool = Pool(PoolOptions(addresses=["A:10000"]), jitter=Random(1))

@@ -104,7 +104,7 @@ async def test_a_write_without_a_valid_response_is_unknown_and_never_resent(name
         (oversize(2**31), RemoteProtocolError),
     ],
 )
-async def test_a_failed_read_reports_its_cause(step, kind):
+async def test_a_failed_read_raises_the_error_for_its_cause_and_names_the_node(step, kind):
     node = HostileNode(script=[[step]])
     async with scene(node, request_timeout_s=3.0) as pool:
         with pytest.raises(kind) as raised:
@@ -120,7 +120,9 @@ async def test_a_failed_read_reports_its_cause(step, kind):
         lambda pool: pool.delete(Delete(CLIENT, (DeletePart(key(1), None, True, False),))),
     ],
 )
-async def test_trims_and_deletes_have_unknown_outcomes_like_writes(change):
+async def test_a_trim_or_delete_has_an_unknown_outcome_when_the_connection_closes_before_the_response(
+    change,
+):
     node = HostileNode(script=[[fin()]])
     async with scene(node) as pool:
         with pytest.raises(OutcomeUnknownError):
@@ -160,7 +162,9 @@ async def test_an_oversized_response_is_rejected_before_memory_is_allocated():
 
 
 @pytest.mark.parametrize("code", [2007, 2008, 2029, 2026, 2028, 3002, 3003, 4004, 4005, 2999, 77])
-async def test_a_failed_flush_and_an_unlisted_code_are_unknown_and_keep_the_connection(code):
+async def test_a_flush_failure_or_unrecognized_error_code_makes_a_write_unknown_but_keeps_the_connection(
+    code,
+):
     node = HostileNode(script=[[error(code)]])
     async with scene(node) as pool:
         with pytest.raises(OutcomeUnknownError) as raised:
@@ -170,7 +174,7 @@ async def test_a_failed_flush_and_an_unlisted_code_are_unknown_and_keep_the_conn
         assert [frame.connection for frame in node.frames] == [0, 0]
 
 
-async def test_a_node_that_could_not_read_a_change_did_not_apply_it():
+async def test_a_write_that_the_node_could_not_decode_is_reported_as_rejected():
     node = HostileNode(script=[[farewell()]])
     async with scene(node) as pool:
         with pytest.raises(LogRejectedError) as raised:
@@ -181,7 +185,7 @@ async def test_a_node_that_could_not_read_a_change_did_not_apply_it():
         assert [frame.connection for frame in node.frames] == [0, 1]
 
 
-async def test_a_locally_rejected_request_needs_no_connection():
+async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():
     node = HostileNode()
     async with scene(node, max_request_bytes=1_000) as pool:
         twice = Write(CLIENT, write().parts * 2)
@@ -199,7 +203,7 @@ async def test_a_locally_rejected_request_needs_no_connection():
         assert node.lines == []
 
 
-async def test_a_refused_connection_means_that_nothing_was_sent():
+async def test_a_write_is_reported_as_not_sent_when_the_connection_is_refused():
     async with pool_of("a:10000") as pool:
         with pytest.raises(ConnectFailedError) as raised:
             await pool.write(write())
@@ -226,7 +230,7 @@ async def test_an_immediately_closed_connection_reports_not_sent_only_if_the_nod
     assert outcomes == {Outcome.NOT_SENT, Outcome.UNKNOWN, Appended((1,))}
 
 
-async def test_a_node_that_closes_every_connection_is_not_reconnected_endlessly():
+async def test_the_pool_fails_over_from_a_node_that_closes_every_connection():
     node = HostileNode(greeting=fin())
     other = HostileNode("b")
     async with scene(node, other, max_connections=1) as pool:
@@ -234,7 +238,7 @@ async def test_a_node_that_closes_every_connection_is_not_reconnected_endlessly(
         assert (node.frames, other.writes, len(node.lines)) == ([], 1, len(CLIENT_VERSIONS))
 
 
-async def test_abandoning_a_connection_attempt_frees_its_slot_and_does_not_blame_the_node():
+async def test_a_cancelled_connection_attempt_frees_its_pool_slot_and_does_not_trip_the_breaker():
     node = HostileNode()
     async with scene(node, max_connections=1) as pool:
         with deaf("a"):
@@ -249,7 +253,7 @@ async def test_abandoning_a_connection_attempt_frees_its_slot_and_does_not_blame
         assert len(node.frames) == 1
 
 
-async def test_a_hanging_connection_attempt_has_its_own_timeout():
+async def test_a_hanging_connection_attempt_raises_at_the_connect_timeout_and_not_the_acquire_timeout():
     node = HostileNode()
     async with scene(node, connect_timeout_s=2.0, acquire_timeout_s=0.5) as pool:
         with deaf("a"):
@@ -285,7 +289,9 @@ async def test_a_waiter_keeps_waiting_for_a_connection_after_another_waiter_time
         ("response", OutcomeUnknownError),
     ],
 )
-async def test_a_call_timeout_reports_its_phase(limit, kind):
+async def test_a_timeout_raises_a_different_error_while_connecting_queued_or_awaiting_the_response(
+    limit, kind
+):
     node = HostileNode(default=silence())
     async with scene(node, max_connections=1, pipeline_depth=1) as pool:
         began = now()
@@ -307,7 +313,7 @@ async def test_a_call_timeout_reports_its_phase(limit, kind):
         assert now() - began == pytest.approx(1.0, abs=0.01)
 
 
-async def test_a_call_with_no_time_left_is_not_sent():
+async def test_a_write_with_a_zero_negative_or_nan_timeout_is_not_sent():
     node = HostileNode()
     async with scene(node) as pool:
         for timeout_s in (0, -1.0, float("nan")):
@@ -316,7 +322,7 @@ async def test_a_call_with_no_time_left_is_not_sent():
         assert node.lines == []
 
 
-async def test_non_json_error_text_keeps_its_code_and_missing_numbers_are_not_zero():
+async def test_a_sequence_taken_response_without_details_raises_with_its_sequence_numbers_set_to_none():
     async with scene(HostileNode(script=[[error(2002)]])) as pool:
         with pytest.raises(SequenceTakenError) as taken:
             await pool.write(write())
@@ -324,7 +330,9 @@ async def test_non_json_error_text_keeps_its_code_and_missing_numbers_are_not_ze
 
 
 @pytest.mark.parametrize("code", [*TABLE, 12_345])
-async def test_every_error_code_has_one_outcome_for_a_write_and_none_is_unknown_for_a_read(code):
+async def test_the_error_code_decides_a_writes_outcome_and_always_counts_as_a_rejection_for_a_read(
+    code,
+):
     node = HostileNode(default=error(code))
     async with scene(node, busy_retries=0) as pool:
         with pytest.raises(Exception) as raised:
@@ -344,7 +352,7 @@ async def test_every_error_code_has_one_outcome_for_a_write_and_none_is_unknown_
         assert node.up == 1
 
 
-async def test_a_call_whose_time_ran_out_while_the_loop_was_held_up_is_not_sent():
+async def test_a_write_whose_timeout_expired_while_the_event_loop_was_blocked_is_not_sent():
     node = HostileNode()
     async with scene(node) as pool:
         await pool.read(read())

@@ -59,7 +59,7 @@ async def test_a_pool_of_one_connection_can_write_during_a_paged_read():
 
 
 @pytest.mark.parametrize("step", [truncate(60, fin()), truncate(60, rst()), fin()])
-async def test_a_connection_cut_in_the_middle_of_a_page_loses_and_duplicates_nothing(step):
+async def test_a_paged_read_resumes_after_a_lost_connection_without_gaps_or_duplicates(step):
     cuts = [2, 4]
 
     def cutting(line, received):
@@ -75,7 +75,7 @@ async def test_a_connection_cut_in_the_middle_of_a_page_loses_and_duplicates_not
         assert (len(node.lines), cuts) == (3, [])
 
 
-async def test_a_node_that_breaks_every_connection_is_eventually_reported():
+async def test_a_paged_read_raises_after_the_maximum_number_of_lost_connections():
     node = HostileNode(default=fin())
     async with scene(node) as pool:
         with pytest.raises(ConnectionLostError):
@@ -83,7 +83,7 @@ async def test_a_node_that_breaks_every_connection_is_eventually_reported():
         assert len(node.frames) == RESUMES_MAX + 1
 
 
-async def test_an_empty_page_with_a_cursor_continues():
+async def test_a_paged_read_continues_past_an_empty_page_that_has_a_cursor():
     pages = [Page((), 7), Page((batch(7, b"x"), batch(8, b"x")), None)]
     node = HostileNode(script=[[reply(page) for page in pages]])
     async with scene(node) as pool:
@@ -110,7 +110,7 @@ async def test_duplicate_batches_in_later_pages_are_dropped():
         assert await versions(pool.read_all(Read(key(1)))) == [1, 2, 3]
 
 
-async def test_history_trimmed_ahead_of_the_cursor_is_never_skipped_silently():
+async def test_a_paged_read_raises_when_history_is_trimmed_ahead_of_its_cursor():
     first = Page((batch(1, b"x"), batch(2, b"x")), 3)
     node = HostileNode(script=[[reply(first), reply(BelowFirstVersion(3, 6))]])
     async with scene(node) as pool:

@@ -51,7 +51,7 @@ async def test_requests_of_one_loop_iteration_share_a_socket_write_and_keep_thei
         assert [value_of(page) for page in pages] == [str(n).encode() for n in range(1, 17)]
 
 
-async def test_a_full_connection_causes_a_new_one_to_be_opened():
+async def test_the_pool_opens_another_connection_when_the_pipeline_depth_is_reached():
     node = HostileNode(default=hold())
     async with scene(node, pipeline_depth=4, max_connections=2) as pool:
         tasks = started(pool.read(read(n)) for n in range(1, 11))
@@ -66,7 +66,7 @@ async def test_a_full_connection_causes_a_new_one_to_be_opened():
         assert [value_of(page) for page in pages] == [str(n).encode() for n in range(1, 11)]
 
 
-async def test_reads_do_not_wait_behind_flushes():
+async def test_reads_use_a_separate_connection_from_pending_writes():
     node = HostileNode(default=hold())
     async with scene(node) as pool:
         tasks = started([pool.write(write(1)), pool.read(read(2)), pool.write(write(3))])
@@ -120,7 +120,7 @@ async def test_a_broken_connection_makes_only_its_pending_requests_unknown():
         assert len(seqs) == len(set(seqs))
 
 
-async def test_a_mismatched_response_is_not_given_to_later_requests():
+async def test_a_response_with_the_wrong_correlation_id_fails_all_pending_reads_on_the_connection():
     node = HostileNode(script=[[reply(), wrong_correlation()]])
     async with scene(node) as pool:
         tasks = started(pool.read(read(n)) for n in range(1, 5))
@@ -129,7 +129,7 @@ async def test_a_mismatched_response_is_not_given_to_later_requests():
         assert [type(e) for e in ended[1:]] == [RemoteProtocolError, *[ConnectionLostError] * 2]
 
 
-async def test_an_omitted_response_is_detected_before_it_shifts_all_later_ones():
+async def test_a_skipped_response_makes_all_pipelined_writes_unknown_instead_of_mismatching_them():
     node = HostileNode(script=[[silence()]])
     async with scene(node) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 5))
@@ -138,7 +138,7 @@ async def test_an_omitted_response_is_detected_before_it_shifts_all_later_ones()
         assert isinstance(ended[0].__cause__, RemoteProtocolError)
 
 
-async def test_a_request_that_could_not_be_read_is_rejected_and_those_behind_it_are_unknown():
+async def test_a_write_the_node_cannot_decode_is_rejected_and_later_pipelined_writes_are_unknown():
     node = HostileNode(script=[[reply(), farewell(), silence()]])
     async with scene(node) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 4))
@@ -149,7 +149,7 @@ async def test_a_request_that_could_not_be_read_is_rejected_and_those_behind_it_
         assert isinstance(third, OutcomeUnknownError)
 
 
-async def test_a_timed_out_request_retires_its_connection_without_failing_the_others():
+async def test_a_timed_out_request_retires_its_connection_without_failing_other_pipelined_requests():
     node = HostileNode(script=[[after(2.0, reply()), after(2.0, reply())]])
     async with scene(node, max_connections=1) as pool:
         began = now()

@@ -63,7 +63,7 @@ def leader_of(pool):
 # --- the walk -------------------------------------------------------------------------------------
 
 
-async def test_a_redirect_is_followed_and_remembered():
+async def test_the_pool_follows_a_redirect_to_the_leader_and_sends_later_writes_there():
     b = HostileNode("b")
     a = HostileNode("a", default=redirect(b))
     async with running(a, b), pool_of(a) as pool:
@@ -77,7 +77,7 @@ async def test_a_redirect_is_followed_and_remembered():
 
 
 @pytest.mark.parametrize("code", NOT_LEADER)
-async def test_every_not_leader_code_redirects(code):
+async def test_the_pool_follows_a_redirect_for_every_not_leader_error_code(code):
     b = HostileNode("b")
     a = HostileNode("a", default=redirect(b, code))
     async with running(a, b), pool_of(a) as pool:
@@ -92,7 +92,7 @@ async def test_a_redirect_without_an_address_tries_the_next_known_node():
         assert list(pool.stats()) == [a.address, "b:10000", c.address]
 
 
-async def test_a_redirect_loop_between_two_nodes_ends():
+async def test_a_redirect_loop_between_two_nodes_raises_leader_not_found():
     a, b = HostileNode("a"), HostileNode("b")
     a.default, b.default = redirect(b), redirect(a)
     async with running(a, b), pool_of(a) as pool:
@@ -103,7 +103,7 @@ async def test_a_redirect_loop_between_two_nodes_ends():
         assert raised.value.attempts == a.writes + b.writes
 
 
-async def test_the_error_lists_every_node_if_none_is_reachable():
+async def test_the_leader_not_found_error_lists_every_node_when_all_are_unreachable():
     async with pool_of("a:1", "b:2") as pool:
         with pytest.raises(LeaderNotFoundError) as raised:
             await pool.write(write())
@@ -113,7 +113,7 @@ async def test_the_error_lists_every_node_if_none_is_reachable():
         assert (raised.value.outcome, raised.value.attempts) == (Outcome.NOT_SENT, 0)
 
 
-async def test_a_single_non_leader_node_is_not_reported_as_the_leader():
+async def test_a_write_raises_leader_not_found_when_the_only_node_is_not_the_leader():
     async with scene(HostileNode(default=error(2011))) as pool:
         with pytest.raises(LeaderNotFoundError) as raised:
             await pool.write(write())
@@ -138,7 +138,7 @@ async def test_a_write_is_not_sent_to_another_node_after_a_redirect_and_a_timeou
         assert (a.writes, b.writes, c.lines) == (1, 1, [])
 
 
-async def test_a_slow_failure_on_the_old_leader_does_not_erase_a_newer_discovery():
+async def test_a_late_connect_timeout_on_the_old_leader_does_not_make_the_pool_forget_the_new_leader():
     a, b, c = HostileNode("a"), HostileNode("b"), HostileNode("c")
     async with scene(a, c, b, connect_timeout_s=1.0) as pool:
         with deaf("a"):
@@ -151,7 +151,7 @@ async def test_a_slow_failure_on_the_old_leader_does_not_erase_a_newer_discovery
         assert leader_of(pool) == b.address
 
 
-async def test_leader_discovery_continues_until_there_is_a_leader():
+async def test_a_write_waits_for_a_cluster_leader_only_if_a_leader_search_timeout_is_set():
     def until_it_leads(line, received):
         is_leading = line.node.name == "b" and now() >= line.node.leads_at
         (reply() if is_leading else error(2011))(line, received)
@@ -168,7 +168,7 @@ async def test_leader_discovery_continues_until_there_is_a_leader():
         assert a.writes < 20
 
 
-async def test_leader_discovery_ends_at_the_deadline():
+async def test_finding_the_log_cluster_leader_raises_at_the_deadline():
     a = HostileNode("a", default=error(2011))
     async with scene(a, leader_search_timeout_s=2.0) as pool:
         began = now()
@@ -181,7 +181,7 @@ async def test_leader_discovery_ends_at_the_deadline():
         assert now() - began == pytest.approx(0.5, abs=0.01)
 
 
-async def test_no_node_is_contacted_after_the_deadline():
+async def test_the_pool_tries_no_further_node_after_a_writes_timeout_expires():
     a, b = HostileNode("a"), HostileNode("b")
     async with scene(a, b) as pool:
         with deaf("a"), pytest.raises(ConnectTimeoutError):
@@ -201,7 +201,7 @@ async def test_no_connection_is_attempted_when_every_node_failed_recently():
         assert [node.dials for node in pool.stats().values()] == dials == [1, 1]
 
 
-async def test_a_node_that_refuses_connections_is_skipped_and_later_probed_once():
+async def test_refused_connections_open_the_circuit_breaker_which_later_allows_one_trial_connection():
     async with pool_of("a:10000", max_concurrent_dials=4, pipeline_depth=1) as pool:
         calls = [pool.write(write(n)) for n in range(50)]
         began = now()
@@ -233,14 +233,14 @@ async def test_existing_connections_are_used_while_the_breaker_is_open():
         assert len(node.lines) == 1
 
 
-async def test_an_advertised_address_may_be_translated():
+async def test_the_address_translator_rewrites_the_leader_address_of_a_redirect():
     b = HostileNode("b")
     a = HostileNode("a", default=redirect("0.0.0.0:10000"))
     async with running(a, b), pool_of(a, address_translator=lambda _text: b.address) as pool:
         assert await pool.write(write()) == Appended((1,))
 
 
-async def test_an_invalid_advertised_address_is_ignored():
+async def test_a_redirect_to_an_invalid_address_falls_back_to_the_next_known_node():
     b = HostileNode("b")
     a = HostileNode("a", default=redirect("no address at all"))
     async with scene(a, b) as pool:
@@ -267,7 +267,7 @@ def test_following_redirects_always_terminates():
         assert set(book.known) >= set(visits)
 
 
-def test_the_address_book_is_bounded_and_forgets_the_oldest():
+def test_the_list_of_discovered_nodes_is_bounded_and_evicts_the_oldest():
     first = parse_address("a:1")
     book = AddressBook([first])
     for number in range(100):
@@ -294,7 +294,7 @@ async def test_redirects_to_new_addresses_do_not_grow_memory():
         assert len(pool.stats()) <= 1 + DISCOVERED_MAX + 1
 
 
-def test_a_late_success_does_not_override_newer_leader_information():
+def test_a_late_success_from_the_old_leader_does_not_override_a_newer_redirect():
     a, b = parse_address("a:1"), parse_address("b:1")
     book = AddressBook([a, b])
     book.redirected(b)
@@ -319,7 +319,7 @@ async def test_a_busy_node_is_retried_and_no_other_is_tried(code):
         assert len({frame.at for frame in a.frames}) == 3
 
 
-async def test_a_busy_node_is_reported_immediately_if_waiting_is_disabled():
+async def test_a_busy_response_raises_without_retries_on_the_pools_strict_view():
     node = HostileNode(default=error(11000))
     async with scene(node) as pool:
         with pytest.raises(BusyError) as raised:
@@ -332,7 +332,7 @@ async def test_a_busy_node_is_reported_immediately_if_waiting_is_disabled():
         assert raised.value.retry_after_s == 0.1
 
 
-async def test_waiting_for_a_busy_node_stays_within_the_time_of_the_call():
+async def test_retries_on_a_busy_node_stop_within_the_calls_timeout():
     node = HostileNode(default=error(11000))
     async with scene(node, busy_retries=1_000) as pool:
         began = now()
@@ -368,7 +368,7 @@ async def test_a_read_is_not_redirected_when_the_leader_times_out():
         assert b.lines == []
 
 
-async def test_a_read_whose_leader_is_gone_is_served_by_another_node():
+async def test_a_read_fails_over_to_another_node_when_the_leader_is_unreachable():
     a, b = HostileNode("a", default=rst()), HostileNode("b")
     async with scene(a, b) as pool:
         assert value_of(await pool.read(read(5))) == b"5"
@@ -392,7 +392,7 @@ async def test_a_strict_read_uses_only_the_leader(is_gone):
         assert b.lines == []
 
 
-async def test_a_command_finds_the_new_leader_after_the_old_one_is_gone():
+async def test_a_strict_read_fails_once_on_an_unreachable_leader_and_then_uses_the_next_node():
     b = HostileNode("b")
     async with running(b), pool_of("a:10000", b) as pool:
         strict = for_decisions(pool)
@@ -405,7 +405,7 @@ async def test_a_command_finds_the_new_leader_after_the_old_one_is_gone():
 
 
 @pytest.mark.parametrize("step", [farewell(), fin(), rst()])
-async def test_a_node_without_feed_support_is_reported(step):
+async def test_feed_and_info_calls_raise_no_feed_error_on_a_node_without_a_change_feed(step):
     node = HostileNode(default=step)
     async with scene(node) as pool:
         for ask in (pool.info, lambda: pool.feed(FeedRead(0))):
@@ -442,7 +442,7 @@ async def test_missing_feed_support_is_detected_over_a_real_socket():
 
 
 @pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
-async def test_an_older_node_is_sent_its_own_protocol_version(rejection):
+async def test_the_pool_falls_back_to_protocol_version_3_for_an_older_node(rejection):
     """Guards against a pool that works with one release of the server only."""
 
     def only_version_3(line, received):
@@ -463,7 +463,7 @@ async def test_a_broken_connection_is_not_mistaken_for_missing_feed_support():
             await pool.feed(FeedRead(0))
 
 
-async def test_a_feed_wait_is_not_cut_short_and_blocks_no_other_request():
+async def test_a_feed_long_poll_outlasts_the_request_timeout_and_blocks_no_other_request():
     node = HostileNode(script=[[after(20.0, reply())]])
     async with scene(node, request_timeout_s=5.0) as pool:
         feed = asyncio.create_task(pool.feed(FeedRead(3, wait_ms=20_000)))
@@ -497,7 +497,7 @@ async def test_every_request_has_a_correlation_id_of_its_own():
     assert {len(id) for id in ids} == {16}
 
 
-async def test_the_strict_view_of_a_pool_shares_its_connections():
+async def test_a_pools_leader_only_view_shares_the_pools_connections():
     node = HostileNode()
     async with scene(node) as pool:
         strict = for_decisions(pool)

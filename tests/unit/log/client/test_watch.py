@@ -47,7 +47,7 @@ async def reported(batches, count: int) -> list[int]:
 
 
 @each
-async def test_a_watch_yields_existing_and_then_new_events(place: str) -> None:
+async def test_watching_an_aggregate_yields_existing_and_then_new_events(place: str) -> None:
     """Guards against a gap, or a repeat, where reading ends and waiting begins."""
     async with log_in(place) as (log, _scene):
         watchers = [log.watch(key(1)) for _ in range(20)]
@@ -67,7 +67,7 @@ async def test_a_watch_yields_existing_and_then_new_events(place: str) -> None:
             await batches.aclose()
 
 
-async def test_a_watch_continues_after_its_connections_were_lost() -> None:
+async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
     """Guards against a watcher that stays silent after its server has gone."""
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
@@ -80,7 +80,7 @@ async def test_a_watch_continues_after_its_connections_were_lost() -> None:
         await batches.aclose()
 
 
-async def test_a_watch_raises_when_the_log_is_gone() -> None:
+async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> None:
     """Guards against a watcher that waits indefinitely for changes that cannot come."""
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
@@ -94,7 +94,9 @@ async def test_a_watch_raises_when_the_log_is_gone() -> None:
 
 
 @each
-async def test_a_watch_that_cannot_continue_raises(place: str) -> None:
+async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_trimmed(
+    place: str,
+) -> None:
     """Guards against a state that misses events which its reader never received."""
     async with log_in(place) as (log, _scene):
         for number in (1, 2, 3):
@@ -118,7 +120,7 @@ async def test_a_watch_that_cannot_continue_raises(place: str) -> None:
 
 
 @each
-async def test_a_watch_of_a_recreated_aggregate_ignores_the_earlier_delete(
+async def test_watching_a_recreated_aggregate_ignores_the_earlier_delete(
     place: str,
 ) -> None:
     """Guards against old news of the feed, which other watchers have in common with a new one."""
@@ -139,7 +141,7 @@ async def test_a_watch_of_a_recreated_aggregate_ignores_the_earlier_delete(
 
 
 @pytest.mark.parametrize("rejection", [Busy(), NotLeader(None)])
-async def test_a_watch_continues_after_a_log_that_could_not_respond(
+async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_rejects(
     rejection: LogResponse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against watchers that all end when a database starts again, or another node writes."""
@@ -160,7 +162,7 @@ async def test_a_watch_continues_after_a_log_that_could_not_respond(
         await batches.aclose()
 
 
-async def test_a_watch_resumes_after_reaching_a_lagging_node(
+async def test_watching_an_aggregate_resumes_after_stale_responses_from_a_lagging_node(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Guards against an aggregate that seems deleted, because a lagging node responded for a dead one."""
@@ -186,7 +188,7 @@ async def test_a_watch_resumes_after_reaching_a_lagging_node(
         await batches.aclose()
 
 
-async def test_a_watch_raises_if_its_aggregate_was_replaced() -> None:
+async def test_watching_an_aggregate_raises_if_a_delete_and_recreate_were_missed() -> None:
     """Guards against a state made of two lives of one aggregate."""
     async with log_in("in process") as (log, _scene):
         await log.write(write(1, 1))
@@ -202,7 +204,7 @@ async def test_a_watch_raises_if_its_aggregate_was_replaced() -> None:
             await anext(batches)
 
 
-async def test_a_slow_reader_is_not_mistaken_for_an_unavailable_log(
+async def test_a_watch_still_retries_a_busy_log_after_its_consumer_paused_for_a_long_time(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Guards against a watch that ends at the first hiccup after its reader worked for a while."""

@@ -62,7 +62,7 @@ async def test_a_cancelled_waiter_does_not_leak_a_connection(
         assert len(connections._idle) == 1
 
 
-async def test_a_call_times_out_unsent_when_all_connections_are_busy(
+async def test_a_query_waiting_for_a_busy_connection_pool_times_out_with_a_known_outcome(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url) as connections:
@@ -135,7 +135,9 @@ async def test_a_cancelled_caller_leaves_no_open_transaction(
         assert doubled == [], "wholly there or wholly absent"
 
 
-async def test_a_transaction_left_open_is_closed_and_not_inherited(postgres_url: str) -> None:
+async def test_a_connection_returned_with_an_open_transaction_is_not_reused(
+    postgres_url: str,
+) -> None:
     async with opened(postgres_url) as connections:
         await connections.run(
             lambda c: c.execute("BEGIN"), timeout_s=5, phase=TransactionPhase.WORKING
@@ -144,7 +146,7 @@ async def test_a_transaction_left_open_is_closed_and_not_inherited(postgres_url:
         assert await run(connections, "SELECT pg_current_xact_id_if_assigned() IS NULL") == (True,)
 
 
-async def test_dead_pooled_connections_cost_a_retryable_operation_one_retry(
+async def test_a_retryable_query_succeeds_after_all_pooled_connections_were_terminated(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url, size=3) as connections:
@@ -156,7 +158,7 @@ async def test_dead_pooled_connections_cost_a_retryable_operation_one_retry(
         assert len(connections._idle) == 1
 
 
-async def test_a_non_retryable_step_fails_on_the_first_error(
+async def test_a_commit_on_a_terminated_connection_raises_an_unknown_outcome_without_a_retry(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url, size=3) as connections:

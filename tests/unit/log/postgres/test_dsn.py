@@ -12,7 +12,7 @@ from landed._internal.errors import ConfigurationError
 from landed.log.postgres.dsn import parse_dsn
 
 
-def test_a_url_with_several_hosts_selects_the_writable_one() -> None:
+def test_a_postgres_url_with_several_hosts_defaults_to_a_read_write_session() -> None:
     params = conninfo_to_dict(parse_dsn("postgresql://me@a:5433,b/shop").conninfo)
     assert (params["host"], params["port"], params["dbname"]) == ("a,b", "5433,", "shop")
     assert params["target_session_attrs"] == "read-write"
@@ -63,12 +63,14 @@ def test_a_password_in_a_url_is_rejected_and_never_shown(url: str) -> None:
         ("postgresql://db/x?sslmode", "name=value"),
     ],
 )
-def test_an_unparseable_url_raises_a_one_sentence_error(url: str, word: str) -> None:
+def test_an_unparseable_postgres_url_raises_a_configuration_error_that_names_the_problem(
+    url: str, word: str
+) -> None:
     with pytest.raises(ConfigurationError, match=word):
         parse_dsn(url)
 
 
-def test_a_missing_postgres_driver_names_the_extra_to_install() -> None:
+def test_a_missing_postgres_driver_raises_an_error_with_the_pip_install_command() -> None:
     code = (
         "import sys; sys.modules['psycopg'] = None\n"
         "from landed._internal.errors import ConfigurationError\n"

@@ -54,18 +54,22 @@ def failing(connection: psycopg.Connection[Any], *statements: str) -> psycopg.Er
         (["SET default_transaction_read_only = on", "CREATE TABLE t ()"], FailureKind.NOT_SENT),
     ],
 )
-def test_an_error_response_from_the_server_is_never_unknown(connection, statements, kind) -> None:
+def test_an_ordinary_postgres_error_response_has_a_known_outcome_even_during_commit(
+    connection, statements, kind
+) -> None:
     error = failing(connection, *statements)
     assert {classify_error(error, phase).kind for phase in (WORKING, COMMITTING)} == {kind}
     assert storage_error(error, COMMITTING).is_outcome_known
 
 
-def test_an_unknown_outcome_reported_by_the_server_is_unknown(connection) -> None:
+def test_postgres_sqlstate_08007_during_commit_is_classified_as_an_unknown_outcome(
+    connection,
+) -> None:
     error = failing(connection, "DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '08007'; END $$")
     assert classify_error(error, COMMITTING).kind is FailureKind.UNKNOWN
 
 
-def test_a_terminated_session_is_unknown_only_during_a_commit(
+def test_a_terminated_postgres_session_is_an_unknown_outcome_only_during_a_commit(
     connection,
 ) -> None:
     error = failing(connection, "SELECT pg_terminate_backend(pg_backend_pid())")
@@ -115,13 +119,15 @@ def test_a_failed_connection_attempt_counts_as_not_sent(
     assert "\n" not in str(storage_error(failed.value, CONNECTING, doing="here"))
 
 
-def test_an_error_raised_by_the_driver_counts_as_not_sent(connection) -> None:
+def test_a_client_side_psycopg_error_is_classified_as_rejected_even_during_commit(
+    connection,
+) -> None:
     with pytest.raises(psycopg.ProgrammingError) as failed:
         connection.execute("SELECT %s", (object(),))
     assert classify_error(failed.value, COMMITTING).kind is FailureKind.REJECTED
 
 
-def test_every_fault_classification_has_a_reason_and_a_valid_code() -> None:
+def test_every_classified_sqlstate_has_a_reason_and_is_known_to_psycopg() -> None:
     for state, why in BY_STATE.items():
         assert why.reason
         assert psycopg.errors.lookup(state).sqlstate == state

@@ -100,7 +100,9 @@ def test_waiting_for_another_migration_times_out(
             migrate(other, "a", STEPS)
 
 
-def test_existing_tables_need_no_create_privilege(postgres_url: str) -> None:
+def test_migrating_an_up_to_date_schema_succeeds_on_a_read_only_connection(
+    postgres_url: str,
+) -> None:
     dsn = parse_dsn(postgres_url)
     with open_connection(dsn) as connection:
         migrate(connection, "a", STEPS)

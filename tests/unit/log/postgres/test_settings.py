@@ -9,7 +9,7 @@ from landed.log.postgres.dsn import parse_dsn
 
 
 @pytest.mark.parametrize("is_dedicated", [True, False])
-def test_a_transaction_whose_process_vanished_ends_in_a_minute(
+def test_log_transactions_have_a_one_minute_idle_in_transaction_timeout(
     postgres_url: str, is_dedicated: bool
 ) -> None:
     """Locks of a machine that is gone, held for as long as TCP takes to notice it: two hours."""

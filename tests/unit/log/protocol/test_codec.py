@@ -78,7 +78,7 @@ def test_decoded_events_equal_the_stored_events():
 @pytest.mark.parametrize(
     "data", [b"", b"\x90\x00", b"\xc0", b"\x91\x97", codec.encode_events([EVENT])[:-1]]
 )
-def test_events_that_were_never_written_are_rejected(data):
+def test_decoding_bytes_that_are_not_an_encoded_event_list_raises(data):
     with pytest.raises(ValueError, match="not an encoded list of events"):
         codec.decode_events(data)
 
@@ -241,7 +241,7 @@ def test_a_write_with_a_wrong_type_in_a_field_is_rejected(path, new):
 
 @pytest.mark.parametrize("path", [CLIENT, EVENT_ID, KEY_PART, (0,)])
 @pytest.mark.parametrize("header", [b"\xc5\x00\x10", b"\xc6\x00\x00\x00\x10"])
-def test_a_128_bit_number_is_never_encoded_as_bin16_or_bin32(path, header):
+def test_decoding_rejects_a_128_bit_number_encoded_as_bin16_or_bin32(path, header):
     body = codec.encode_request(FULL, b"c" * 16)
     marker = b"%MARKER%12345678"
     tree = spoil(loose.parse(body), path, Node("bin", marker))
@@ -275,7 +275,7 @@ def test_a_struct_with_an_element_too_few_is_rejected(is_request, operation, bod
 
 
 @pytest.mark.parametrize("count", [6, 9])
-def test_an_encoded_event_has_seven_or_eight_elements(count):
+def test_decoding_accepts_an_event_only_with_seven_or_eight_elements(count):
     tree = loose.parse(codec.encode_request(FULL, None))
     event = [Node("int", 1)] * 2 + [Node("nil", None)] + [Node("int", 1)] * 3
     event += [Node("bin", b"x"), Node("nil", None), Node("nil", None)]
@@ -290,7 +290,7 @@ def test_an_encoded_event_has_seven_or_eight_elements(count):
 
 
 @pytest.mark.parametrize("operation", [Operation.WRITE, Operation.DELETE])
-def test_an_aggregate_named_twice_is_rejected(operation):
+def test_decoding_rejects_a_request_that_lists_an_aggregate_twice(operation):
     """Log rule M9; a decoder that kept the last one would drop a part in silence."""
     body = next(body for is_request, op, body in BODIES if is_request and op is operation)
     tree = loose.parse(body)
@@ -302,7 +302,7 @@ def test_an_aggregate_named_twice_is_rejected(operation):
             codec.decode_request(operation, spoiled)
 
 
-def test_an_aggregate_named_twice_in_different_encodings_is_rejected():
+def test_decoding_rejects_a_write_that_lists_an_aggregate_twice_in_different_encodings():
     tree = loose.parse(codec.encode_request(write(EVENT), None))
     ((key, part),) = tree.value[3].value
     as_number = Node("array", [Node("int", 1), Node("int", 2), Node("int", 3)])
@@ -347,12 +347,12 @@ def test_an_error_code_is_limited_to_32_bits(code):
         Write(UUID(int=7), (Part(KEY, (EVENT,), 0, True, True),) * 2),
     ],
 )
-def test_a_value_that_the_protocol_cannot_encode_is_not_sent(request_):
+def test_encoding_a_request_with_a_value_the_protocol_cannot_represent_raises(request_):
     with pytest.raises(MalformedBodyError):
         codec.encode_request(request_, None)
 
 
-def test_an_unencodable_value_is_named_in_the_error():
+def test_an_encoding_error_names_the_path_of_the_invalid_field():
     """An error about a write of many events must say which value of which event is meant."""
     bad = write(EVENT, EVENT._replace(type_major=-1))
     with pytest.raises(MalformedBodyError, match=r"Write.parts\[0\].events\[1\].type_major: .*int"):
@@ -365,7 +365,7 @@ def test_a_correlation_id_must_have_16_bytes(correlation):
         codec.encode_request(write(EVENT), correlation)
 
 
-def test_invalid_unicode_is_not_sent():
+def test_encoding_a_request_with_invalid_unicode_raises():
     with pytest.raises(MalformedBodyError):
         codec.encode_request(Identify(api_key="\udc80"), None)
 
@@ -392,7 +392,9 @@ WRITE_UP_TO_PAYLOAD = WRITE_UP_TO_EVENTS + bytes.fromhex("91980100c0000100")
         b"\x81" * 100_000,
     ],
 )
-def test_a_forged_length_or_depth_allocates_no_memory(body):
+def test_a_request_with_a_forged_length_or_nesting_depth_is_rejected_without_a_large_allocation(
+    body,
+):
     tracemalloc.start()
     try:
         with pytest.raises(MalformedBodyError):
@@ -403,7 +405,7 @@ def test_a_forged_length_or_depth_allocates_no_memory(body):
     assert peak < 2 * len(body) + 20_000
 
 
-def test_a_forged_page_length_allocates_no_memory():
+def test_a_read_response_with_a_forged_length_is_rejected_without_a_large_allocation():
     tracemalloc.start()
     try:
         for body in (b"\x93\xc0\xdd" + HUGE, b"\x93\xc0\x91\x95\x01" + b"\xc4\x10" + b"x" * 16):
@@ -415,7 +417,7 @@ def test_a_forged_page_length_allocates_no_memory():
     assert peak < 20_000
 
 
-def test_unusual_encodings_are_decoded_up_to_a_bounded_number_of_values():
+def test_non_canonical_messagepack_is_decoded_only_up_to_a_maximum_number_of_values():
     def payload_as_numbers(length: int) -> bytes:
         body = WRITE_UP_TO_PAYLOAD + b"\xdd" + length.to_bytes(4, "big") + b"\x07" * length
         return body + bytes.fromhex("c0c3c0c2")

@@ -164,13 +164,15 @@ def test_a_rejection_round_trips_through_its_error_code(operation, rejection, co
 
 
 @pytest.mark.parametrize(("operation", "rejection", "code", "fields"), SPOKEN)
-def test_a_rejection_raises_the_error_of_its_code(operation, rejection, code, fields):
+def test_a_rejection_object_and_its_wire_error_code_map_to_the_same_exception(
+    operation, rejection, code, fields
+):
     by_value, by_number = error_of(operation, rejection), error_of(operation, Failure(code, fields))
     assert type(by_value) is type(by_number)
     assert (str(by_value), by_value.__dict__) == (str(by_number), by_number.__dict__)
 
 
-def test_an_embedded_log_error_names_its_aggregate():
+def test_version_conflict_and_sequence_errors_carry_the_aggregate_key():
     assert error_of(WRITE, VersionConflict(KEY, 1, 2)).key == KEY
     assert error_of(WRITE, SequenceTaken(KEY, 1, 1)).key == KEY
     assert error_of(WRITE, SequenceInFlight(KEY, 1, 1)).key == KEY
@@ -180,12 +182,14 @@ def test_an_embedded_log_error_names_its_aggregate():
     ("operation", "response"),
     [(READ, VersionConflict(KEY, 1, 2)), (TRIM, SequenceTaken(KEY, 1, 1)), (IDENTIFY, Unknown(""))],
 )
-def test_a_response_of_the_wrong_operation_is_treated_as_a_bug(operation, response):
+def test_encoding_a_response_that_is_not_a_rejection_of_the_operation_raises_type_error(
+    operation, response
+):
     with pytest.raises(TypeError, match="not a rejection of"):
         failure_of(operation, response)
 
 
-def test_a_success_response_raises_no_error():
+def test_converting_a_success_response_to_an_exception_raises_type_error():
     with pytest.raises(TypeError):
         error_of(WRITE, Appended((1,)))
 
@@ -220,7 +224,9 @@ def test_the_test_cases_cover_every_error_code():
 
 
 @pytest.mark.parametrize("code", [0, 1, 999, 1006, 2014, 2999, 10000, 10008, 11001, 2**32 - 1])
-def test_an_unlisted_code_is_unknown_for_a_write_and_a_failure_for_a_read(code):
+def test_an_unrecognized_error_code_is_an_unknown_outcome_for_a_write_and_a_rejection_for_a_read(
+    code,
+):
     for operation in Operation:
         error = error_of(operation, Failure(code))
         if operation in MUTATIONS:
@@ -264,7 +270,7 @@ def test_the_retry_action_follows_from_the_error_code():
     assert error_of(READ, Failure(1000)).retry_action is RetryAction.REREAD
 
 
-def test_a_request_that_the_node_could_not_read_was_not_applied():
+def test_a_not_understood_response_counts_as_rejected_for_every_operation():
     for operation in Operation:
         error = error_of(operation, NotUnderstood())
         assert error.outcome is Outcome.REJECTED
@@ -275,7 +281,7 @@ def test_a_request_that_the_node_could_not_read_was_not_applied():
 # --- fields that are missing or nonsense ----------------------------------------------------------
 
 
-def test_non_json_error_text_never_hides_the_code():
+def test_an_error_response_keeps_its_code_when_its_text_is_not_a_json_object():
     for text in (
         '{"detail":RollbackInProgress}',
         "",
@@ -318,12 +324,12 @@ def test_a_non_numeric_error_field_is_parsed_as_none(value):
 
 
 @pytest.mark.parametrize("value", [0, 1, 2**53 + 1, 2**64 - 1])
-def test_a_large_number_is_preserved_exactly(value):
+def test_a_large_sequence_number_round_trips_exactly_through_error_text(value):
     text = text_for(Failure(2002, {"last_client_seq": value}), body_max=1007, has_correlation=True)
     assert number_of(failure_from(2002, text).fields, "last_client_seq") == value
 
 
-def test_an_empty_leader_address_is_none():
+def test_an_empty_leader_address_in_a_not_leader_error_is_parsed_as_none():
     assert rejection_of(WRITE, failure_from(2011, '{"leader_address":""}')) == NotLeader(None)
     assert error_of(WRITE, Failure(2011, {"leader_address": ""})).leader_address is None
 
@@ -381,7 +387,7 @@ def test_error_text_is_truncated_no_more_than_necessary(letter, has_correlation,
     assert 1007 - 8 <= len(body) <= 1007
 
 
-def test_fields_are_dropped_if_error_text_cannot_be_truncated():
+def test_an_oversized_error_field_that_cannot_be_truncated_is_dropped():
     text = text_for(
         Failure(2011, {"leader_address": "h" * 2000, "num_shards": 3}),
         body_max=1007,
@@ -395,7 +401,7 @@ def test_plain_error_text_is_truncated_at_a_character_boundary():
     assert 1007 - 3 <= len(body) <= 1007
 
 
-def test_unencodable_error_text_does_not_prevent_the_response():
+def test_an_error_response_is_encoded_even_if_its_text_has_invalid_unicode():
     assert frame_body(Failure(2008, {"detail": "file \udcff"}), has_correlation=True)
     assert frame_body(Failure(2008, {}, "file \udcff"), has_correlation=True)
 
@@ -443,6 +449,6 @@ def test_an_error_message_never_quotes_a_payload():
     assert error_of(WRITE, Failure(2022, quoted)).fields == quoted
 
 
-def test_an_error_message_includes_the_detail():
+def test_an_exception_message_includes_the_failure_detail_from_the_log():
     assert "disk full" in str(error_of(WRITE, Unknown("disk full")))
     assert "disk full" in str(error_of(READ, Unknown("disk full")))

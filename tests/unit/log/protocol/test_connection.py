@@ -157,7 +157,7 @@ def test_frames_split_into_any_pieces_decode_as_the_same_requests(frames, sizes)
     assert taken == [server_after(frame).next_request() for frame in frames]
 
 
-def test_bytes_are_copied_so_that_the_caller_may_reuse_its_buffer():
+def test_the_connection_copies_received_bytes_so_the_caller_may_reuse_its_buffer():
     frame = frame_of(write())
     buffer = bytearray(frame)
     server = server_after(memoryview(buffer))
@@ -165,7 +165,7 @@ def test_bytes_are_copied_so_that_the_caller_may_reuse_its_buffer():
     assert server.next_request().request == write()
 
 
-def test_a_large_frame_in_small_pieces_costs_about_as_much_as_in_one():
+def test_receiving_a_large_frame_in_small_chunks_takes_under_ten_times_the_cpu_of_one_chunk():
     """Looking at everything again with every piece would cost hundreds of times as much."""
     frame = frame_of(write(16 * 1024 * 1024 - 200))
     view = memoryview(frame)
@@ -184,7 +184,7 @@ def test_a_large_frame_in_small_pieces_costs_about_as_much_as_in_one():
     assert in_pieces < 10 * in_one + 0.1
 
 
-def test_many_frames_in_one_receive_cost_the_same_each():
+def test_decoding_time_per_frame_does_not_grow_with_the_number_of_buffered_frames():
     frame = frame_of(write())
 
     def seconds(count: int) -> float:
@@ -215,7 +215,7 @@ def test_consumed_bytes_are_released_even_if_a_partial_frame_remains(cut):
     assert peak < 20 * len(frame)
 
 
-def test_a_sender_that_is_always_a_frame_ahead_does_not_make_the_buffer_grow():
+def test_the_receive_buffer_stays_bounded_when_the_sender_is_always_one_frame_ahead():
     frame = frame_of(write(1000))
     server = server_after(frame)
     tracemalloc.start()
@@ -247,7 +247,7 @@ def test_an_idle_connection_does_not_hold_on_to_a_large_frame():
 
 @pytest.mark.parametrize("operation", Operation)
 @pytest.mark.parametrize("state", [ConnectionState.FRESH, ConnectionState.OPEN])
-def test_the_state_table_defines_which_messages_are_allowed(state, operation):
+def test_the_server_accepts_only_the_requests_that_the_connection_state_allows(state, operation):
     request = SAMPLES[operation]
     before = [] if state is ConnectionState.FRESH else [frame_of(GetDetails(KEY))]
     server = server_after(*before, frame_of(request))
@@ -314,14 +314,14 @@ def test_an_invalid_header_closes_the_connection_before_its_body_is_read(head, r
         *[(type, 1008) for type in (1, 2, 4, 5, 6, 7, 8, 9, 14, 1000, 1001)],
     ],
 )
-def test_a_request_that_is_only_too_large_is_reported_as_not_applied(type, length):
+def test_an_oversized_request_gets_a_protocol_error_response(type, length):
     """Guards against a client that treats the silence as unknown, and resends indefinitely."""
     violation = server_after(header(type=type, length=length)).next_request()
     assert violation.farewell == PROTOCOL_ERROR
     assert "the limit is" in violation.reason
 
 
-def test_header_checks_run_in_the_specified_order():
+def test_a_frame_header_is_checked_for_version_then_compression_then_size():
     everything = header(version=9, type=99, length=2**32 - 1, plain=1, compression=9)
     assert "version 9" in server_after(everything).next_request().reason
     less = header(type=99, length=2**32 - 1, plain=1, compression=9)
@@ -338,20 +338,20 @@ def test_an_unknown_message_type_is_reported_before_its_body_is_read(type):
     assert whole.still_to_come == 0
 
 
-def test_a_version_2_error_is_sent_in_version_2_format():
+def test_an_invalid_protocol_version_2_request_gets_an_error_frame_in_version_2_format():
     violation = server_after(header(version=2, type=99, length=50), b"x" * 20).next_request()
     assert violation.farewell == bytes.fromhex("0200000006000000000000000000000000")
     assert violation.still_to_come == 30
 
 
 @pytest.mark.parametrize("operation", Operation)
-def test_an_undecodable_body_is_reported(operation):
+def test_an_undecodable_request_body_gets_a_protocol_error_response(operation):
     violation = server_after(header(type=operation, length=1), b"\xc1").next_request()
     assert violation.farewell == PROTOCOL_ERROR
     assert violation.reason.startswith(operation.name)
 
 
-def test_a_body_cut_short_is_never_filled_with_zeros():
+def test_a_truncated_request_body_gets_a_protocol_error_instead_of_zero_padding():
     """The reference pads fixed bodies and would read the missing field as 0."""
     frame = frame_of(GetDetails(KEY))
     body = frame[HEADER_SIZE:-1]
@@ -359,7 +359,7 @@ def test_a_body_cut_short_is_never_filled_with_zeros():
     assert violation.farewell == PROTOCOL_ERROR
 
 
-def test_no_input_is_accepted_or_buffered_after_a_violation():
+def test_the_server_discards_all_input_after_a_protocol_violation():
     server = server_after(header(version=9))
     violation = server.next_request()
     server.receive(frame_of(write()) * 100)
@@ -367,7 +367,7 @@ def test_no_input_is_accepted_or_buffered_after_a_violation():
     assert server.unread == 0
 
 
-def test_requests_before_a_violation_are_still_processed():
+def test_requests_received_before_a_protocol_violation_are_still_processed():
     server = server_after(frame_of(write()) + header(version=9) + b"rest")
     assert server.next_request().request == write()
     assert isinstance(server.next_request(), ProtocolViolation)
@@ -434,7 +434,7 @@ def test_a_response_echoes_the_correlation_id_or_its_absence():
             assert client_after(frame).next_response(Operation.WRITE).correlation == correlation
 
 
-def test_the_failing_aggregate_is_not_sent_over_the_wire():
+def test_a_version_conflict_response_omits_the_aggregate_key_on_the_wire():
     frame = ServerConnection(LIMITS).response(received(Operation.WRITE), VersionConflict(KEY, 1, 2))
     responded = client_after(frame).next_response(Operation.WRITE)
     assert responded.response == VersionConflict(None, 1, 2)
@@ -455,13 +455,15 @@ def test_an_oversized_response_becomes_an_error_response():
     assert responded.correlation == CORRELATION
 
 
-def test_sending_a_success_of_another_operation_is_treated_as_a_bug():
+def test_responding_to_a_read_with_a_version_conflict_raises_type_error():
     with pytest.raises(TypeError):
         ServerConnection(LIMITS).response(received(Operation.READ), VersionConflict(KEY, 1, 2))
 
 
 @pytest.mark.parametrize("operation", Operation)
-def test_a_protocol_error_means_not_understood_for_any_request(operation):
+def test_a_protocol_error_frame_decodes_as_not_understood_and_makes_the_connection_unusable(
+    operation,
+):
     client = client_after(PROTOCOL_ERROR + b"more")
     assert client.next_response(operation) == (NotUnderstood(), None)
     with pytest.raises(RemoteProtocolError, match="is closing the connection"):
@@ -495,7 +497,7 @@ def test_an_invalid_response_is_detected_from_its_header(head, reason):
         client.next_response(Operation.WRITE)
 
 
-def test_a_response_larger_than_the_limit_is_not_waited_for():
+def test_the_client_rejects_an_oversized_response_from_its_header_alone():
     head = header(type=2, length=LIMITS.max_frame_size + 1)
     with pytest.raises(RemoteProtocolError, match="the limit is"):
         client_after(head).next_response(Operation.READ)
@@ -503,20 +505,20 @@ def test_a_response_larger_than_the_limit_is_not_waited_for():
     assert client_after(at_the_limit).next_response(Operation.READ) is NEED_DATA
 
 
-def test_a_read_response_to_a_write_is_not_trusted():
+def test_the_client_raises_a_protocol_error_on_a_read_response_to_a_write():
     page = ServerConnection(LIMITS).response(received(Operation.READ), Page((), None))
     with pytest.raises(RemoteProtocolError, match="message type 2 in response to WRITE"):
         client_after(page).next_response(Operation.WRITE)
 
 
-def test_an_extra_response_is_detected():
+def test_the_client_reports_unread_bytes_after_a_duplicate_response():
     frame = ServerConnection(LIMITS).response(received(Operation.READ), Page((), None))
     client = client_after(frame + frame)
     assert client.next_response(Operation.READ).response == Page((), None)
     assert client.has_unread
 
 
-def test_an_undecodable_response_is_not_trusted():
+def test_the_client_raises_a_protocol_error_on_an_undecodable_response():
     client = client_after(header(type=3, length=2) + b"\x91\xc0")
     with pytest.raises(RemoteProtocolError, match="WriteResponse has 2 fields, not 1"):
         client.next_response(Operation.WRITE)
@@ -536,7 +538,7 @@ def test_a_delete_of_sixteen_aggregates_fits_the_size_limit_and_seventeen_do_not
         ClientConnection(LIMITS).request(delete_of(17), None)
 
 
-def test_a_fixed_size_request_is_limited_to_exactly_1007_bytes():
+def test_a_read_request_body_is_limited_to_1007_bytes():
     def read_with(types: int, last: int) -> Read:
         return Read(KEY, ReadFilters(1, None, (2**64 - 1,) * types + (last,)))
 
@@ -578,7 +580,7 @@ def test_an_unencodable_request_is_rejected_before_anything_is_sent():
         assert caught.value.outcome.value == "not_sent"
 
 
-def test_a_request_that_failed_locally_leaves_the_connection_as_it_was():
+def test_a_request_that_fails_to_encode_leaves_the_connection_state_unchanged():
     client = ClientConnection(LIMITS)
     with pytest.raises(LandedError):
         client.request(Identify(api_key="x" * 2000), None)
@@ -588,7 +590,7 @@ def test_a_request_that_failed_locally_leaves_the_connection_as_it_was():
 # --- secrets --------------------------------------------------------------------------------------
 
 
-def test_nothing_prints_a_secret():
+def test_identify_credentials_never_appear_in_a_request_or_violation_repr():
     secrets = ("PUBLIC", "NONCE", "SIGNATURE", "APIKEY", "DICT")
     identify = Identify(*secrets)
     frame = frame_of(identify)
@@ -604,12 +606,12 @@ def test_identify_without_authentication_gets_an_empty_response():
     assert frame[HEADER_SIZE:].endswith(b"\xc0\xc0\xc0\xc0")
 
 
-def test_the_response_to_a_trim_has_one_element():
+def test_a_trim_response_is_encoded_as_a_one_element_array():
     frame = ServerConnection(LIMITS).response(received(Operation.TRIM, None), Trimmed())
     assert frame[HEADER_SIZE:] == b"\x91\xc0"
 
 
-def test_a_part_without_events_can_be_encoded():
+def test_a_write_with_no_events_for_an_aggregate_round_trips_through_the_codec():
     """The rules reject it (2000), so that its response is the same everywhere."""
     empty = Write(UUID(int=7), (Part(KEY, (), 0, True, True),))
     assert server_after(frame_of(empty)).next_request().request == empty

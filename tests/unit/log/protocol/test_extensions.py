@@ -105,7 +105,7 @@ def test_a_probe_response_matches_its_expected_bytes():
         ("95 01" + KEY_HEX + "00 01 95 01 c410" + "44" * 16 + "c0 00 90", "must have a batch"),
     ],
 )
-def test_a_feed_entry_that_contradicts_itself_is_not_trusted(entry, why):
+def test_the_client_raises_a_protocol_error_on_an_inconsistent_feed_entry(entry, why):
     client = ClientConnection(LIMITS)
     client.receive(frame(1000, "94 c0 91" + entry + "01 c3"))
     with pytest.raises(RemoteProtocolError, match=why):

@@ -34,7 +34,7 @@ def opened(data: bytes, version: int = 3) -> ServerConnection:
 
 
 @pytest.mark.parametrize(("write", "version"), list(product(WRITES, (3, 5))))
-def test_the_fast_path_decodes_writes_and_encodes_responses_identically(write, version):
+def test_the_write_fast_path_decodes_and_responds_exactly_like_the_general_decoder(write, version):
     server = opened(2 * frame_of(write, version), version)
     (plain,), whole = server.plain_writes(1, 1024), server.next_request()
     assert (plain.request.as_write(), plain.size) == (write, whole.size)
@@ -43,7 +43,7 @@ def test_the_fast_path_decodes_writes_and_encodes_responses_identically(write, v
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_the_fast_path_skips_a_corrupted_frame_or_decodes_it_identically(write):
+def test_the_write_fast_path_skips_a_corrupted_frame_or_agrees_with_the_general_decoder(write):
     sound, counts = frame_of(write), set()
     for at, bit in product(range(len(sound)), range(8)):
         data = bytearray(sound)
@@ -59,7 +59,7 @@ def test_the_fast_path_skips_a_corrupted_frame_or_decodes_it_identically(write):
     assert counts == {0, 1}
 
 
-def test_the_fast_path_stops_at_any_other_message():
+def test_the_write_fast_path_stops_at_the_first_frame_that_is_not_a_small_single_event_write():
     plain = frame_of(WRITES[0])
     long_id = plain[HEADER_SIZE:].replace(b"\xc4\x10", b"\xc5\x00\x10", 1)
     for other in (
@@ -77,7 +77,7 @@ def test_the_fast_path_stops_at_any_other_message():
         assert server.unread == len(other)
 
 
-def test_the_fast_path_enforces_the_connection_rules():
+def test_the_write_fast_path_skips_a_connections_first_request_and_oversized_requests():
     fresh = ServerConnection(LIMITS)
     fresh.receive(frame_of(WRITES[0]))
     assert fresh.plain_writes(9, 1024) == [], "the first request says what may follow"

@@ -41,7 +41,7 @@ def test_a_request_vector_decodes_to_its_expected_value(vector: Vector):
 
 
 @pytest.mark.parametrize("vector", requests("canonical"), ids=repr)
-def test_a_request_is_written_byte_for_byte(vector: Vector):
+def test_an_encoded_request_matches_its_test_vector_byte_for_byte(vector: Vector):
     assert ClientConnection(LIMITS).request(vector.value, vector.correlation) == vector.frame
 
 
@@ -52,7 +52,7 @@ def test_a_response_vector_decodes_to_its_expected_value(vector: Vector):
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_a_response_is_written_byte_for_byte(vector: Vector):
+def test_an_encoded_response_matches_its_test_vector_byte_for_byte(vector: Vector):
     received = Received(None, vector.correlation, vector.operation, 0)
     assert ServerConnection(LIMITS).response(received, vector.value) == vector.frame
 
@@ -60,7 +60,7 @@ def test_a_response_is_written_byte_for_byte(vector: Vector):
 @pytest.mark.parametrize(
     "vector", [v for v in section("canonical") if not v.is_request and v.type == ERROR], ids=repr
 )
-def test_an_error_frame_is_read_with_its_code_and_written_byte_for_byte(vector: Vector):
+def test_an_error_test_vector_decodes_to_its_error_code_and_encodes_byte_for_byte(vector: Vector):
     code, text = vector.decoded["error_code"], vector.decoded["error_message"]
     failure = failure_from(code, text)
     responded = taken_by_a_client(vector.frame, Operation.WRITE)
@@ -80,7 +80,9 @@ def test_the_protocol_error_frame_reports_that_the_request_was_not_understood():
 
 
 @pytest.mark.parametrize("vector", section("lenient"), ids=repr)
-def test_a_form_that_must_or_should_be_accepted_is_accepted(vector: Vector):
+def test_alternative_encodings_that_the_specification_allows_decode_to_the_expected_value(
+    vector: Vector,
+):
     if vector.is_request:
         taken = taken_by_a_server(vector.frame)[:2]
     else:
@@ -89,12 +91,14 @@ def test_a_form_that_must_or_should_be_accepted_is_accepted(vector: Vector):
 
 
 @pytest.mark.parametrize("vector", [v for v in section("reject") if v.is_request], ids=repr)
-def test_a_frame_that_must_be_rejected_is_a_violation(vector: Vector):
+def test_the_server_reports_a_protocol_violation_for_each_invalid_request_test_vector(
+    vector: Vector,
+):
     taken = taken_by_a_server(vector.frame)
     assert isinstance(taken, ProtocolViolation)
 
 
-def test_a_response_that_must_be_rejected_is_not_trusted():
+def test_the_client_raises_a_protocol_error_for_invalid_response_test_vectors():
     for name, operation in (
         ("rej_access_level_string", Operation.IDENTIFY),
         ("rej_protocol_error_nil", Operation.WRITE),
@@ -121,7 +125,7 @@ def test_a_compressed_request_closes_the_connection(vector: Vector):
     assert "dictionary" in violation.reason
 
 
-def test_a_protocol_version_2_response_is_not_trusted():
+def test_the_client_raises_an_error_on_a_protocol_version_2_response():
     client = ClientConnection(LIMITS)
     client.receive(named("v2_res_write_single").frame)
     with pytest.raises(Exception, match="version 2"):

@@ -52,7 +52,9 @@ def taken(*frames: bytes) -> list[Received | ProtocolViolation]:
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=True), ids=repr)
-def test_a_fixed_width_request_equals_its_messagepack_equivalent(vector: Vector):
+def test_a_fixed_width_request_decodes_to_the_same_value_as_its_messagepack_equivalent(
+    vector: Vector,
+):
     (old,) = taken(vector.frame)
     assert old[:3] == taken(twin(vector).frame)[0][:3]
     if old.operation is not Operation.IDENTIFY:
@@ -70,14 +72,14 @@ def test_a_truncated_fixed_width_request_is_a_protocol_violation(vector: Vector)
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=False), ids=repr)
-def test_a_fixed_width_response_is_written_byte_for_byte(vector: Vector):
+def test_an_encoded_fixed_width_response_matches_its_test_vector_byte_for_byte(vector: Vector):
     meant = twin(vector)
     received = Received(None, meant.correlation, meant.operation, 0, VERSIONS[2])
     assert ServerConnection(LIMITS).response(received, meant.value) == vector.frame
 
 
 @pytest.mark.parametrize("name", ["error_occ", "error_not_leader", "error_shard_routing"])
-def test_a_fixed_width_error_is_written_byte_for_byte(name: str):
+def test_an_encoded_fixed_width_error_matches_its_test_vector_byte_for_byte(name: str):
     meant = named("res_" + name)
     failure = Failure(meant.decoded["error_code"], {}, meant.decoded["error_message"])
     received = Received(None, meant.correlation, Operation.WRITE, 0, VERSIONS[2])
@@ -85,7 +87,7 @@ def test_a_fixed_width_error_is_written_byte_for_byte(name: str):
 
 
 @pytest.mark.parametrize("version", [4, 5])
-def test_from_version_4_on_a_connection_begins_with_identify(version: int):
+def test_protocol_versions_4_and_5_require_identify_as_the_first_request(version: int):
     name = "v2_req_write_min" if version == 4 else "req_write_min"
     write = as_version(named(name).frame, version)
     (violation,) = taken(write)
@@ -107,7 +109,7 @@ def test_protocol_versions_2_and_3_may_alternate_on_one_connection():
     assert [message.version.number for message in taken(*frames, *frames)] == [2, 3, 2, 3]
 
 
-def test_a_version_conflict_has_its_own_message_from_version_4_on():
+def test_protocol_versions_4_and_5_encode_a_version_conflict_as_its_own_message_type():
     conflict = VersionConflict(KEY, 5, 6)
     key = "".join(f"{n:02x}" + "00" * 15 for n in (1, 2, 3))
     response = ServerConnection(LIMITS).response

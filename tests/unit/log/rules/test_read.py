@@ -34,20 +34,24 @@ BATCH = Batch(2, A, USER, 10, (EVENT, Event(21, 31, None, 41, 7, 6, b"")))
         (ReadFilters(max_server_ms=9), False),
     ],
 )
-def test_read_filters_apply_to_batches(filters: ReadFilters, is_selected: bool) -> None:
+def test_batch_level_read_filters_select_or_omit_a_whole_batch(
+    filters: ReadFilters, is_selected: bool
+) -> None:
     assert selects_batch(filters, BATCH) is is_selected
     assert select(filters, BATCH) == (BATCH if is_selected else None)
     assert has_event_conditions(filters) is False
 
 
-def test_a_batch_without_user_matches_no_included_user_and_is_never_excluded() -> None:
+def test_a_batch_without_a_user_fails_the_include_user_filter_and_passes_the_exclude_user_filter() -> (
+    None
+):
     without = BATCH._replace(user_id=None)
     assert selects_batch(ReadFilters(include_user=USER), without) is False
     assert selects_batch(ReadFilters(exclude_user=USER), without) is True
 
 
 @pytest.mark.parametrize("name", ["client_seq", "event_seq", "event_ms"])
-def test_ranges_of_events_include_both_ends(name: str) -> None:
+def test_minimum_and_maximum_event_filters_are_inclusive(name: str) -> None:
     value = getattr(EVENT, name)
     for low, high, is_selected in (
         (value, value, True),
@@ -70,7 +74,7 @@ def test_type_filters_match_major_types_and_an_empty_list_matches_all() -> None:
     assert has_event_conditions(ReadFilters(include_types=(5,))) is True
 
 
-def test_single_events_are_removed_and_an_empty_batch_is_omitted() -> None:
+def test_event_filters_remove_non_matching_events_and_omit_a_batch_left_empty() -> None:
     assert select(ReadFilters(include_types=(5,)), BATCH) == BATCH._replace(events=(EVENT,))
     assert select(ReadFilters(include_types=(5,), min_client_seq=21), BATCH) is None
     assert select(ReadFilters(include_client=B, include_types=(5,)), BATCH) is None

@@ -36,7 +36,7 @@ def test_the_shard_is_the_routing_value_modulo_the_shard_count(rule: str, part: 
         assert shard_of(key(*parts), limits) == number % 7
 
 
-def test_a_request_may_span_only_keys_of_one_shard() -> None:
+def test_a_write_to_aggregates_on_different_shards_is_rejected() -> None:
     limits = replace(Limits(), num_shards=4)
     assert check_routing(write(key(1, 1, 1), key(9, 9, 5)), limits) is None
     result = check_routing(write(key(1, 1, 1), key(1, 1, 2)), limits)
@@ -51,7 +51,7 @@ def test_a_request_without_aggregates_cannot_be_routed() -> None:
         assert (result.is_nothing, result.num_shards) == (True, 1)
 
 
-def test_a_key_named_twice_is_rejected() -> None:
+def test_routing_rejects_a_write_or_delete_that_lists_an_aggregate_twice() -> None:
     twice = DeletePart(key(1, 1, 1), None, False, False)
     for request in (write(key(1, 1, 1), key(1, 1, 1)), Delete(CLIENT, (twice, twice))):
         result = check_routing(request, Limits())

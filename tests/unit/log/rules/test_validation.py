@@ -84,17 +84,17 @@ def head_of(result: AdmittedChanges | Rejection) -> Head:
 # --- the shape of parts: W2
 
 
-def test_a_part_without_events_is_rejected_before_its_state_is_read() -> None:
+def test_a_write_without_events_is_rejected_before_the_aggregates_state_is_checked() -> None:
     assert validate(part(at=99, create=False), uncommitted=Uncommitted()) == NoEvents(KEY)
 
 
-def test_event_type_zero_is_rejected_naming_its_sequence() -> None:
+def test_an_event_of_reserved_type_zero_is_rejected_with_its_client_sequence() -> None:
     reserved = Event.new(0, b"", client_seq=6, event_id=None)
     bad = Part(KEY, (*part(1).events, reserved), 99, True, True)
     assert validate(bad, uncommitted=Uncommitted()) == ReservedType(KEY, 6)
 
 
-def test_all_parts_are_validated_before_any_state_is_checked() -> None:
+def test_a_multi_aggregate_write_reports_missing_events_before_a_version_conflict() -> None:
     empty = part()._replace(key=OTHER)
     assert validate(part(1, at=99), empty, uncommitted=Uncommitted()) == NoEvents(OTHER)
 
@@ -102,12 +102,14 @@ def test_all_parts_are_validated_before_any_state_is_checked() -> None:
 # --- existence and guard (W3 to W8)
 
 
-def test_existence_is_checked_before_the_expected_version() -> None:
+def test_a_write_checks_that_the_aggregate_exists_before_checking_the_expected_version() -> None:
     assert validate(part(1, at=0, create=False), uncommitted=Uncommitted()) == AggregateMissing(KEY)
     assert validate(part(1, at=7), uncommitted=Uncommitted()) == VersionConflict(KEY, 7, 0)
 
 
-def test_a_write_to_a_deleted_aggregate_is_rejected_or_must_recreate_it() -> None:
+def test_a_write_to_a_deleted_aggregate_is_rejected_unless_both_delete_and_write_allow_recreation() -> (
+    None
+):
     final = replace(DELETED, allow_recreate=False, allow_continuation=True)
     for create in (True, False):
         assert validate(part(1, create=create), uncommitted=Uncommitted(final)) == AggregateClosed(
@@ -132,7 +134,7 @@ def test_the_expected_version_of_a_deleted_aggregate_is_its_newest_version(
         )
 
 
-def test_the_expected_version_is_checked_before_the_sequence() -> None:
+def test_a_write_checks_the_expected_version_before_the_client_sequence() -> None:
     assert validate(part(1, at=4), uncommitted=Uncommitted(LIVE, highest_seq=9)) == VersionConflict(
         KEY, 4, 5
     )
@@ -145,7 +147,7 @@ def test_the_expected_version_is_checked_before_the_sequence() -> None:
 
 
 @pytest.mark.parametrize("seq", [3, 4, 5, 6, 7])
-def test_a_sequence_is_accepted_only_above_the_highest_one(seq: int) -> None:
+def test_a_client_sequence_is_accepted_only_above_the_highest_recorded_sequence(seq: int) -> None:
     result = validate(part(seq), uncommitted=Uncommitted(LIVE, highest_seq=5))
     if seq > 5:
         assert type(result) is tuple
@@ -153,7 +155,7 @@ def test_a_sequence_is_accepted_only_above_the_highest_one(seq: int) -> None:
         assert result == SequenceTaken(KEY, 5, seq)
 
 
-def test_without_enforcement_no_sequence_is_rejected() -> None:
+def test_any_client_sequence_is_accepted_when_sequence_enforcement_is_off() -> None:
     uncommitted = Uncommitted(LIVE, highest_seq=5, in_flight=9)
     for seq in (0, 5, 9, 2**64 - 1):
         assert type(validate(part(seq, enforce=False), uncommitted=uncommitted, jump=10)) is tuple
@@ -168,7 +170,7 @@ def test_a_writes_lowest_sequence_is_checked_and_its_highest_is_recorded() -> No
     )
 
 
-def test_a_highest_sequence_of_zero_counts_as_absent() -> None:
+def test_client_sequence_zero_is_accepted_when_the_highest_recorded_sequence_is_zero() -> None:
     assert type(validate(part(0), uncommitted=Uncommitted(LIVE, highest_seq=0))) is tuple
     assert validate(part(0), uncommitted=Uncommitted(LIVE, highest_seq=1)) == SequenceTaken(
         KEY, 1, 0
@@ -178,7 +180,9 @@ def test_a_highest_sequence_of_zero_counts_as_absent() -> None:
     ) == SequenceInFlight(KEY, 0, 0)
 
 
-def test_an_in_flight_sequence_is_not_reported_as_taken() -> None:
+def test_a_client_sequence_of_an_uncommitted_write_is_reported_as_in_flight_instead_of_taken() -> (
+    None
+):
     assert validate(
         part(7), uncommitted=Uncommitted(LIVE, highest_seq=5, in_flight=7)
     ) == SequenceInFlight(KEY, 7, 7)
@@ -196,7 +200,9 @@ def test_an_in_flight_sequence_is_not_reported_as_taken() -> None:
     )
 
 
-def test_a_sequence_jump_is_measured_from_the_highest_sequence_seen() -> None:
+def test_the_client_sequence_jump_limit_counts_from_the_highest_committed_or_in_flight_sequence() -> (
+    None
+):
     assert (
         type(validate(part(6, 15), uncommitted=Uncommitted(LIVE, highest_seq=5), jump=10)) is tuple
     )
@@ -224,24 +230,26 @@ def test_the_first_write_gets_version_one() -> None:
     assert head == Head(Lifecycle.LIVE, 1, 1, 2, 1, False, False, 500, CLIENT, USER)
 
 
-def test_a_write_gets_one_version_and_a_number_for_each_event() -> None:
+def test_a_write_advances_the_version_by_one_and_the_event_sequence_by_its_event_count() -> None:
     head = head_of(validate(part(1, 2, 3), uncommitted=Uncommitted(LIVE)))
     assert head == Head(Lifecycle.LIVE, 1, 6, 12, 2, False, False, 500, CLIENT, USER)
 
 
-def test_recreating_with_continuation_keeps_the_numbering_and_sets_a_new_first_version() -> None:
+def test_recreating_a_deleted_aggregate_with_continuation_continues_its_version_numbers() -> None:
     head = head_of(
         validate(part(1), uncommitted=Uncommitted(replace(DELETED, allow_continuation=True)))
     )
     assert head == Head(Lifecycle.LIVE, 2, 6, 10, 6, False, False, 500, CLIENT, USER)
 
 
-def test_recreating_without_continuation_starts_at_version_one() -> None:
+def test_recreating_a_deleted_aggregate_without_continuation_starts_at_version_one() -> None:
     head = head_of(validate(part(1, 2), uncommitted=Uncommitted(DELETED)))
     assert head == Head(Lifecycle.LIVE, 2, 1, 2, 1, False, False, 500, CLIENT, USER)
 
 
-def test_the_first_failing_part_determines_the_response_and_other_parts_change_nothing() -> None:
+def test_a_multi_aggregate_write_is_rejected_with_the_error_of_the_first_failing_aggregate() -> (
+    None
+):
     good = part(6)
     taken, stale = part(5)._replace(key=OTHER), part(6, at=0)
     uncommitted = Uncommitted(LIVE, highest_seq=5)
@@ -249,7 +257,7 @@ def test_the_first_failing_part_determines_the_response_and_other_parts_change_n
     assert validate(good, stale, taken, uncommitted=uncommitted) == VersionConflict(KEY, 0, 5)
 
 
-def test_each_part_of_a_write_is_validated_separately_in_request_order() -> None:
+def test_each_aggregate_of_a_write_is_validated_separately_in_request_order() -> None:
     result = validate(
         part(6), part(8, 7)._replace(key=OTHER), uncommitted=Uncommitted(LIVE, highest_seq=5)
     )
@@ -265,7 +273,9 @@ def delete(*parts: DeletePart, uncommitted: Uncommitted) -> AdmittedChanges | Re
 
 
 @pytest.mark.parametrize("flags", [(a, b) for a in (True, False) for b in (True, False)])
-def test_a_delete_keeps_the_version_numbers_and_stores_its_flags(flags: tuple[bool, bool]) -> None:
+def test_a_delete_keeps_the_aggregates_version_and_stores_the_recreate_and_continuation_flags(
+    flags: tuple[bool, bool],
+) -> None:
     head = head_of(delete(DeletePart(KEY, 5, *flags), uncommitted=Uncommitted(LIVE)))
     assert head == Head(Lifecycle.DELETED, 1, 5, 9, 2, *flags, 500, CLIENT, USER)
 
@@ -276,7 +286,7 @@ def test_a_missing_or_deleted_aggregate_cannot_be_deleted(head: Head) -> None:
     assert delete(part, uncommitted=Uncommitted(head)) == AggregateMissing(KEY)
 
 
-def test_a_missing_aggregate_takes_precedence_over_a_conflict() -> None:
+def test_a_multi_aggregate_delete_reports_a_missing_aggregate_before_a_version_conflict() -> None:
     class Both(Uncommitted):
         def head(self, key: AggregateKey) -> Head:
             return LIVE if key == KEY else NEVER
@@ -293,7 +303,7 @@ def trim(keep_from: int, head: Head) -> AdmittedChanges | Rejection:
     return validate_trim(Trim(KEY, keep_from, CLIENT, USER), Uncommitted(head), now_ms=500)
 
 
-def test_a_trim_raises_the_first_version_up_to_the_newest_version() -> None:
+def test_a_trim_advances_an_aggregates_first_version_at_most_to_its_newest_version() -> None:
     for keep_from in (0, 1, 2):
         assert trim(keep_from, LIVE) == ()
     for keep_from in (3, 4, 5):

@@ -105,7 +105,7 @@ def test_the_rules_agree_with_a_naive_model(history: list[Mutation | int | None]
     compare(history)
 
 
-def test_the_rules_agree_with_a_naive_model_over_long_histories() -> None:
+def test_write_validation_agrees_with_a_reference_model_over_long_random_histories() -> None:
     seen: Counter[str] = Counter()
     for seed in range(150):
         seen += compare(long_history(seed))

@@ -20,7 +20,7 @@ from landed.log.model import (
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
 
-def test_an_event_to_be_written_has_no_number_yet() -> None:
+def test_a_new_event_keeps_its_arguments_and_has_event_sequence_zero() -> None:
     iv = b"123456789012"
     event = Event.new(1, b"x", client_seq=4, event_id=UUID(int=5), type_minor=6, event_ms=7, iv=iv)
     assert event == Event(4, 0, UUID(int=5), 7, 1, 6, b"x", iv)

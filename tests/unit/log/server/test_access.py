@@ -69,7 +69,9 @@ async def test_a_caller_can_write_only_under_its_own_client_id(tmp_path):
                 await log.delete(Delete(ClientId(OTHER), (part,)))
 
 
-async def test_a_key_pair_is_identified_by_its_public_key(tmp_path, capsys):
+async def test_a_key_pair_caller_is_authenticated_only_with_the_matching_private_key(
+    tmp_path, capsys
+):
     """Guards against a caller that is let in for knowing what anybody may know."""
     mine, other = (new_key_pair(tmp_path / name) for name in ("mine.pem", "other.pem"))
     pair = KeyPair(mine.read_bytes())
@@ -106,7 +108,9 @@ async def test_an_organisation_scoped_caller_can_watch_but_cannot_read_the_feed(
         assert [name for name, _ in scene.facts].count("audit.rejected") == 1
 
 
-def test_the_proof_for_an_unregistered_key_is_not_verified(tmp_path, monkeypatch):
+def test_an_unregistered_public_key_is_rejected_without_checking_its_signature(
+    tmp_path, monkeypatch
+):
     """Guards against strangers who keep a server busy with signatures."""
     access = Access(callers(tmp_path))
     monkeypatch.setattr("landed.log.server.access.verify_proof", None)
@@ -121,7 +125,7 @@ def new_key_pair(path: Path) -> Path:
     return path
 
 
-async def test_a_gateway_may_write_under_its_devices_client_ids(tmp_path):
+async def test_a_caller_allowed_any_client_id_can_write_under_several_client_ids(tmp_path):
     async with running(
         host=str(tmp_path / "log"), access=Access(callers(tmp_path, client_id="any"))
     ) as scene:
@@ -189,7 +193,7 @@ async def test_a_request_before_authentication_is_not_executed(tmp_path):
         assert scene.server.log_position == 0
 
 
-async def test_a_withdrawn_key_ends_its_connections(tmp_path):
+async def test_revoking_an_api_key_closes_the_connections_that_use_it(tmp_path):
     """Guards against a stolen key that works as long as its thief stays connected."""
     path = callers(tmp_path)
     access = Access(path)
@@ -239,7 +243,7 @@ async def test_large_pages_and_many_requests_pass_through_tls(tmp_path):
             assert len(page.batches[0].events[0].value) == 900_000
 
 
-async def test_connections_that_never_finish_their_handshake_end(tmp_path):
+async def test_the_server_closes_connections_whose_tls_handshake_times_out(tmp_path):
     """Guards against connections that no limit counts, since they are none yet."""
     async with tls_running(tmp_path, handshake_timeout_s=0.2) as scene:
         with silent(scene.port, 50) as clients:
@@ -261,7 +265,7 @@ async def test_exceeding_the_handshake_limit_closes_the_oldest_handshake(tmp_pat
             assert scene.server.counters.connections_refused >= 44
 
 
-async def test_a_server_without_descriptors_for_handshakes_tries_once_a_second(
+async def test_a_server_out_of_file_descriptors_pauses_before_accepting_again(
     tmp_path, monkeypatch
 ):
     """Guards against a loop that does nothing but fail to accept."""
@@ -329,7 +333,7 @@ def test_an_invalid_callers_file_is_rejected_at_startup(tmp_path, lines, words):
         Access(callers(tmp_path, **lines))
 
 
-def test_a_file_that_others_may_write_is_rejected(tmp_path):
+def test_a_callers_file_writable_by_other_users_is_rejected(tmp_path):
     """Guards against a user of the machine who lets himself in."""
     path = callers(tmp_path)
     path.chmod(0o664)
@@ -337,7 +341,7 @@ def test_a_file_that_others_may_write_is_rejected(tmp_path):
         Access(path)
 
 
-async def test_a_key_is_never_sent_in_the_clear():
+async def test_connecting_with_an_api_key_over_plain_tcp_is_rejected():
     with pytest.raises(ConfigurationError, match=r"landed\+tls://"):
         await landed.connect("landed://127.0.0.1:1", api_key=KEY)
 
@@ -349,7 +353,7 @@ def test_only_the_owner_and_group_can_connect_to_a_socket_file(tmp_path):
         assert (tmp_path / "log").stat().st_mode & 0o777 == 0o660
 
 
-def test_a_socket_that_is_in_use_is_not_taken_over(tmp_path):
+def test_binding_a_unix_socket_path_that_is_in_use_raises(tmp_path):
     """Guards against a server that removes a socket because it could not connect to it."""
     from landed._internal.sockets import bind_unix
 
@@ -361,7 +365,7 @@ def test_a_socket_that_is_in_use_is_not_taken_over(tmp_path):
     bind_unix(path).close()
 
 
-async def test_a_renewed_certificate_that_is_rejected_leaves_the_old_one_in_place(tmp_path):
+async def test_the_server_keeps_its_old_tls_certificate_if_the_new_one_fails_to_load(tmp_path):
     """Guards against a server that rejects all connections after a mistake in a file."""
     authority = Authority(tmp_path)
     old, new = authority.issue("log.example"), authority.issue("renewed.example")
@@ -374,7 +378,7 @@ async def test_a_renewed_certificate_that_is_rejected_leaves_the_old_one_in_plac
             await log.write(write(1, 1))
 
 
-async def test_an_unknown_caller_takes_no_memory_for_a_request(tmp_path):
+async def test_a_large_request_from_an_unauthenticated_caller_holds_no_server_memory(tmp_path):
     """Guards against strangers who fill the memory that all requests share."""
     async with (
         running(access=Access(callers(tmp_path))) as scene,
@@ -403,7 +407,7 @@ async def test_rejected_callers_free_their_connection_slots(tmp_path):
             assert isinstance(await till.ask(Identify(api_key=KEY)), Identified)
 
 
-async def test_a_client_that_disconnects_abruptly_is_closed_once(tmp_path):
+async def test_an_unresponsive_idle_tls_client_is_dropped_once_and_idle_checks_continue(tmp_path):
     """Guards against one idle client over TLS who ends the time limits of all connections."""
     authority = Authority(tmp_path)
     server = authority.issue("log.example")
@@ -425,13 +429,15 @@ async def test_a_client_that_disconnects_abruptly_is_closed_once(tmp_path):
 
 
 @pytest.mark.parametrize("key", ["", "A" * 2000, f"{KEY}\n"])
-async def test_a_malformed_key_is_rejected_before_connecting(key):
+async def test_a_malformed_api_key_is_rejected_before_connecting(key):
     """Guards against a pool that dials on and on with a key that does not fit into a request."""
     with pytest.raises(ConfigurationError, match="must be one line"):
         await landed.connect("landed+tls://127.0.0.1:1", api_key=key)
 
 
-async def test_an_api_key_grants_the_rights_and_a_key_pair_the_client_id(tmp_path):
+async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pair_the_client_id(
+    tmp_path,
+):
     pem = new_key_pair(tmp_path / "mine.pem")
     pair = KeyPair(pem.read_bytes())
     access = Access(callers(tmp_path, client_id="any", organisation=str(key(1).org)))

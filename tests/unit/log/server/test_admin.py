@@ -24,7 +24,7 @@ def get(path: str) -> bytes:
     return f"GET {path} HTTP/1.1\r\nHost: x\r\n\r\n".encode()
 
 
-async def test_admin_pages_match_the_counters_and_events():
+async def test_the_metrics_endpoint_reports_the_servers_counters_and_event_counts():
     async with running() as scene, dial(scene.port) as peer:
         facts = EventCounts(scene.on_event)
         facts("writer.committed", {})
@@ -51,7 +51,7 @@ async def test_admin_pages_match_the_counters_and_events():
         await admin.close()
 
 
-async def test_the_server_is_live_from_the_start_and_ready_until_it_closes():
+async def test_healthz_stays_200_and_readyz_turns_503_when_the_server_closes():
     async with running() as scene:
         facts = EventCounts(scene.on_event)
         admin = await serve_admin(pages(scene.server, facts), host="127.0.0.1", port=0)
@@ -82,7 +82,7 @@ async def test_an_unknown_admin_request_is_rejected(request_, status):
         await admin.close()
 
 
-async def test_a_request_that_never_ends_is_cut_off():
+async def test_the_admin_port_closes_a_connection_whose_http_request_stays_incomplete():
     async with running() as scene:
         admin = await serve_admin(
             pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0

@@ -38,7 +38,9 @@ def header(version: int = 3, type: int = 3, size: int = 0, compression: int = 0)
         pytest.param(header(size=4) + b"\xff\xff\xff\xff", PROTOCOL_ERROR, id="undecodable"),
     ],
 )
-async def test_garbage_ends_its_connection_after_the_responses_before_it(garbage, farewell):
+async def test_malformed_input_closes_the_connection_after_earlier_requests_get_their_responses(
+    garbage, farewell
+):
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         await peer.send_bytes(peer.frames([write(1), Read(key(1)), write(1)]) + garbage)
         first, page, second = await peer.responses(3)
@@ -66,7 +68,7 @@ async def test_nothing_after_malformed_input_is_executed():
         assert 0 == scene.engine.position
 
 
-async def test_a_client_that_never_hangs_up_after_garbage_is_cut_off():
+async def test_the_server_disconnects_a_client_that_stays_connected_after_malformed_input():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send_bytes(header(version=9))
         began = asyncio.get_running_loop().time()
@@ -105,7 +107,7 @@ async def test_a_slowly_sent_request_times_out():
         assert 0 == scene.server.admission.held
 
 
-async def test_a_request_that_begins_late_gets_its_full_timeout():
+async def test_the_request_timeout_starts_at_the_first_byte_and_excludes_earlier_idle_time():
     async with running() as scene, dial(scene.port) as peer:
         frame = peer.frames([write(1)])
         await asyncio.sleep(28)
@@ -115,7 +117,7 @@ async def test_a_request_that_begins_late_gets_its_full_timeout():
         assert Appended((1,)) == await peer.response()
 
 
-async def test_waiting_for_a_response_is_not_idleness():
+async def test_the_idle_timeout_does_not_close_a_connection_that_waits_for_a_response():
     limits = Limits(feed_wait_max_s=120)
     async with running(limits) as scene, dial(scene.port) as writer, dial(scene.port) as reader:
         scene.engine.gate.hold()
@@ -135,7 +137,7 @@ async def fill(peer, number: int, *, count: int, size: int) -> None:
         await peer.ask(write(number, value=b"v" * size))
 
 
-async def test_a_client_that_reads_nothing_is_dropped_and_the_others_do_not_notice():
+async def test_a_client_that_reads_no_responses_is_dropped_without_delaying_other_clients():
     async with running() as scene, dial(scene.port) as other, dial(scene.port) as slow:
         await fill(other, 1, count=8, size=100_000)
         slow.writer.transport.pause_reading()
@@ -203,7 +205,7 @@ async def test_exceeding_the_total_send_buffer_drops_the_first_stalled_client():
 # --- those who send too much ----------------------------------------------------------------------
 
 
-async def test_a_connection_with_too_many_requests_waiting_is_not_read():
+async def test_the_server_stops_reading_from_a_connection_with_too_many_pending_requests():
     limits = Limits(connection_requests_max=8)
     async with running(limits) as scene, dial(scene.port) as peer, dial(scene.port) as other:
         scene.engine.gate.hold()
@@ -218,7 +220,7 @@ async def test_a_connection_with_too_many_requests_waiting_is_not_read():
         assert 0 == scene.server.admission.held
 
 
-def test_a_client_that_is_always_a_request_ahead_does_not_grow_the_buffer():
+def test_the_receive_buffer_stays_small_when_a_client_continuously_pipelines_requests():
     limits = Limits()
     frame = ClientConnection(limits).request(Probe(), None)
     server = ServerConnection(limits)
@@ -230,7 +232,7 @@ def test_a_client_that_is_always_a_request_ahead_does_not_grow_the_buffer():
         assert len(server._buffer._data) <= 3 * len(frame)
 
 
-async def test_half_sent_requests_of_many_clients_stay_within_the_bound_and_all_complete():
+async def test_partial_requests_of_many_clients_stay_within_the_memory_limit_and_all_complete():
     limits = Limits(admitted_bytes_max=1 * MIB)
     size, count = 300_000, 20
     async with running(limits) as scene, asyncio.TaskGroup() as group:
@@ -260,7 +262,7 @@ async def test_half_sent_requests_of_many_clients_stay_within_the_bound_and_all_
         assert 0 == scene.server.admission.waiting
 
 
-async def test_one_connection_more_than_allowed_is_closed_at_once():
+async def test_a_connection_beyond_the_connection_limit_is_closed_immediately():
     limits = Limits(connections_max=3)
     async with running(limits) as scene:
         async with dial(scene.port) as a, dial(scene.port) as b, dial(scene.port) as c:
@@ -275,7 +277,7 @@ async def test_one_connection_more_than_allowed_is_closed_at_once():
             await again.ask(Probe())
 
 
-async def test_a_full_server_closes_a_connection_that_sent_no_request():
+async def test_at_the_connection_limit_a_new_client_replaces_one_that_sent_no_request():
     """Guards against a stranger who opens connections, sends nothing, and so keeps all others out."""
     async with running(Limits(connections_max=3)) as scene, dial(scene.port) as requesting:
         await requesting.ask(Probe())
@@ -285,7 +287,7 @@ async def test_a_full_server_closes_a_connection_that_sent_no_request():
             await requesting.ask(Probe())
 
 
-async def test_every_connection_in_a_storm_gets_a_response():
+async def test_hundreds_of_simultaneous_connections_each_get_a_response():
     async with running() as scene:
 
         async def client(number: int):
@@ -296,7 +298,7 @@ async def test_every_connection_in_a_storm_gets_a_response():
         assert [Appended((1,))] * 512 == list(responses)
 
 
-async def test_a_client_with_expensive_requests_leaves_half_of_the_time_to_others():
+async def test_a_client_with_expensive_writes_is_throttled_without_delaying_other_clients():
     """Guards against one client whose writes of thousands of tiny events keep everybody else waiting."""
     async with running() as scene, dial(scene.port) as greedy, dial(scene.port) as modest:
         events = [event(0, b"") for _ in range(16_000)]
@@ -313,7 +315,7 @@ async def test_a_client_with_expensive_requests_leaves_half_of_the_time_to_other
         assert now() - began > len(events) * EVENT_S
 
 
-async def test_queued_expensive_requests_are_throttled_too():
+async def test_pipelining_expensive_requests_does_not_bypass_throttling():
     """Guards against a client that avoids its pauses by sending before it has a response."""
     count = 5_000
     events = [event(0, b"") for _ in range(count)]
@@ -332,7 +334,7 @@ async def test_queued_expensive_requests_are_throttled_too():
         assert now() - began > len(large) * count * EVENT_S
 
 
-async def test_a_writes_throttling_cost_counts_its_aggregates():
+async def test_a_write_to_many_aggregates_is_throttled_by_its_number_of_aggregates():
     """Guards against a client whose requests are small in events and expensive all the same."""
     count = 1_000
     async with running() as scene, dial(scene.port) as greedy:
@@ -344,7 +346,7 @@ async def test_a_writes_throttling_cost_counts_its_aggregates():
         assert now() - began > count * PART_S
 
 
-async def test_the_throttling_cost_of_small_requests_counts_their_events():
+async def test_many_small_writes_are_throttled_by_their_total_number_of_events():
     """Guards against a client that stays just below the size from which requests are weighed."""
     async with running() as scene, dial(scene.port) as greedy:
         few = [event(0, b"")] * 1_000
@@ -359,7 +361,9 @@ async def test_the_throttling_cost_of_small_requests_counts_their_events():
         assert now() - began > 0.8 * len(requested) * len(few) * EVENT_S
 
 
-async def test_a_failure_within_a_batch_of_writes_releases_their_bytes(monkeypatch):
+async def test_an_exception_while_submitting_pipelined_writes_releases_their_reserved_memory(
+    monkeypatch,
+):
     """Guards against a server that has less room after every such fault."""
 
     def fail(write, done):

@@ -10,7 +10,7 @@ from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import dial, key, write
 
 
-async def test_shutdown_responds_to_complete_requests_and_starts_no_new_ones():
+async def test_shutdown_responds_to_fully_received_requests_and_ignores_later_requests():
     async with running() as scene, dial(scene.port) as peer:
         scene.engine.gate.hold()
         await peer.send(write(1), Read(key(1)), write(1))
@@ -47,7 +47,7 @@ async def test_no_connection_is_accepted_during_shutdown():
         await closing
 
 
-async def test_a_waiting_feed_does_not_delay_shutdown_and_skips_nothing():
+async def test_shutdown_ends_a_long_polling_feed_read_promptly_without_advancing_its_cursor():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(FeedRead(after=0, wait_ms=25_000), FeedRead(after=0, wait_ms=25_000))
         await until(lambda: scene.server.admission.held > 0)
@@ -71,7 +71,7 @@ async def test_an_idle_client_delays_shutdown_only_briefly():
         assert 0 == scene.server.connections
 
 
-async def test_a_flush_that_takes_too_long_is_cut_off_but_still_commits():
+async def test_a_write_flushed_after_the_shutdown_grace_period_commits_without_a_response():
     async with running() as scene, dial(scene.port) as peer:
         scene.engine.gate.hold()
         await peer.send(write(1))

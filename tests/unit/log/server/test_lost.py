@@ -57,7 +57,7 @@ async def test_queued_requests_of_a_lost_connection_are_still_executed(lose):
         assert scene.server.admission.held == 0
 
 
-async def test_a_lost_connection_does_not_keep_waiting_for_the_feed():
+async def test_losing_a_connection_ends_its_long_polling_feed_read_promptly():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(FeedRead(after=0, wait_ms=20_000), write(1))
         await until(lambda: scene.server.admission.held > 0)
@@ -83,7 +83,7 @@ async def test_a_half_closed_client_gets_every_response_before_the_connection_cl
         assert 0 == scene.server.admission.held
 
 
-async def test_a_half_closed_client_still_waits_for_a_slow_flush():
+async def test_a_half_closed_client_gets_its_write_response_after_a_slow_flush():
     async with running() as scene, dial(scene.port) as peer:
         scene.engine.gate.hold()
         await peer.send(write())
@@ -101,7 +101,7 @@ async def settled(peer, request):
     return response
 
 
-async def test_clients_are_not_considered_idle_after_a_process_pause(monkeypatch):
+async def test_clients_are_not_dropped_as_idle_after_the_server_process_was_suspended(monkeypatch):
     """Guards against a reset for requests that came while the process was stopped, or its machine slept."""
     async with running(Limits(idle_timeout_s=5)) as scene, dial(scene.port) as peer:
         await peer.ask(Probe())

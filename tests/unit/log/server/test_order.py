@@ -72,7 +72,7 @@ async def test_writes_of_one_connection_share_a_flush_and_one_socket_write():
         assert writes + 1 == scene.server.counters.writes
 
 
-async def test_an_early_rejection_waits_for_the_responses_before_it():
+async def test_a_rejection_of_a_pipelined_write_is_sent_after_the_responses_to_earlier_writes():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(1, 5), write(1, 5), write(1, expected=9))
         landed, in_flight, conflict = await peer.responses(3)
@@ -82,7 +82,7 @@ async def test_an_early_rejection_waits_for_the_responses_before_it():
         assert SequenceTaken(None, 5, 5) == await peer.ask(write(1, 5))
 
 
-async def test_responses_keep_their_order_although_a_later_one_is_ready_first():
+async def test_pipelined_responses_are_sent_in_request_order_even_if_ready_out_of_order():
     async with running(Limits(group_writes_max=1)) as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2), write(3), write(3, expected=9), write(4))
         *landed, conflict, last = await peer.responses(5)  # each is matched by its correlation id
@@ -92,7 +92,7 @@ async def test_responses_keep_their_order_although_a_later_one_is_ready_first():
         assert 4 == scene.count("writer.committed")
 
 
-async def test_a_request_split_at_every_byte_is_one_request():
+async def test_a_write_request_sent_one_byte_at_a_time_is_reassembled_and_committed():
     async with running() as scene, dial(scene.port) as peer:
         for at, byte in enumerate(peer.frames([write(1, 1)])):
             await peer.send_bytes(bytes([byte]))
@@ -127,7 +127,7 @@ async def test_a_probe_request_returns_the_log_id_and_position():
         assert ProbedLog(identity.log_id, identity.restore_epoch, 2) == facts
 
 
-async def test_a_waiting_feed_blocks_only_its_own_connection():
+async def test_a_long_polling_feed_read_blocks_only_its_own_connection():
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         await peer.send(FeedRead(after=0, wait_ms=20_000), Probe())
         loop = asyncio.get_running_loop()
@@ -140,14 +140,14 @@ async def test_a_waiting_feed_blocks_only_its_own_connection():
         assert 1 == facts.position
 
 
-async def test_a_raw_read_from_zero_is_rejected_with_the_first_version():
+async def test_a_read_from_version_zero_is_rejected_and_reports_the_aggregates_first_version():
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write())
         rejected = await peer.ask(Read(key(1), ReadFilters(from_version=0)))
         assert (0, 1) == (rejected.requested, rejected.first_version)
 
 
-async def test_a_failed_flush_is_unknown_and_the_connection_stays():
+async def test_a_failed_flush_returns_an_error_and_the_write_can_be_retried_on_the_same_connection():
     async with running() as scene, dial(scene.port) as peer:
         scene.engine.gate.fails_next = storage_error(is_outcome_known=True)
         failed = await peer.ask(write(1, 1))

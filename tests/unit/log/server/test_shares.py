@@ -71,7 +71,9 @@ async def time_taken(greedy: list[Peer], modest: Peer | None) -> float:
     return now() - began
 
 
-async def test_a_caller_with_many_connections_leaves_half_of_the_time_to_others(tmp_path):
+async def test_a_caller_with_many_connections_is_throttled_only_while_another_caller_is_active(
+    tmp_path,
+):
     """Guards against a caller who multiplies what he gets by the number of his connections."""
     async with (
         running(access=access(tmp_path, greedy=0, modest=0)) as scene,
@@ -84,7 +86,9 @@ async def test_a_caller_with_many_connections_leaves_half_of_the_time_to_others(
         assert await time_taken(greedy, modest) > 0.9 * cost_s
 
 
-async def test_callers_of_one_organisation_leave_half_of_the_time_to_other_organisations(tmp_path):
+async def test_callers_of_one_organisation_are_throttled_together_while_another_organisation_is_active(
+    tmp_path,
+):
     """Guards against a tenant who slows another one by having many keys."""
     names = {f"key{number}": 1 for number in range(8)}
     async with (
@@ -110,7 +114,7 @@ async def flood(peer: Peer) -> None:
         await peer.responses(AT_ONCE)
 
 
-async def test_a_full_server_closes_a_connection_of_the_caller_with_the_most(tmp_path):
+async def test_at_the_connection_limit_the_caller_with_the_most_connections_loses_one(tmp_path):
     """Guards against one caller who takes all connections and locks out the others."""
     limits = Limits(connections_max=8)
     async with (
@@ -151,7 +155,9 @@ async def test_rejections_deletes_and_trims_are_logged_with_caller_and_target(tm
     assert "audit.deleted" not in PROVOKED, "one delete would hide another"
 
 
-async def test_a_request_sent_before_the_half_close_gets_a_response_however_late(tmp_path):
+async def test_a_request_queued_behind_an_expensive_write_gets_a_response_after_a_half_close(
+    tmp_path,
+):
     """Guards against a request that is forgotten because the one before it was expensive."""
     async with (
         running(access=access(tmp_path, till=0)) as scene,

@@ -79,7 +79,7 @@ async def test_a_watcher_receives_changes_and_keep_alives() -> None:
         assert await heard(peer) == frame(*created)
 
 
-async def test_changes_within_the_latency_are_sent_in_one_notification() -> None:
+async def test_changes_within_a_watchs_latency_window_are_merged_into_one_notification() -> None:
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await peer.send(WatchChanges(latency_ms=1_000, kinds=frozenset({ChangeKind.WRITTEN})))
         assert await heard(peer) == frame()
@@ -88,7 +88,7 @@ async def test_changes_within_the_latency_are_sent_in_one_notification() -> None
         assert await heard(peer) == frame(Change(key(1), ChangeKind.WRITTEN, 1, 5))
 
 
-async def test_a_recreated_aggregate_is_reported_after_its_delete() -> None:
+async def test_a_watch_reports_a_recreated_aggregate_as_deleted_then_created_then_written() -> None:
     """Guards against a client that takes an aggregate for gone, since several changes came together."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await peer.send(WatchChanges(latency_ms=1_000))
@@ -118,7 +118,7 @@ async def test_a_watcher_that_sends_data_or_disconnects_is_removed() -> None:
         await until(lambda: not scene.server._shared.watches._all)
 
 
-async def test_an_invalid_watch_is_rejected() -> None:
+async def test_a_watch_with_an_invalid_shard_or_latency_is_rejected() -> None:
     async with running() as scene, dial(scene.port) as peer:
         for wanted, code in ((WatchChanges(shard=3), 9002), (WatchChanges(latency_ms=2_001), 8001)):
             await peer.send(wanted)
@@ -133,7 +133,9 @@ async def test_an_invalid_proof_of_identity_closes_the_connection() -> None:
         assert await peer.rest() == b""
 
 
-async def test_the_total_size_of_watch_filters_is_limited(monkeypatch) -> None:
+async def test_a_watch_is_rejected_as_busy_while_all_watch_filters_together_exceed_the_size_limit(
+    monkeypatch,
+) -> None:
     """Guards against a request of some megabytes that takes half a gigabyte for as long as it is connected."""
     monkeypatch.setattr("landed.log.server.state.NAMES_MAX", 3)
     wanted = WatchChanges(orgs=frozenset({key(1).org}), ids=frozenset({key(1).id, key(2).id}))
@@ -147,7 +149,7 @@ async def test_the_total_size_of_watch_filters_is_limited(monkeypatch) -> None:
         assert await heard(late) == frame()
 
 
-async def test_a_caller_has_a_limited_number_of_unfiltered_watches(tmp_path) -> None:
+async def test_unfiltered_watches_beyond_the_per_caller_limit_are_rejected(tmp_path) -> None:
     callers = access(tmp_path, greedy=0, modest=0)
     async with running(access=callers) as scene, AsyncExitStack() as stack:
 
@@ -176,7 +178,7 @@ async def watch_everything(stack: AsyncExitStack, port: int, count: int) -> list
     return peers
 
 
-async def test_watches_are_charged_to_the_share_of_their_address() -> None:
+async def test_many_watches_from_one_address_are_throttled_without_delaying_writes() -> None:
     """Matching 500 changes against 60 watches is spread out, and other clients go first."""
     async with running() as scene, dial(scene.port) as writer, AsyncExitStack() as stack:
         peers = await watch_everything(stack, scene.port, 60)

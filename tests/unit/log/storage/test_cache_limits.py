@@ -29,7 +29,7 @@ def write_by(client: int) -> Write:
     return Write.to(key(1), [event], client_id=UUID(int=client), expected_version=None)
 
 
-def test_writes_of_one_client_share_its_id_object_and_keep_their_other_fields():
+def test_the_client_id_cache_interns_equal_ids_and_leaves_the_write_otherwise_unchanged():
     writers = ClientIdCache()
     first, second, other = write_by(7), write_by(7), write_by(8)
     assert writers.shared(first) is first
@@ -39,14 +39,14 @@ def test_writes_of_one_client_share_its_id_object_and_keep_their_other_fields():
     assert writers.shared(other).client_id == ClientId(UUID(int=8))
 
 
-def test_memory_is_bounded_for_any_number_of_writers():
+def test_the_client_id_cache_stays_bounded_for_any_number_of_clients():
     writers = ClientIdCache()
     for client in range(3 * WRITERS_MAX):
         writers.shared(write_by(client))
         assert len(writers._known) <= WRITERS_MAX + 1
 
 
-def test_caches_evict_the_least_recently_used_and_stay_near_their_bounds():
+def test_the_head_and_sequence_caches_evict_least_recently_used_entries_near_their_size_limits():
     uncommitted = UncommittedState(heads_max=128, sequences_max=128)
     clients = [ClientId(UUID(int=number)) for number in (7, 8, 9)]
     for number in range(1000):
@@ -62,7 +62,7 @@ def test_caches_evict_the_least_recently_used_and_stay_near_their_bounds():
         uncommitted.visible(key(1))
 
 
-def test_in_flight_sequences_are_tracked_when_later_writes_have_lower_ones():
+def test_the_highest_uncommitted_sequence_is_tracked_when_later_writes_have_lower_sequences():
     uncommitted = UncommittedState(heads_max=8, sequences_max=8)
     uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     client = ClientId(UUID(int=7))
@@ -83,7 +83,7 @@ def test_in_flight_sequences_are_tracked_when_later_writes_have_lower_ones():
     assert uncommitted.highest_seq(key(1), client) == 10
 
 
-def test_an_aggregate_head_with_a_change_in_flight_is_not_evicted():
+def test_the_head_cache_keeps_an_aggregate_with_an_uncommitted_write():
     uncommitted = UncommittedState(heads_max=1, sequences_max=1)
     uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     head = uncommitted.visible(key(1))

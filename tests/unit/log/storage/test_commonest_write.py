@@ -35,7 +35,7 @@ def known(head: Head) -> UncommittedState:
     return uncommitted
 
 
-def test_the_writes_fast_path_agrees_with_the_general_rules():
+def test_fast_path_write_validation_agrees_with_full_validation():
     """Guards against a second way in that has rules of its own."""
     taken = 0
     heads = (
@@ -78,7 +78,7 @@ def test_the_writes_fast_path_agrees_with_the_general_rules():
     assert taken, "the commonest write takes it"
 
 
-async def test_the_fast_path_also_applies_after_a_lookup(monkeypatch):
+async def test_a_write_to_an_uncached_aggregate_still_uses_fast_path_validation(monkeypatch):
     monkeypatch.setattr(
         "landed.log.storage.group_commit.writer.validate_write", lambda *_, **__: None
     )

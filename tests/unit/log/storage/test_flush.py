@@ -15,7 +15,9 @@ from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
 
-def test_the_environment_is_not_read_unless_fault_injection_is_enabled(tmp_path: Path) -> None:
+def test_flush_fault_variables_are_ignored_unless_fault_injection_is_enabled(
+    tmp_path: Path,
+) -> None:
     file = tmp_path / "fail"
     file.touch()
     knobs = {"LANDED_TEST_SLOW_FLUSH_MS": "200", "LANDED_TEST_FAIL_FLUSH_FILE": str(file)}
@@ -26,7 +28,9 @@ def test_the_environment_is_not_read_unless_fault_injection_is_enabled(tmp_path:
     assert file.exists()
 
 
-def test_the_flush_fault_file_fails_one_flush_and_is_then_removed(tmp_path: Path) -> None:
+def test_creating_the_fault_injection_file_fails_one_flush_which_removes_the_file(
+    tmp_path: Path,
+) -> None:
     file = tmp_path / "fail"
     gate = FlushGate({"LANDED_TEST": "1", "LANDED_TEST_FAIL_FLUSH_FILE": str(file)})
     gate.raise_if_failing()
@@ -55,7 +59,7 @@ async def test_flush_fault_settings_are_read_from_the_environment(
     await writer.close()
 
 
-async def test_a_flush_held_by_fault_injection_waits_for_its_release() -> None:
+async def test_a_write_stays_pending_until_the_test_releases_the_held_flush() -> None:
     writer, store = await open_scripted()
     writer.gate.hold()
     pending = submit_request(writer, write(key(1), 1))
@@ -67,7 +71,7 @@ async def test_a_flush_held_by_fault_injection_waits_for_its_release() -> None:
     await writer.close()
 
 
-async def test_closing_releases_a_held_flush() -> None:
+async def test_closing_the_writer_commits_a_write_whose_flush_is_held_by_fault_injection() -> None:
     writer, _ = await open_scripted()
     writer.gate.hold()
     pending = submit_request(writer, write(key(1), 1))

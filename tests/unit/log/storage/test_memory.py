@@ -48,14 +48,16 @@ async def test_a_memory_log_opens_empty_with_a_unique_id() -> None:
     await writer.close()
 
 
-async def test_a_page_may_be_empty_and_carry_a_cursor() -> None:
+async def test_a_filtered_read_that_exhausts_its_byte_budget_returns_an_empty_page_with_a_cursor() -> (
+    None
+):
     store = await filled(9, size=400)
     head = store._heads[key(1)]
     page = store.read(Read(key(1), ReadFilters(include_types=(7,))), head, 1_500)
     assert page == Page((), 3)
 
 
-async def test_a_lookup_of_one_sequence_skips_other_batches_at_no_cost() -> None:
+async def test_a_read_of_one_client_sequence_spends_no_byte_budget_on_other_batches() -> None:
     store = await filled(100, size=400)
     head = store._heads[key(1)]
     filters = ReadFilters(min_client_seq=99, max_client_seq=99, include_client=A)
@@ -64,7 +66,7 @@ async def test_a_lookup_of_one_sequence_skips_other_batches_at_no_cost() -> None
     assert store.read(Read(key(1), filters._replace(include_client=B)), head, 500) == Page((), None)
 
 
-async def test_a_read_returns_nothing_above_the_version_that_it_is_given() -> None:
+async def test_a_read_returns_only_versions_within_the_given_aggregate_head() -> None:
     store = await filled(9)
     head = structs.replace(store._heads[key(1)], version=5, first_version=4)
     page = store.read(Read(key(1), ReadFilters(1)), head, 1_000_000)
@@ -80,7 +82,7 @@ async def test_a_read_returns_nothing_above_the_version_that_it_is_given() -> No
         (delete(key(1)), AggregateMissing(key(1))),
     ],
 )
-async def test_a_page_with_concurrently_reclaimed_batches_is_rejected(
+async def test_a_read_is_rejected_if_its_batches_were_concurrently_trimmed_or_deleted_and_reclaimed(
     change: Trim | Delete, rejection: BelowFirstVersion | AggregateMissing
 ) -> None:
     """The explorer's find (seed 4409): dropped behind the commit, before readers saw the commit."""
@@ -93,7 +95,7 @@ async def test_a_page_with_concurrently_reclaimed_batches_is_rejected(
     assert store.read(Read(key(1)), seen, 1_000_000) == rejection
 
 
-async def test_an_unexplained_gap_in_a_page_or_feed_is_corruption() -> None:
+async def test_a_missing_batch_makes_aggregate_and_feed_reads_report_corruption() -> None:
     store = await filled(3)
     head = store._heads[key(1)]
     del store._generations[key(1), head.generation][2]
@@ -104,7 +106,7 @@ async def test_an_unexplained_gap_in_a_page_or_feed_is_corruption() -> None:
     assert store.feed(FeedRead(2), 1_000_000).is_at_end
 
 
-async def test_reclaiming_runs_in_bounded_slices() -> None:
+async def test_one_reclaim_call_frees_a_bounded_number_of_batches() -> None:
     store = await filled(2 * _RECLAIM_SLICE + 10)
     writer, _ = await open_scripted(store=store)
     await submit_request(writer, Trim(key(1), 2 * _RECLAIM_SLICE + 6, A))
@@ -123,7 +125,7 @@ async def test_loading_an_unknown_aggregate_returns_no_head_and_no_sequence() ->
     assert stored.sequences == {(key(1), A): 1}
 
 
-def test_different_sharding_settings_are_rejected() -> None:
+def test_the_memory_store_rejects_sharding_settings_that_differ_from_its_initial_ones() -> None:
     store = MemoryStore(replace(Limits(), num_shards=2), log_id=UUID(int=1))
     store.check_settings(replace(Limits(), num_shards=2))
     with pytest.raises(IncompatibleStorageError):

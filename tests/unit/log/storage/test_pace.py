@@ -91,7 +91,7 @@ async def write_many(writer: GroupCommitWriter, first: int, count: int) -> None:
         assert isinstance(await write(writer, seq), Appended)
 
 
-async def test_a_commit_runs_on_the_loops_thread_once_commits_are_known_to_be_fast() -> None:
+async def test_commits_run_on_the_event_loop_thread_only_while_recent_commits_were_fast() -> None:
     disk, mine = Disk(), threading.get_ident()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
@@ -123,7 +123,7 @@ async def write_together(writer: GroupCommitWriter, count: int, value: bytes = b
         (0, 0, 128, False),
     ],
 )
-async def test_rows_are_written_on_the_event_loop_only_while_fast_and_never_with_a_slow_flush(
+async def test_fast_row_writes_run_on_the_event_loop_while_slow_flushes_run_on_a_worker_thread(
     limit_ms: float, prepare_ms: float, count: int, is_on_the_loop: bool
 ) -> None:
     disk, mine = Disk(), threading.get_ident()
@@ -136,7 +136,7 @@ async def test_rows_are_written_on_the_event_loop_only_while_fast_and_never_with
 
 
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_a_group_whose_rows_failed_to_write_is_not_flushed(
+async def test_a_commit_group_is_not_flushed_if_writing_its_rows_failed(
     commit_ms: float,
 ) -> None:
     disk = Disk()
@@ -150,7 +150,7 @@ async def test_a_group_whose_rows_failed_to_write_is_not_flushed(
 
 
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_large_groups_are_never_written_on_the_event_loop(
+async def test_large_commit_groups_are_never_written_on_the_event_loop(
     commit_ms: float,
 ) -> None:
     disk = Disk()
@@ -161,7 +161,7 @@ async def test_large_groups_are_never_written_on_the_event_loop(
     assert disk.preparers[-1] != threading.get_ident()
 
 
-async def test_a_write_that_joins_a_waiting_group_keeps_its_own_timestamp() -> None:
+async def test_a_write_that_joins_a_pending_commit_group_keeps_its_own_timestamp() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write(writer, 1)
@@ -176,7 +176,7 @@ async def test_a_write_that_joins_a_waiting_group_keeps_its_own_timestamp() -> N
     assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000]
 
 
-async def test_a_writes_timestamp_is_not_older_than_the_preceding_change() -> None:
+async def test_timestamps_stay_in_order_when_single_and_multi_event_writes_share_a_commit() -> None:
     disk, key = Disk(), AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
     async with opened(disk) as writer:
         await write(writer, 1)
@@ -190,7 +190,7 @@ async def test_a_writes_timestamp_is_not_older_than_the_preceding_change() -> No
     assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000, 6000]
 
 
-async def test_a_callback_that_raises_on_rejection_blocks_no_other() -> None:
+async def test_an_exception_in_a_rejected_requests_callback_does_not_block_later_writes() -> None:
     faults: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))
     async with opened(Disk()) as writer:
@@ -200,7 +200,9 @@ async def test_a_callback_that_raises_on_rejection_blocks_no_other() -> None:
     assert len(faults) == 1
 
 
-async def test_a_new_aggregate_is_looked_up_on_the_loops_thread_once_that_is_fast() -> None:
+async def test_aggregate_lookups_move_to_the_event_loop_thread_once_they_are_measured_as_fast() -> (
+    None
+):
     """Guards against a hand-over to a thread for every new key, which costs more than the write."""
     disk, mine = Disk(), threading.get_ident()
     async with opened(disk) as writer:
@@ -209,7 +211,7 @@ async def test_a_new_aggregate_is_looked_up_on_the_loops_thread_once_that_is_fas
         assert [disk.lookups[0] == mine, disk.lookups[-1] == mine] == [False, True]
 
 
-async def test_responses_do_not_wait_for_the_next_inline_commit() -> None:
+async def test_a_write_gets_its_response_before_the_next_commit_runs_on_the_event_loop() -> None:
     """Guards against a client and a server that take turns where both could work."""
     disk = Disk()
     async with opened(disk, group_writes_max=1) as writer:
@@ -222,7 +224,9 @@ async def test_responses_do_not_wait_for_the_next_inline_commit() -> None:
         assert await asyncio.gather(*map(commits_at_response, (41, 42, 43))) == [41, 42, 43]
 
 
-async def test_flushing_continues_after_a_fault_between_two_commits() -> None:
+async def test_the_writer_keeps_committing_after_an_internal_exception_between_two_commits() -> (
+    None
+):
     def fail(_group: object) -> None:
         del writer._revalidate
         raise RuntimeError("the callback failed")
@@ -235,14 +239,14 @@ async def test_flushing_continues_after_a_fault_between_two_commits() -> None:
     assert len(faults) == 1
 
 
-async def test_an_inline_limit_of_0_keeps_every_commit_on_its_own_thread() -> None:
+async def test_setting_inline_commit_ms_to_0_keeps_every_commit_off_the_event_loop_thread() -> None:
     disk = Disk()
     async with opened(disk, inline_commit_ms=0.0) as writer:
         await write_many(writer, 1, 40)
         assert threading.get_ident() not in disk.threads
 
 
-async def test_no_commit_runs_concurrently_with_reclaiming() -> None:
+async def test_a_commit_waits_until_a_running_space_reclamation_finishes() -> None:
     disk, mine = Disk(), threading.get_ident()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
@@ -259,7 +263,7 @@ async def test_no_commit_runs_concurrently_with_reclaiming() -> None:
         assert disk.threads[-1] != mine
 
 
-async def test_inline_and_threaded_commits_report_failures_alike() -> None:
+async def test_a_commit_that_fails_on_the_event_loop_thread_returns_an_unknown_outcome() -> None:
     disk, mine = Disk(), threading.get_ident()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
@@ -272,7 +276,7 @@ async def test_inline_and_threaded_commits_report_failures_alike() -> None:
         assert {mine} == set(disk.threads[40:])
 
 
-def test_a_slow_commit_disables_inline_commits_only_temporarily() -> None:
+def test_commit_timing_counts_as_fast_again_after_enough_fast_commits_follow_a_slow_one() -> None:
     pace = CommitTiming(1.0)
     assert pace.recent_ms == UNKNOWN_MS
     pace.record(2.0)
@@ -284,7 +288,9 @@ def test_a_slow_commit_disables_inline_commits_only_temporarily() -> None:
     assert 15 < needed < 30
 
 
-async def test_clients_of_one_flush_share_the_next_flush_across_loop_iterations() -> None:
+async def test_clients_that_shared_a_flush_share_the_next_even_if_their_writes_arrive_staggered() -> (
+    None
+):
     disk = Disk()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)  # from now on commits are known to be fast
@@ -300,7 +306,7 @@ async def test_clients_of_one_flush_share_the_next_flush_across_loop_iterations(
         assert commits[1:] == [commits[0] + 1, commits[0] + 2]
 
 
-async def test_a_single_write_waits_at_most_one_loop_iteration() -> None:
+async def test_a_lone_write_is_committed_within_a_few_event_loop_iterations() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)  # by then commits are known to be fast, so on this thread
@@ -314,7 +320,9 @@ async def test_a_single_write_waits_at_most_one_loop_iteration() -> None:
         assert isinstance(await result, Appended)
 
 
-def test_a_commit_group_waits_only_while_it_grows_up_to_the_previous_size() -> None:
+def test_a_commit_is_delayed_only_while_its_group_is_growing_and_smaller_than_the_previous_group() -> (
+    None
+):
     company = CommitDelay()
     company.begin()
     assert not company.is_arriving(1)  # no flush was shared before

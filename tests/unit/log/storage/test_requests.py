@@ -21,7 +21,7 @@ async def test_an_empty_request_list_completes_immediately() -> None:
     await writer.close()
 
 
-async def test_cancelling_a_wait_does_not_undo_the_write() -> None:
+async def test_cancelling_the_future_of_a_submitted_write_does_not_cancel_the_write() -> None:
     writer, _ = await open_scripted()
     submit_request(writer, write(key(1), 1)).cancel()
     submit_all(writer, [write(key(1), 2)]).cancel()

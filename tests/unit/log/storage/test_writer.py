@@ -96,7 +96,9 @@ async def test_a_commit_group_is_bounded_in_changes_and_bytes(limits: Limits) ->
     await writer.close()
 
 
-async def test_positions_rise_over_groups_and_are_not_reused_after_a_failed_one() -> None:
+async def test_log_positions_increase_across_commits_and_a_failed_commits_position_is_not_reused() -> (
+    None
+):
     writer, store = await open_scripted()
     await submit_request(writer, write(key(1), 1))
     store.fail["commit"] = StorageError("disk full")
@@ -110,7 +112,9 @@ async def test_positions_rise_over_groups_and_are_not_reused_after_a_failed_one(
 # --- lookups
 
 
-async def test_cache_misses_share_a_lookup_and_unenforced_writes_load_no_sequence() -> None:
+async def test_cache_misses_share_one_store_lookup_that_loads_only_the_sequences_to_be_enforced() -> (
+    None
+):
     writer, store = await open_scripted()
     await submit_all(
         writer,
@@ -124,7 +128,9 @@ async def test_cache_misses_share_a_lookup_and_unenforced_writes_load_no_sequenc
     await writer.close()
 
 
-async def test_a_cached_write_does_not_overtake_one_that_waits_for_a_lookup() -> None:
+async def test_a_write_to_a_cached_aggregate_does_not_overtake_an_earlier_write_awaiting_a_lookup() -> (
+    None
+):
     writer, store = await open_scripted()
     await warm(writer, 1)
     both = Write(A, (part(key(1), 2), part(key(2), 1)))
@@ -134,7 +140,7 @@ async def test_a_cached_write_does_not_overtake_one_that_waits_for_a_lookup() ->
     await writer.close()
 
 
-async def test_a_key_is_not_looked_up_again_while_it_is_being_looked_up() -> None:
+async def test_concurrent_writes_to_an_uncached_aggregate_share_one_store_lookup() -> None:
     writer, store = await open_scripted(
         replace(Limits(), cached_heads_max=0, cached_sequences_max=0)
     )
@@ -148,7 +154,9 @@ async def test_a_key_is_not_looked_up_again_while_it_is_being_looked_up() -> Non
     await writer.close()
 
 
-async def test_a_highest_sequence_published_while_it_is_looked_up_is_not_lost() -> None:
+async def test_a_stale_lookup_result_does_not_overwrite_a_newly_committed_highest_sequence() -> (
+    None
+):
     """The lookup begins before the write is durable and ends after it was published."""
     writer, store = await open_scripted(replace(Limits(), cached_sequences_max=0))
     await submit_request(writer, write(key(1), 3))
@@ -161,7 +169,9 @@ async def test_a_highest_sequence_published_while_it_is_looked_up_is_not_lost() 
     await writer.close()
 
 
-async def test_caches_are_bounded_and_keep_in_flight_changes() -> None:
+async def test_the_writers_caches_stay_bounded_but_keep_aggregates_with_uncommitted_writes() -> (
+    None
+):
     writer, store = await open_scripted(
         replace(Limits(), cached_heads_max=5, cached_sequences_max=3)
     )
@@ -187,7 +197,7 @@ async def test_caches_are_bounded_and_keep_in_flight_changes() -> None:
 
 
 @pytest.mark.parametrize("is_one_aggregate", [False, True])
-async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_lookup(
+async def test_the_writers_caches_stay_bounded_under_continuous_cache_misses(
     is_one_aggregate: bool,
 ) -> None:
     """Under steady load the next new aggregate, or client, arrives during each lookup."""
@@ -217,7 +227,7 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
     await writer.close()
 
 
-async def test_state_that_a_waiting_change_needs_is_not_evicted() -> None:
+async def test_the_cache_keeps_an_aggregate_needed_by_a_write_that_awaits_another_lookup() -> None:
     """Otherwise its parts could keep evicting each other."""
     limits = Limits(cached_heads_max=0, cached_sequences_max=0, inline_lookup_ms=0)
     writer, store = await open_scripted(limits)
@@ -232,7 +242,7 @@ async def test_state_that_a_waiting_change_needs_is_not_evicted() -> None:
     await writer.close()
 
 
-async def test_the_least_recently_used_head_is_evicted_first() -> None:
+async def test_the_cache_evicts_the_least_recently_used_aggregate_head_first() -> None:
     writer, store = await open_scripted(replace(Limits(), cached_heads_max=2))
     await warm(writer, 1)
     await warm(writer, 2)
@@ -246,7 +256,9 @@ async def test_the_least_recently_used_head_is_evicted_first() -> None:
     await writer.close()
 
 
-async def test_a_failed_lookup_fails_only_its_own_writes_and_reads() -> None:
+async def test_a_failed_store_lookup_fails_the_requests_waiting_for_it_and_a_retry_succeeds() -> (
+    None
+):
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     store.fail["load"] = StorageError("cannot read")
@@ -301,7 +313,7 @@ async def test_corruption_fails_only_requests_for_the_corrupt_aggregate() -> Non
     await writer.close()
 
 
-async def test_resubmitting_on_a_failed_lookup_does_not_spin() -> None:
+async def test_a_write_resubmitted_from_its_callback_after_a_failed_lookup_commits() -> None:
     writer, store = await open_scripted()
     store.fail["load"] = StorageError("cannot read")
     responded = asyncio.get_running_loop().create_future()
@@ -318,7 +330,7 @@ async def test_resubmitting_on_a_failed_lookup_does_not_spin() -> None:
 # --- failures
 
 
-async def test_a_known_failure_is_logged_and_the_writer_continues() -> None:
+async def test_a_commit_failure_with_a_known_outcome_is_logged_and_the_writer_continues() -> None:
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     await warm(writer, 1)
@@ -334,7 +346,9 @@ async def test_a_known_failure_is_logged_and_the_writer_continues() -> None:
 @pytest.mark.parametrize(
     "error", [StorageError("disk gone", is_outcome_known=False), OSError("disk gone")]
 )
-async def test_an_unknown_outcome_stops_the_writer_permanently(error: BaseException) -> None:
+async def test_a_commit_with_an_unknown_outcome_stops_the_writer_permanently(
+    error: BaseException,
+) -> None:
     facts = Recorded()
     writer, store = await open_scripted(replace(Limits(), group_writes_max=1), facts=facts)
     await warm(writer, 1)
@@ -403,7 +417,7 @@ async def test_a_callback_that_raises_does_not_block_other_responses() -> None:
     await writer.close()
 
 
-async def test_a_failed_lookup_is_not_cached() -> None:
+async def test_a_failed_store_lookup_leaves_no_lookup_tracking_state_in_the_writer() -> None:
     writer, store = await open_scripted()
     await warm(writer, 1)
     store.fail["load"] = StorageError("not now")
@@ -417,7 +431,7 @@ async def test_a_failed_lookup_is_not_cached() -> None:
 # --- opening and closing
 
 
-async def test_a_store_error_on_open_is_raised() -> None:
+async def test_opening_the_writer_propagates_the_stores_open_error() -> None:
     limits = Limits()
     store = ScriptedStore(limits)
     store.fail["open"] = IncompatibleStorageError("not a log")
@@ -443,7 +457,7 @@ async def test_after_close_requests_are_rejected_and_waiting_feed_reads_end() ->
     assert await submit_request(writer, Read(key(1))) == Busy()
 
 
-async def test_a_store_error_on_close_is_raised_once() -> None:
+async def test_a_store_close_error_is_raised_only_by_the_writers_first_close_call() -> None:
     writer, store = await open_scripted()
     store.fail["close"] = StorageError("cannot sync")
     with pytest.raises(StorageError):
@@ -463,7 +477,9 @@ async def test_a_read_above_the_newest_version_does_not_query_the_store() -> Non
     await writer.close()
 
 
-async def test_a_page_read_during_reclaiming_is_validated_again() -> None:
+async def test_a_read_that_overlaps_space_reclamation_is_rechecked_against_the_aggregates_state() -> (
+    None
+):
     writer, store = await open_scripted()
     await submit_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
     fetch = store.read
@@ -487,7 +503,7 @@ async def test_a_page_read_during_reclaiming_is_validated_again() -> None:
     await writer.close()
 
 
-async def test_a_feed_read_returns_only_published_entries() -> None:
+async def test_a_feed_read_omits_durable_entries_until_the_writer_makes_them_visible() -> None:
     writer, _ = await open_scripted()
     await submit_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
     forget_recent(writer)
@@ -519,7 +535,7 @@ async def test_feed_reads_that_wait_for_the_same_entry_share_one_query() -> None
     await writer.close()
 
 
-async def test_buffered_feed_entries_match_the_store() -> None:
+async def test_feed_pages_served_from_memory_equal_those_read_from_the_store() -> None:
     """Guards against a second feed that returns trimmed or deleted events, or ends elsewhere."""
     draw = Random(7)
     writer, store = await open_scripted(replace(Limits(), max_response_size=4_000))
@@ -548,7 +564,7 @@ async def test_buffered_feed_entries_match_the_store() -> None:
     await writer.close()
 
 
-async def test_a_feed_read_beyond_the_end_keeps_waiting() -> None:
+async def test_a_feed_read_past_the_end_of_the_log_waits_for_an_entry_after_its_position() -> None:
     writer, _ = await open_scripted()
     beyond = submit_request(writer, FeedRead(5, wait_ms=30_000))
     await submit_all(writer, [write(key(1), seq) for seq in range(1, 6)])
@@ -560,7 +576,7 @@ async def test_a_feed_read_beyond_the_end_keeps_waiting() -> None:
     await writer.close()
 
 
-async def test_close_finishes_the_current_reclaim_slice_and_starts_no_other() -> None:
+async def test_closing_the_writer_lets_a_running_space_reclamation_step_finish() -> None:
     writer, store = await open_scripted()
     await submit_all(writer, [write(key(1), seq) for seq in range(1, 4)])
     await submit_request(writer, Trim(key(1), 3, A))
@@ -591,7 +607,7 @@ async def test_batches_trimmed_during_a_reclaim_step_are_reclaimed_later(when: s
     await writer.close()
 
 
-async def test_unreadable_batches_are_reclaimed_automatically() -> None:
+async def test_the_writer_reclaims_trimmed_and_deleted_batches_in_the_background() -> None:
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     await submit_all(writer, [write(key(1), seq) for seq in range(1, 11)])

@@ -144,7 +144,9 @@ def _detail(result: object) -> str:
     [LIMITS, replace(LIMITS, cached_heads_max=0, cached_sequences_max=0)],
     ids=["warm", "cold"],
 )
-async def test_a_writer_agrees_with_the_naive_model(limits: Limits) -> None:
+async def test_the_log_writer_agrees_with_a_reference_model_over_random_histories(
+    limits: Limits,
+) -> None:
     checked = 0
     for seed in range(30):
         checked += await run(long_history(Random(seed).randrange(2**32), steps=50), limits)

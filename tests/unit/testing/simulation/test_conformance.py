@@ -321,7 +321,9 @@ def sides(seen: list[object]) -> dict[object, list[object]]:
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.__name__)
-def test_the_simulated_loop_behaves_like_the_real_one(script: Script) -> None:
+def test_connections_behave_the_same_on_the_simulated_and_the_real_event_loop(
+    script: Script,
+) -> None:
     real: list[object] = []
     asyncio.run(script(real))
     assert real or script is both_sides_know_their_addresses

@@ -27,7 +27,7 @@ async def ticker(host: str, seen: list[tuple[str, float]]) -> None:
         seen.append((host, asyncio.get_running_loop().time()))
 
 
-async def test_a_paused_host_runs_nothing_and_resumes_in_order():
+async def test_a_paused_simulated_host_runs_no_tasks_until_it_is_resumed():
     loop = testing.sim_loop()
     began = loop.time()
     seen: list[tuple[str, float]] = []
@@ -48,7 +48,7 @@ async def test_a_paused_host_runs_nothing_and_resumes_in_order():
 
 
 @pytest.mark.parametrize("is_silent", [False, True])
-async def test_a_crashed_host_causes_a_reset_or_silence(is_silent):
+async def test_a_connection_to_a_crashed_simulated_host_is_reset_or_times_out(is_silent):
     network = testing.sim_loop().network
 
     async def respond(reader, writer):
@@ -108,7 +108,9 @@ async def versions(disk: Disk) -> int:
         (Flaw.CRASH_AFTER, True, {2}),
     ],
 )
-async def test_a_commit_fault_determines_the_state_after_restart(engine, flaw, is_stopped, left):
+async def test_each_injected_commit_fault_returns_unknown_and_leaves_the_expected_data_after_restart(
+    engine, flaw, is_stopped, left
+):
     disk = Disk(engine, rng=Random(1))
     disk.prefers_large = lambda: False
     writer, store = await opened(disk)
@@ -122,7 +124,7 @@ async def test_a_commit_fault_determines_the_state_after_restart(engine, flaw, i
     disk.erase()
 
 
-async def test_a_crashed_server_makes_no_further_changes():
+async def test_a_crashed_simulated_store_rejects_further_commits():
     disk = Disk("memory")
     writer, store = await opened(disk)
     assert isinstance(await submit_request(writer, write(key(1), 1)), Appended)
@@ -134,7 +136,7 @@ async def test_a_crashed_server_makes_no_further_changes():
     assert await versions(disk) == 1
 
 
-async def test_a_response_before_its_flush_is_detected():
+async def test_the_checker_detects_a_write_acknowledged_before_it_is_durable():
     disk = Disk("memory")
     writer, store = await opened(disk)
     requested = write(key(1), 1)
@@ -147,7 +149,7 @@ async def test_a_response_before_its_flush_is_detected():
     await writer.close()
 
 
-async def test_a_call_can_be_cancelled_at_each_of_its_awaits():
+async def test_cancelled_at_step_cancels_a_coroutine_at_the_chosen_await():
     passed: list[int] = []
 
     async def program():

@@ -74,14 +74,14 @@ def digest(seed: int) -> str:
     return seen.hexdigest()
 
 
-def test_one_seed_gives_one_simulation_digest_and_another_seed_a_different_one():
+def test_a_simulation_is_identical_for_the_same_seed_and_differs_between_seeds():
     digests = [digest(seed) for seed in range(15)]
     assert digests == [digest(seed) for seed in range(15)]
     assert len(set(digests)) == len(digests)
 
 
 @pytest.mark.real_loop
-def test_the_digest_does_not_depend_on_the_hash_seed():
+def test_a_simulation_run_does_not_depend_on_pythonhashseed():
     program = "import test_determinism as t; print(*(t.digest(seed) for seed in range(6)))"
     here = str(Path(__file__).parent)
     printed = set()

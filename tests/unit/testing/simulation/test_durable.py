@@ -79,7 +79,9 @@ async def test_the_checker_detects_deleted_data_that_reappears(disk: Disk):
     await life.writer.close()
 
 
-async def test_a_read_concurrent_with_a_change_may_return_either_state(disk: Disk):
+async def test_the_checker_allows_a_read_concurrent_with_a_write_to_return_the_old_or_new_state(
+    disk: Disk,
+):
     life = await born(disk)
     await life.does(write(ONE, 1))
     before = await life.does(Read(ONE))

@@ -114,7 +114,7 @@ def test_a_duplicated_event_is_a_violation(history):
     assert {"a_request_commits_at_most_once"} == broken(history)
 
 
-def test_another_services_event_with_the_same_id_is_not_a_violation(history):
+def test_an_event_id_reused_by_another_client_is_not_reported_as_a_duplicate(history):
     history.truth.batches[KEY_A] += (batch(3, deposited(5), seq=1, client=CLIENT),)
     reported_feed(history)
     assert set() == broken(history)
@@ -126,7 +126,7 @@ def test_a_half_committed_transfer_is_a_violation(history):
     assert "a_transfer_is_atomic" in broken(history)
 
 
-def test_a_success_that_is_not_in_the_log_is_a_violation(history):
+def test_a_successful_command_whose_event_is_missing_from_the_log_is_a_violation(history):
     history.truth.batches[KEY_A] = history.truth.batches[KEY_A][1:]
     assert "every_success_is_in_the_log" in broken(history)
 
@@ -156,18 +156,18 @@ def test_a_retry_with_a_different_response_is_a_violation(history):
     assert {"a_retry_gets_the_original_response"} == broken(history)
 
 
-def test_a_rebuilt_response_after_the_window_is_allowed(history):
+def test_a_retry_after_the_idempotency_window_may_get_a_different_rebuilt_response(history):
     history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
     history.calls[2].ended_at = 100.0
     assert set() == broken(history)
 
 
-def test_a_final_rejection_after_a_success_is_a_violation(history):
+def test_rejecting_the_retry_of_a_successful_command_is_a_violation(history):
     history.calls[2].outcome = CommandRejected(Reject("insufficient_funds"), (0,))
     assert {"a_retry_gets_the_original_response"} == broken(history)
 
 
-def test_a_committed_event_reported_to_all_as_not_applied_is_a_violation(history):
+def test_a_committed_request_whose_every_call_reported_not_applied_is_a_violation(history):
     history.calls[0].outcome = history.calls[2].outcome = Conflicted()
     assert {"a_request_reported_not_applied_has_no_event"} == broken(history)
     history.calls[2].outcome = Unresolved(Applied.UNKNOWN)
@@ -176,7 +176,7 @@ def test_a_committed_event_reported_to_all_as_not_applied_is_a_violation(history
     assert set() == broken(history)
 
 
-def test_a_committed_write_reported_as_not_applied_is_a_violation(history):
+def test_a_call_that_reports_not_applied_although_its_own_write_committed_is_a_violation(history):
     parts = ((KEY_A, 0, 1),)
     history.take(RecordedCall(4, history.requests[0], "replica-1", 0.9, 0.95, Conflicted()))
     history.entries = [TimelineEntry(0.9, "replica-1", "log.write", {**of(4), "parts": parts})]
@@ -248,7 +248,7 @@ def test_a_feed_that_omits_or_reorders_entries_is_a_violation(history):
     assert {"the_feed_agrees_with_the_log"} == broken(history)
 
 
-def test_a_file_that_lacks_visible_or_acknowledged_data_is_a_violation(history):
+def test_a_log_file_that_lacks_readable_or_acknowledged_events_is_a_violation(history):
     filed = {
         key.packed: [as_filed(each) for each in batches]
         for key, batches in history.truth.batches.items()
@@ -285,7 +285,7 @@ def test_a_partial_lost_or_duplicated_write_is_a_violation(history):
         assert {"acknowledged_random_writes_are_stored"} == broken(history)
 
 
-def test_a_reported_delete_that_did_not_happen_is_a_violation(history):
+def test_an_acknowledged_delete_missing_from_the_log_is_a_violation(history):
     history.random_writes = [
         WriterOperation(Delete(CLIENT, (DeletePart(KEY_A, None, True, True),)), is_reported=True)
     ]
@@ -332,7 +332,7 @@ def test_a_lost_or_duplicated_event_without_expected_version_is_a_violation(hist
     assert {"an_unguarded_write_commits_once"} == broken(history)
 
 
-def test_a_response_rebuilt_after_the_window_does_not_constrain_later_ones(history):
+def test_a_retry_may_get_the_original_response_after_an_earlier_retry_got_a_rebuilt_one(history):
     one = history.requests[0]
     history.calls[0].outcome = None
     rebuilt = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
@@ -353,7 +353,7 @@ def broken_of_a_subject(history) -> set[str]:
     return {invariant.__name__ for invariant in OF_A_SUBJECT if list(invariant(history))}
 
 
-def test_generic_invariants_apply_to_any_domain(history):
+def test_generic_invariants_detect_a_half_committed_command_in_a_custom_domain(history):
     assert set() == broken_of_a_subject(history)
     history.truth.batches[KEY_B] = ()
     reported_feed(history)

@@ -16,7 +16,7 @@ async def test_coroutine_tests_run_on_the_simulated_loop():
 
 
 @pytest.mark.real_loop
-async def test_a_marked_test_runs_on_the_real_loop():
+async def test_a_test_can_opt_out_of_the_simulated_loop_with_a_marker():
     assert not isinstance(asyncio.get_running_loop(), testing.SimLoop)
 
 
@@ -40,7 +40,7 @@ async def test_callbacks_due_at_the_same_time_keep_their_order():
     assert seen == list(range(50))
 
 
-async def test_thousands_of_cancelled_timers_are_removed():
+async def test_the_simulated_loop_discards_cancelled_timers_and_still_fires_the_others():
     loop = asyncio.get_running_loop()
     for _ in range(5000):
         loop.call_later(3600, print).cancel()
@@ -84,7 +84,7 @@ def test_several_executor_threads_complete_calls_in_seeded_order():
     assert orders == [testing.run(order(), seed=seed) for seed in range(20)]
 
 
-async def test_a_calls_side_effects_are_visible_before_its_result():
+async def test_a_simulated_executor_call_runs_after_submission_and_before_its_future_resolves():
     loop = asyncio.get_running_loop()
     ran: list[float] = []
     future = loop.run_in_executor(None, lambda: ran.append(loop.time()))
@@ -93,7 +93,7 @@ async def test_a_calls_side_effects_are_visible_before_its_result():
     assert ran[0] < loop.time()
 
 
-async def test_a_cancelled_call_that_has_not_begun_never_runs():
+async def test_an_executor_call_cancelled_before_it_starts_never_runs():
     loop = asyncio.get_running_loop()
     executor = ThreadPoolExecutor(max_workers=1)
     ran: list[str] = []
@@ -115,7 +115,7 @@ async def test_an_error_in_a_thread_is_raised_where_it_is_awaited():
         await asyncio.to_thread(lambda: 1 / 0)
 
 
-def test_a_task_left_behind_fails_the_run():
+def test_a_task_still_pending_at_the_end_fails_the_simulation():
     kept = []
 
     async def main() -> None:
@@ -125,7 +125,7 @@ def test_a_task_left_behind_fails_the_run():
         testing.run(main())
 
 
-def test_an_unretrieved_exception_fails_the_run():
+def test_an_unretrieved_task_exception_fails_the_simulation():
     async def raises() -> None:
         raise ValueError("dropped")
 
@@ -137,7 +137,7 @@ def test_an_unretrieved_exception_fails_the_run():
         testing.run(main())
 
 
-def test_an_exception_in_a_callback_fails_the_run():
+def test_an_exception_in_a_loop_callback_fails_the_simulation():
     async def main() -> None:
         asyncio.get_running_loop().call_soon(lambda: 1 / 0)
         await asyncio.sleep(1)
@@ -146,7 +146,7 @@ def test_an_exception_in_a_callback_fails_the_run():
         testing.run(main())
 
 
-def test_an_unawaited_coroutine_fails_the_run():
+def test_an_unawaited_coroutine_fails_the_simulation():
     async def forgotten() -> None:
         """Never run."""
 
@@ -158,7 +158,7 @@ def test_an_unawaited_coroutine_fails_the_run():
         testing.run(main())
 
 
-def test_a_deadlock_fails_the_run_and_names_the_waiting_task():
+def test_a_deadlock_fails_the_simulation_and_names_the_waiting_task():
     async def waits_for_godot() -> None:
         await asyncio.Event().wait()
 
@@ -166,7 +166,7 @@ def test_a_deadlock_fails_the_run_and_names_the_waiting_task():
         testing.run(waits_for_godot())
 
 
-def test_a_loop_that_never_waits_fails_the_run():
+def test_a_busy_loop_that_never_advances_time_fails_the_simulation():
     async def spins() -> None:
         while True:  # the point
             await asyncio.sleep(0)
@@ -175,7 +175,7 @@ def test_a_loop_that_never_waits_fails_the_run():
         testing.run(spins())
 
 
-def test_an_endless_run_fails_at_its_time_limit():
+def test_an_endless_simulation_fails_at_its_time_limit():
     async def ticks() -> None:
         while True:  # the point
             await asyncio.sleep(1)
@@ -226,13 +226,13 @@ async def test_stepping_one_hosts_wall_clock_affects_no_other_clock():
     assert own.wall_ms() - theirs.wall_ms() == -60_000
 
 
-async def test_signal_handlers_are_accepted_and_never_called():
+async def test_the_simulated_loop_accepts_signal_handlers_without_registering_them():
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(15, print)
     assert loop.remove_signal_handler(15) is False
 
 
-async def test_async_generators_are_finished_by_the_loop():
+async def test_the_simulated_loop_finalizes_an_abandoned_async_generator():
     finished: list[str] = []
 
     async def numbers():

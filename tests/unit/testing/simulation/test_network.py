@@ -100,7 +100,7 @@ def test_a_request_lost_after_delivery_arrives_but_gets_no_response():
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
-def test_some_lost_requests_end_in_silence_instead_of_a_reset():
+def test_the_silence_setting_decides_whether_a_lost_request_times_out_or_gets_a_reset():
     loud = outcomes(testing.FaultSettings(lose_after=1.0, silence=0.0))
     assert {seen.client_end for seen in loud} == {"ConnectionResetError"}
     silent = outcomes(testing.FaultSettings(lose_before=1.0, silence=1.0))
@@ -130,7 +130,7 @@ def test_a_connection_attempt_may_be_refused_or_hang():
     assert {seen.client_end for seen in unanswered} == {"TimeoutError"}
 
 
-def test_a_stalled_request_arrives_after_its_sender_gave_up():
+def test_a_stalled_request_can_reach_the_server_after_the_client_timed_out():
     every = outcomes(testing.FaultSettings(stall=0.5, stall_s=(15, 20)))
     late = [seen for seen in every if seen.client_end == "TimeoutError" and seen.arrived]
     assert late
@@ -171,7 +171,7 @@ def test_segments_are_split_and_merged_but_bytes_keep_their_order(faults):
     assert ((b"onetwo",) in cuts) is bool(faults.merge)
 
 
-async def test_a_host_is_reached_by_its_name_from_any_other():
+async def test_a_simulated_host_is_reachable_from_another_host_by_name_but_not_as_localhost():
     loop = asyncio.get_running_loop()
     peers: list[object] = []
 
@@ -212,7 +212,7 @@ async def test_a_cancelled_connection_attempt_leaves_no_connection_open():
     assert ends == [None]
 
 
-async def test_a_server_serves_until_it_is_closed():
+async def test_closing_a_simulated_server_cancels_serve_forever():
     server = await asyncio.get_running_loop().create_server(asyncio.Protocol, "127.0.0.1", 7)
     assert server.is_serving()
     task = asyncio.create_task(server.serve_forever())
@@ -223,7 +223,7 @@ async def test_a_server_serves_until_it_is_closed():
     assert not server.is_serving()
 
 
-async def test_a_server_that_waits_for_its_connections_is_woken_when_they_close():
+async def test_waiting_for_a_simulated_server_to_close_returns_only_after_its_clients_disconnect():
     loop = asyncio.get_running_loop()
     async with await loop.create_server(asyncio.Protocol, "127.0.0.1", 7) as server:
         transport, _ = await loop.create_connection(asyncio.Protocol, "127.0.0.1", 7)
@@ -233,7 +233,7 @@ async def test_a_server_that_waits_for_its_connections_is_woken_when_they_close(
         assert loop.time() >= before + 5
 
 
-async def test_a_simulated_server_closes_and_aborts_its_clients_in_order():
+async def test_close_clients_and_abort_clients_end_all_connections_of_a_simulated_server():
     loop = asyncio.get_running_loop()
     for verb in ("close_clients", "abort_clients"):
         server = await loop.create_server(asyncio.Protocol, "127.0.0.1", 7)
@@ -243,7 +243,7 @@ async def test_a_simulated_server_closes_and_aborts_its_clients_in_order():
         await server_gone(server)
 
 
-async def test_tls_and_existing_sockets_are_rejected_with_a_clear_error():
+async def test_the_simulated_network_rejects_tls_and_connections_without_host_and_port():
     loop = asyncio.get_running_loop()
     with pytest.raises(NotImplementedError, match="ssl= and sock="):
         await loop.create_connection(asyncio.Protocol, "127.0.0.1", 7, ssl=True)
@@ -251,7 +251,7 @@ async def test_tls_and_existing_sockets_are_rejected_with_a_clear_error():
         await loop.create_connection(asyncio.Protocol)
 
 
-def test_a_protocol_that_fails_on_its_bytes_loses_its_connection_and_fails_the_run():
+def test_an_exception_in_data_received_closes_the_connection_and_fails_the_simulation():
     class Fails(asyncio.Protocol):
         def data_received(self, data):
             raise ValueError("cannot read this")

@@ -15,7 +15,9 @@ from landed.log.storage.jetstream.rules import Outcome, PublishResult, SequenceO
 MIB = 1 << 20
 
 
-def test_an_unknown_publish_is_resolved_as_failed_only_by_another_message_at_its_sequence() -> None:
+def test_a_publish_with_unknown_outcome_fails_only_if_another_nodes_message_holds_its_sequence() -> (
+    None
+):
     """Guards against rejecting a write that an earlier attempt has stored or will store."""
     for result, found in product(PublishResult, SequenceOwner):
         outcome = rules.classify_publish(result, found, was_unknown=True)
@@ -33,13 +35,13 @@ def test_a_publish_is_committed_if_its_own_message_is_at_the_expected_sequence()
     assert found is Outcome.LANDED
 
 
-def test_a_node_claims_leadership_after_a_lease_without_messages() -> None:
+def test_a_node_may_claim_leadership_only_after_the_stream_was_silent_for_a_full_lease() -> None:
     """Guards against a second writer while the first one still serves reads."""
     assert not rules.may_claim(newest_since_s=10.0, now_s=12.9, lease_s=3.0)
     assert rules.may_claim(newest_since_s=10.0, now_s=13.0, lease_s=3.0)
 
 
-def test_a_node_whose_lease_expired_returns_only_commit_results() -> None:
+def test_a_leader_whose_lease_expired_returns_commit_results_but_no_state_based_responses() -> None:
     """Guards against a deposed writer that returns an old version, or rejects a write because of one."""
     late = {"committed_s": 10.0, "now_s": 12.75, "lease_s": 3.0}
     for proven in (Appended((1,)), Unknown("")):
@@ -53,7 +55,9 @@ def test_a_node_whose_lease_expired_returns_only_commit_results() -> None:
     ("name", "value"),
     [("num_replicas", 2), ("max_age", 86_400), ("discard", "old"), ("max_msgs", 1_000)],
 )
-def test_a_stream_that_may_drop_messages_is_rejected(name: str, value: object) -> None:
+def test_a_jetstream_configuration_that_may_drop_messages_is_rejected(
+    name: str, value: object
+) -> None:
     """Guards against a log that forgets by itself what it acknowledged."""
     config = {**rules.STREAM, "subjects": ["landed.orders"]}
     assert rules.find_config_problems(config, ["landed.orders"]) == []
@@ -85,7 +89,7 @@ def test_a_snapshot_is_triggered_by_change_volume_and_by_time() -> None:
         ("//a/orders", {"file": "x", "lease_s": "0"}, "lease_s"),
     ],
 )
-def test_an_invalid_address_is_rejected_with_the_correct_form(
+def test_an_invalid_jetstream_url_raises_a_helpful_error_without_leaking_credentials(
     address: str, options: dict[str, str], reported: str
 ) -> None:
     """Guards against a mistake in the URL that shows at the first write."""

@@ -36,6 +36,6 @@ def test_uuid_arrays_round_trip(values: list[UUID | None]) -> None:
     assert read_back(uuids([value and value.bytes for value in values]), UUIDS) == values
 
 
-def test_a_number_beyond_the_column_is_rejected() -> None:
+def test_encoding_an_integer_too_large_for_bigint_raises() -> None:
     with pytest.raises(struct.error):
         ints([2**63])

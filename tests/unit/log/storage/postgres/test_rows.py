@@ -45,7 +45,7 @@ def head(**changes: object) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize("column", ENTRY_COLUMNS)
-def test_a_change_to_any_column_of_a_log_entry_is_detected(column: str) -> None:
+def test_decoding_a_log_entry_row_with_any_corrupted_column_raises(column: str) -> None:
     assert decode_entry(entry()).version == 4
     at = ENTRY_COLUMNS.index(column)
     for other in (changed(entry()[at]), None):
@@ -54,7 +54,7 @@ def test_a_change_to_any_column_of_a_log_entry_is_detected(column: str) -> None:
 
 
 @pytest.mark.parametrize("column", HEAD_COLUMNS)
-def test_a_change_to_any_column_of_an_aggregate_head_is_detected(column: str) -> None:
+def test_decoding_an_aggregate_head_row_with_any_corrupted_column_raises(column: str) -> None:
     assert decode_head(head()).head.version == 4
     at = HEAD_COLUMNS.index(column)
     for other in (changed(head()[at]), None):
@@ -75,7 +75,7 @@ def test_statement_names_are_derived_from_their_sql() -> None:
     assert Statement("SELECT 1").name == Statement("SELECT 1").name != Statement("SELECT 2").name
 
 
-def test_a_lookup_of_one_sequence_uses_only_metadata() -> None:
+def test_a_read_of_one_client_sequence_filters_on_metadata_columns_in_sql() -> None:
     """Log rule R7: no payload of another batch is read."""
     filters = ReadFilters(min_client_seq=5, max_client_seq=5, include_client=A)
     call = page_call(Read(key(), filters), 1_000)
@@ -85,7 +85,7 @@ def test_a_lookup_of_one_sequence_uses_only_metadata() -> None:
     assert call.values[4:] == [A.bytes, *[(5 - 2**63).to_bytes(8, signed=True)] * 2]
 
 
-def test_a_position_has_room_for_every_part_and_a_century_of_transactions() -> None:
+def test_a_64_bit_log_position_fits_the_largest_write_and_a_century_of_transactions() -> None:
     assert (TRANSACTIONS_MAX << ORDINAL_BITS) + PARTS_MAX == 2**63 - 1
     assert TRANSACTIONS_MAX / (10_000 * 86_400 * 365) > 100
     assert TRANSACTIONS_MAX // MARGIN > 100_000, "failovers and restores"

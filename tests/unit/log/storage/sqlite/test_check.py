@@ -37,7 +37,7 @@ def findings(
     return "\n".join(report.findings)
 
 
-def test_an_intact_log_has_no_findings_and_is_counted(path: Path) -> None:
+def test_verify_reports_row_counts_and_no_findings_for_an_intact_log(path: Path) -> None:
     reported: list[tuple[int, int]] = []
     report = verify(path, progress=lambda done, all_: reported.append((done, all_)))
     assert [] == report.findings
@@ -49,44 +49,44 @@ def test_an_intact_log_has_no_findings_and_is_counted(path: Path) -> None:
     assert verify(path).is_sound
 
 
-def test_the_check_finds_a_missing_batch(path: Path) -> None:
+def test_verify_reports_a_batch_missing_from_the_middle_of_an_aggregate(path: Path) -> None:
     assert "the batch before the one at position 61 is missing" in findings(
         path, dropped=lambda _: 59
     )
 
 
-def test_the_check_finds_a_missing_newest_batch(path: Path) -> None:
+def test_verify_reports_that_an_aggregates_newest_batch_is_missing(path: Path) -> None:
     def newest(connection: sqlite3.Connection) -> int:
         return find_head_by_number(connection, 1).last_position
 
     assert "does not match its latest batch" in findings(path, dropped=newest)
 
 
-def test_the_check_finds_a_missing_highest_sequence(path: Path) -> None:
+def test_verify_reports_a_missing_record_of_a_clients_highest_sequence(path: Path) -> None:
     assert "above its client's highest sequence 0" in findings(
         path, "DELETE FROM sequences WHERE pair < x'0000000000000002'"
     )
 
 
-def test_the_check_finds_a_missing_head(path: Path) -> None:
+def test_verify_reports_a_missing_aggregate_version_record(path: Path) -> None:
     assert "version record of aggregate number 3 is missing" in findings(
         path, "DELETE FROM aggregates WHERE number = 3"
     )
 
 
-def test_a_wrong_anchor_is_detected_and_does_not_affect_reads(path: Path) -> None:
+def test_verify_reports_a_version_index_entry_with_a_wrong_position(path: Path) -> None:
     assert "an anchor of aggregate number 1" in findings(
         path, "UPDATE anchors SET position = position + 2 WHERE aggregate = 1 AND version = 64"
     )
 
 
-def test_the_check_finds_an_undecodable_payload(path: Path) -> None:
+def test_verify_reports_an_undecodable_payload(path: Path) -> None:
     assert "the payload at position 20" in findings(
         path, "UPDATE packs SET bodies = zeroblob(length(bodies)) WHERE position < 20"
     )
 
 
-def test_a_check_changes_nothing_and_needs_the_log_closed(path: Path) -> None:
+def test_verify_leaves_the_file_unchanged_and_raises_while_the_log_is_open(path: Path) -> None:
     content = path.read_bytes()
     verify(path)
     assert content == path.read_bytes()

@@ -71,7 +71,7 @@ def test_deleted_data_is_overwritten_regardless_of_sqlite_defaults(
     app_engine.dispose()
 
 
-def test_all_connections_are_opened_by_one_function() -> None:
+def test_only_one_storage_module_calls_sqlite3_connect() -> None:
     rooms = Path(sqlite_file.__file__).parents[2]
     found = [
         file.name
@@ -82,7 +82,7 @@ def test_all_connections_are_opened_by_one_function() -> None:
     assert Path(sqlite_file.__file__).read_text().count("sqlite3.connect(") == 2  # one makes files
 
 
-def test_a_reading_connection_cannot_begin_to_write(path: Path) -> None:
+def test_a_write_on_a_read_only_connection_raises(path: Path) -> None:
     with opened(path) as log:
         with pytest.raises(StorageError, match="cannot be opened or written"):
             log.store._reading(lambda connection: connection.execute("DELETE FROM packs"))
@@ -126,7 +126,7 @@ def test_a_lock_timeout_writes_nothing_and_the_next_write_commits(path: Path) ->
         log.write(key(1), 1)
 
 
-def test_no_exit_path_leaves_a_transaction_open(
+def test_a_failed_read_or_commit_leaves_no_sqlite_transaction_open(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log:
@@ -149,7 +149,7 @@ def test_no_exit_path_leaves_a_transaction_open(
         assert log.position == 1
 
 
-def test_a_group_that_fails_half_way_leaves_nothing_and_the_next_uses_its_numbers(
+def test_a_commit_that_fails_halfway_stores_nothing_and_leaves_no_gap_in_log_positions(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log:
@@ -195,7 +195,7 @@ def test_two_processes_that_write_concurrently_wait_for_each_other(path: Path) -
         assert other.exitcode == 0
 
 
-def test_a_lookup_never_returns_older_state_while_heads_are_written_back(
+def test_a_lookup_returns_no_stale_version_while_cached_aggregate_heads_are_persisted(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whatever was durable when a lookup began is found by it, dirty or written back (rule I17)."""
@@ -229,7 +229,7 @@ def test_a_lookup_never_returns_older_state_while_heads_are_written_back(
             assert all(look.result(60) for look in looks)
 
 
-def test_the_wal_shrinks_after_a_long_reader_has_gone(path: Path, monkeypatch) -> None:
+def test_the_wal_file_shrinks_after_a_long_read_transaction_ends(path: Path, monkeypatch) -> None:
     monkeypatch.setattr(sqlite_file, "WAL_PAGES", 50)
     wal = Path(f"{path}-wal")
     with opened(path) as log, closing(sqlite3.connect(path)) as reader:
@@ -245,7 +245,9 @@ def test_the_wal_shrinks_after_a_long_reader_has_gone(path: Path, monkeypatch) -
         assert wal.stat().st_size < 500_000
 
 
-def test_timestamps_advance_after_a_clock_that_was_ahead_is_corrected() -> None:
+def test_server_timestamps_keep_advancing_when_the_clock_is_behind_the_last_stored_timestamp() -> (
+    None
+):
     clock = ManualClock(1_000)
     stored = WallMs(1_000 + 365 * 86_400_000)
     time = ServerTime(clock, not_below=stored)

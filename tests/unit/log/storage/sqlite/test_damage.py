@@ -113,7 +113,7 @@ def damage(path: Path, table: str, column: str, where: str, at: int = 0) -> None
 
 @pytest.mark.parametrize("at", [0, 5, 11, 40, 60, -5, -4, -1])
 @pytest.mark.parametrize("column", ["entries", "bodies"])
-def test_a_changed_byte_in_a_stored_pack_is_detected_and_other_data_is_served(
+def test_a_corrupt_byte_in_stored_log_entries_fails_only_the_reads_of_those_entries(
     path: Path, column: str, at: int
 ) -> None:
     sound = responses(path)
@@ -129,7 +129,7 @@ def test_a_changed_byte_in_a_stored_pack_is_detected_and_other_data_is_served(
 
 
 @pytest.mark.parametrize("at", [*range(0, 40, 3), -4, -1])
-def test_a_changed_byte_in_an_aggregate_head_is_detected_and_other_data_is_served(
+def test_a_corrupt_byte_in_an_aggregate_head_is_detected_and_other_aggregates_stay_readable(
     path: Path, at: int
 ) -> None:
     sound = responses(path)
@@ -144,7 +144,9 @@ def test_a_changed_byte_in_an_aggregate_head_is_detected_and_other_data_is_serve
 
 
 @pytest.mark.parametrize("column", [0, 1, 2])
-def test_a_missing_head_value_is_reported_as_corruption(path: Path, column: int) -> None:
+def test_a_null_column_in_an_aggregate_head_row_is_reported_as_corruption(
+    path: Path, column: int
+) -> None:
     """Guards against a check of a damaged file that ends in a traceback instead of a finding."""
     with raw(path) as connection:
         row = list(connection.execute(f"SELECT {HEAD_COLUMNS} FROM {HEADS}").fetchone())
@@ -154,7 +156,7 @@ def test_a_missing_head_value_is_reported_as_corruption(path: Path, column: int)
 
 
 @pytest.mark.parametrize("column", ["highest_seq", "row_check"])
-def test_a_change_to_a_highest_sequence_is_detected_and_others_are_served(
+def test_a_corrupt_highest_sequence_row_is_detected_and_unrelated_data_stays_readable(
     path: Path, column: str
 ) -> None:
     sound = responses(path)
@@ -192,7 +194,7 @@ def test_an_aggregate_with_a_corrupt_key_is_not_mistaken_for_a_new_one(
             find_heads_by_key(connection, [hidden] if is_alone else [hidden, new])
 
 
-def test_batched_head_lookups_equal_single_lookups(tmp_path: Path) -> None:
+def test_looking_up_aggregate_heads_in_bulk_returns_the_same_as_one_by_one(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
     with opened(path) as log:
         log.fill(*map(near, range(2, 1200, 2)), seqs=[1])
@@ -210,14 +212,16 @@ PLACES = [
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_a_flipped_bit_in_a_record_never_changes_a_response(path: Path, place: str) -> None:
+def test_a_flipped_bit_in_the_log_file_never_makes_a_read_return_wrong_data(
+    path: Path, place: str
+) -> None:
     flip(path, place, 12, random.Random(place))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("place", PLACES)
-def test_many_flipped_bits_in_records_never_change_a_response(
+def test_many_random_bit_flips_in_the_log_file_never_make_a_read_return_wrong_data(
     path: Path, place: str, seed: int
 ) -> None:
     flip(path, place, 200, random.Random(f"{place}/{seed}"))
@@ -247,7 +251,9 @@ def records(content: bytes, page: int) -> Iterator[int]:
 
 
 @pytest.mark.parametrize("bit", [3, 5, 7])
-def test_a_moved_pack_of_entries_does_not_corrupt_the_feed(path: Path, bit: int) -> None:
+def test_a_corrupt_row_id_of_stored_log_entries_never_makes_a_read_return_wrong_data(
+    path: Path, bit: int
+) -> None:
     """A position is no column; where it is damaged, searches for its neighbours go wrong."""
     sound = responses(path)
     content = path.read_bytes()
@@ -294,7 +300,7 @@ def flip(path: Path, place: str, count: int, generator: random.Random) -> None:
     assert detected or place == "anchors"
 
 
-def test_garbage_behind_the_end_of_the_file_is_harmless(path: Path) -> None:
+def test_a_log_file_with_trailing_garbage_stays_readable_and_writable(path: Path) -> None:
     sound = responses(path)
     with path.open("ab") as file:
         file.write(random.Random(1).randbytes(10_000))
@@ -306,7 +312,7 @@ def test_garbage_behind_the_end_of_the_file_is_harmless(path: Path) -> None:
 
 
 @pytest.mark.parametrize("garbage", [b"\x00" * 9_000, random.Random(2).randbytes(9_000), b"x"])
-def test_garbage_behind_the_end_of_the_write_ahead_log_is_harmless(
+def test_a_log_with_trailing_garbage_in_its_wal_stays_readable_and_writable(
     path: Path, garbage: bytes
 ) -> None:
     """As after a kill: the files are copied while the log is open."""
@@ -327,7 +333,7 @@ def test_garbage_behind_the_end_of_the_write_ahead_log_is_harmless(
         assert 103 == log.batches(key(1))[-1].events[0].client_seq
 
 
-def test_a_torn_last_commit_is_absent_as_a_whole(path: Path) -> None:
+def test_a_commit_truncated_in_the_wal_is_discarded_entirely_on_open(path: Path) -> None:
     """The write-ahead log is cut at every length inside the last group: all of it, or nothing."""
     with opened(path) as log:
         log.write(key(1), 100)
@@ -347,7 +353,9 @@ def test_a_torn_last_commit_is_absent_as_a_whole(path: Path) -> None:
             assert (log.highest_seq(key(1), A) == 400) == (cut == after)
 
 
-def test_a_flipped_bit_in_the_write_ahead_log_loses_no_later_commit(path: Path) -> None:
+def test_a_flipped_bit_in_the_wal_fails_the_open_instead_of_dropping_later_commits(
+    path: Path,
+) -> None:
     """SQLite alone would open the file without what was acknowledged after the flipped bit."""
     with opened(path) as log:
         log.write(key(1), 101)
@@ -375,7 +383,7 @@ def test_a_flipped_bit_in_the_write_ahead_log_loses_no_later_commit(path: Path) 
                 assert 104 == log.batches(key(1))[-1].events[0].client_seq
 
 
-def test_a_damaged_pack_ends_the_feed_page_before_it(path: Path) -> None:
+def test_a_feed_page_stops_before_corrupt_entries_and_the_next_page_raises(path: Path) -> None:
     damage(path, "packs", "entries", "position = 4")
     with opened(path) as log:
         page = log.store.feed(FeedRead(0), BUDGET)
@@ -385,7 +393,7 @@ def test_a_damaged_pack_ends_the_feed_page_before_it(path: Path) -> None:
             log.store.feed(FeedRead(3), BUDGET)
 
 
-def test_a_damaged_payload_ends_the_feed_page_before_it(path: Path) -> None:
+def test_a_feed_page_stops_before_a_corrupt_payload_and_the_next_page_raises(path: Path) -> None:
     damage(path, "packs", "bodies", "position = 4", -1)
     with opened(path) as log:
         page = log.store.feed(FeedRead(3), BUDGET)
@@ -395,7 +403,7 @@ def test_a_damaged_payload_ends_the_feed_page_before_it(path: Path) -> None:
             log.store.feed(FeedRead(6), BUDGET)
 
 
-def test_a_cycle_of_entry_links_raises_an_error(path: Path) -> None:
+def test_reading_an_aggregate_with_a_broken_chain_of_entries_raises(path: Path) -> None:
     """Rows with right checksums but wrong links, as only a bug could write them."""
     with raw(path) as connection:
         entries = [one for row in whole_packs(connection, 0) for one in DecodedPack(row).entries()]

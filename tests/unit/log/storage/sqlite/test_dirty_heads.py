@@ -102,7 +102,7 @@ def crash_everywhere(path: Path, monkeypatch: pytest.MonkeyPatch, *, seed: int, 
     return len(crashes)
 
 
-def test_a_crash_before_any_statement_loses_no_head_and_no_highest_sequence(
+def test_a_crash_at_any_sql_statement_loses_no_aggregate_head_or_highest_sequence(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert crash_everywhere(path, monkeypatch, seed=1, count=20) > 80
@@ -110,13 +110,15 @@ def test_a_crash_before_any_statement_loses_no_head_and_no_highest_sequence(
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 6))
-def test_crashes_before_any_statement_lose_no_head_and_no_highest_sequence(
+def test_a_crash_at_any_sql_statement_of_a_long_run_loses_no_aggregate_head_or_highest_sequence(
     path: Path, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
     assert crash_everywhere(path, monkeypatch, seed=seed, count=100) > 400
 
 
-def test_recovery_replay_is_bounded_and_empty_after_a_clean_close(path: Path) -> None:
+def test_the_entries_to_replay_after_a_crash_are_bounded_and_zero_after_a_clean_close(
+    path: Path,
+) -> None:
     keys = [key(number) for number in range(1, 201)]
     with opened(path, replayed_max=800) as log:
         log.fill(*keys, seqs=[1])
@@ -129,7 +131,9 @@ def test_recovery_replay_is_bounded_and_empty_after_a_clean_close(path: Path) ->
     assert str(log.position) == setting(path)
 
 
-def test_writing_back_heads_finishes_although_every_write_changes_another_head(path: Path) -> None:
+def test_the_crash_replay_backlog_stays_bounded_when_every_write_changes_a_different_aggregate(
+    path: Path,
+) -> None:
     """Guards against a pass that begins too late for its pace."""
     keys = [key(number) for number in range(1, 401)]
     with opened(path) as log:
@@ -148,7 +152,7 @@ def setting(path: Path) -> str:
         return str(value)
 
 
-def test_a_failed_head_write_back_fails_the_commit_and_is_retried(
+def test_a_failure_to_persist_aggregate_heads_fails_the_commit_and_later_commits_recover(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.WRITE_BACK_SLICE", 1)
@@ -178,7 +182,7 @@ def test_a_failed_head_write_back_fails_the_commit_and_is_retried(
     assert {8} == set(expected[1].values())
 
 
-def test_a_log_closes_although_its_pending_heads_cannot_be_written(
+def test_closing_the_log_loses_nothing_when_persisting_cached_aggregate_heads_fails(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log:
@@ -196,7 +200,7 @@ def test_a_log_closes_although_its_pending_heads_cannot_be_written(
         assert expected == known(log)
 
 
-def test_a_batch_is_not_reclaimed_before_its_highest_sequence_is_written_back(
+def test_a_clients_highest_sequence_survives_a_crash_after_its_deleted_batches_are_reclaimed(
     path: Path,
 ) -> None:
     with opened(path) as log:
@@ -210,7 +214,7 @@ def test_a_batch_is_not_reclaimed_before_its_highest_sequence_is_written_back(
         assert log.head(key(1)).lifecycle is Lifecycle.DELETED
 
 
-def test_crash_recovery_does_not_raise_a_lowered_highest_sequence(
+def test_crash_recovery_does_not_undo_an_operators_lowering_of_a_highest_sequence(
     path: Path,
 ) -> None:
     with opened(path) as log:
@@ -228,7 +232,7 @@ def test_crash_recovery_does_not_raise_a_lowered_highest_sequence(
         assert 3 == log.stored_highest_seq(key(1))
 
 
-def test_clearing_one_writers_highest_sequence_does_not_hide_anothers(
+def test_clearing_one_clients_highest_sequence_preserves_that_of_another_client(
     path: Path,
 ) -> None:
     """The head then names no client, and the others are in the table."""
@@ -242,7 +246,7 @@ def test_clearing_one_writers_highest_sequence_does_not_hide_anothers(
         assert 7 == log.stored_highest_seq(key(1), B)
 
 
-def test_a_log_with_a_corrupt_entry_to_replay_is_not_opened(path: Path) -> None:
+def test_opening_a_log_raises_if_crash_recovery_finds_a_corrupt_entry(path: Path) -> None:
     """Its highest sequence and its first version may stand nowhere else."""
     with opened(path) as log:
         log.fill(key(1), seqs=[1])
@@ -255,7 +259,7 @@ def test_a_log_with_a_corrupt_entry_to_replay_is_not_opened(path: Path) -> None:
     assert not verify(copy).is_sound
 
 
-def test_a_lookup_during_a_commit_finds_a_displaced_writers_highest_sequence(
+def test_a_lookup_finds_a_clients_highest_sequence_while_another_client_commits_to_the_aggregate(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What is dirty is taken before the file is looked at; else the highest sequence is in neither (I4, I12)."""

@@ -50,7 +50,9 @@ def fill_up(log: LogFile) -> int:
     return seq
 
 
-def test_a_full_file_rejects_whole_groups_and_recovers(path: Path) -> None:
+def test_at_the_sqlite_page_limit_commits_fail_atomically_and_succeed_once_it_is_raised(
+    path: Path,
+) -> None:
     with opened(path) as log:
         writer = log.store._writer
         assert writer is not None
@@ -97,7 +99,9 @@ def small_disk(folder: Path, size: int) -> Iterator[Path]:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or sys.platform != "linux", reason="mounts a small disk")
-def test_a_full_disk_rejects_whole_groups_and_recovers(tmp_path: Path) -> None:
+def test_on_a_full_disk_commits_fail_atomically_and_succeed_once_space_is_freed(
+    tmp_path: Path,
+) -> None:
     with small_disk(tmp_path / "disk", 2 * MIB) as disk:
         ballast = disk / "ballast"
         ballast.write_bytes(bytes(MIB // 2))
@@ -113,7 +117,7 @@ def test_a_full_disk_rejects_whole_groups_and_recovers(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or sys.platform != "linux", reason="mounts a small disk")
-def test_creating_a_log_on_a_full_disk_leaves_no_files(tmp_path: Path) -> None:
+def test_creating_a_log_on_a_full_disk_raises_and_leaves_only_the_lock_file(tmp_path: Path) -> None:
     with small_disk(tmp_path / "disk", 32 * 1024) as disk:
         with pytest.raises(StorageError, match="the disk is full"), opened(disk / "log.db"):
             pass
@@ -138,7 +142,7 @@ except Exception as error:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="limits the size of a file")
-def test_an_error_at_commit_is_not_reported_as_a_rejection(path: Path) -> None:
+def test_an_os_error_during_commit_is_reported_as_an_unknown_outcome(path: Path) -> None:
     """A write that the operating system fails halfway, in a separate process."""
     child = forked.run([sys.executable, "-c", WRITE_UNTIL_IT_FAILS, str(path)], timeout=120)
     seq, is_known, kind = child.stdout.split()
@@ -195,7 +199,9 @@ async def test_a_write_rejected_by_a_full_disk_commits_once_when_space_is_freed(
 
 
 @pytest.mark.real_loop
-async def test_rows_rolled_back_before_their_flush_are_not_reported_as_durable(path: Path) -> None:
+async def test_a_write_rolled_back_before_its_flush_returns_unknown_instead_of_success(
+    path: Path,
+) -> None:
     """Guards against the driver, whose ``commit`` succeeds where there is no transaction."""
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     store, prepare = writer._store, writer._store.prepare
@@ -227,7 +233,9 @@ async def test_an_unknown_commit_outcome_stops_the_engine_until_a_restart_resolv
 
 
 @pytest.mark.real_loop
-async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Path) -> None:
+async def test_a_corrupt_aggregate_is_unreadable_while_other_aggregates_stay_available(
+    path: Path,
+) -> None:
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 5))
         log.fill(key(2), seqs=range(1, 300))
@@ -258,7 +266,7 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
 
 
 @pytest.mark.parametrize("where", ["writes.encode_events", "format._states_of"])
-def test_an_unstorable_value_fails_with_a_known_outcome(
+def test_an_encoding_error_fails_the_commit_with_a_known_outcome_and_a_retry_succeeds(
     path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:
     def reject(*_: object) -> bytes:
@@ -280,7 +288,7 @@ def test_an_unstorable_value_fails_with_a_known_outcome(
 
 
 @pytest.mark.parametrize("lands", [False, True])
-def test_reclaiming_after_an_unknown_commit_outcome_loses_no_sequence(
+def test_reclaiming_space_after_an_unknown_commit_outcome_keeps_a_clients_highest_sequence(
     path: Path, lands: bool
 ) -> None:
     """Guards against a write that lands twice: only the dead batches still knew its sequence."""
@@ -299,7 +307,9 @@ def test_reclaiming_after_an_unknown_commit_outcome_loses_no_sequence(
 
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("on_each_thread")
-async def test_the_loop_is_not_blocked_while_another_process_locks_the_file(path: Path) -> None:
+async def test_the_event_loop_is_not_blocked_while_another_connection_locks_the_log_file(
+    path: Path,
+) -> None:
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
     await writer.reclaim()  # which does wait for locks

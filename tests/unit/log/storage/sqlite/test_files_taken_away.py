@@ -35,7 +35,7 @@ def _forget_locks(path: Path) -> None:
 
 
 @pytest.mark.real_loop
-async def test_a_backup_by_the_owner_and_a_read_by_another_process_are_harmless(
+async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_another_process(
     tmp_path: Path,
 ) -> None:
     """Guards against losing acknowledged writes because a lock was dropped unnoticed."""
@@ -83,7 +83,9 @@ async def test_a_log_whose_files_are_removed_stops_and_returns_unknown(
 
 
 @pytest.mark.real_loop
-async def test_a_write_ahead_log_created_by_another_process_is_left_alone(tmp_path: Path) -> None:
+async def test_closing_a_moved_log_keeps_the_wal_of_another_database_at_its_old_path(
+    tmp_path: Path,
+) -> None:
     """Guards against removing or overwriting another application's file at the same path."""
     path = tmp_path / "log.db"
     log = await _log(path)
@@ -100,7 +102,7 @@ async def test_a_write_ahead_log_created_by_another_process_is_left_alone(tmp_pa
     other.close()
 
 
-def test_a_log_is_readable_by_its_user_alone(tmp_path: Path) -> None:
+def test_only_the_owning_os_user_can_read_the_log_files(tmp_path: Path) -> None:
     """Guards against payloads that every user of the machine can read."""
     store = SqliteStore(tmp_path / "log.db", limits=Limits())
     store.open()

@@ -39,7 +39,9 @@ def steps_of_first_touch(connection: sqlite3.Connection, key: AggregateKey) -> i
     return steps
 
 
-async def test_a_new_client_costs_the_same_after_three_hundred_clients_as_after_one(tmp_path):
+async def test_the_lookup_cost_of_a_clients_first_write_does_not_grow_with_earlier_clients(
+    tmp_path,
+):
     path = tmp_path / "log.sqlite"
     engine = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     for client in range(1, 301):
@@ -52,7 +54,7 @@ async def test_a_new_client_costs_the_same_after_three_hundred_clients_as_after_
     assert old <= 1.3 * young
 
 
-async def test_an_aggregate_that_is_not_cached_is_looked_up_once_for_its_write(
+async def test_a_write_to_an_uncached_aggregate_does_not_query_its_head_again_at_commit(
     tmp_path, monkeypatch
 ):
     """Guards against a commit that queries a row again that the validation has just read."""

@@ -41,18 +41,22 @@ def test_a_directory_is_rejected_as_a_log_file(tmp_path: Path) -> None:
     assert "is a directory. Specify a file in it" in rejection(tmp_path, ConfigurationError)
 
 
-def test_a_missing_log_directory_is_named_in_the_error(tmp_path: Path) -> None:
+def test_opening_a_log_in_a_missing_directory_raises_and_says_to_create_the_directory(
+    tmp_path: Path,
+) -> None:
     assert "Create it first" in rejection(tmp_path / "no" / "log.db", ConfigurationError)
 
 
 @pytest.mark.parametrize("content", [b"hello", b"hello" * 1000, b"SQLite format 3\x00"])
-def test_a_file_that_is_no_database_is_left_alone(path: Path, content: bytes) -> None:
+def test_a_non_sqlite_file_is_rejected_as_a_log_and_left_unchanged(
+    path: Path, content: bytes
+) -> None:
     path.write_bytes(content)
     assert "is not a SQLite database" in rejection(path, IncompatibleStorageError)
     assert content == path.read_bytes()
 
 
-def test_another_applications_database_is_left_alone(path: Path) -> None:
+def test_another_applications_database_is_rejected_as_a_log_and_left_unchanged(path: Path) -> None:
     with closing(sqlite3.connect(path)) as connection:
         connection.execute("CREATE TABLE mine (x)")
         connection.commit()
@@ -76,7 +80,7 @@ def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int
     )
 
 
-def test_shard_and_routing_settings_are_fixed_at_the_first_start(path: Path) -> None:
+def test_reopening_a_log_with_different_shard_or_routing_settings_is_rejected(path: Path) -> None:
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         log.write(key(1), 1)
     message = rejection(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
@@ -87,7 +91,9 @@ def test_shard_and_routing_settings_are_fixed_at_the_first_start(path: Path) -> 
         assert [1] == log.versions(key(1))
 
 
-def test_an_unreadable_file_has_a_clear_error(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_opening_a_log_file_without_read_permission_raises_a_configuration_error(
+    path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with opened(path):
         pass
 
@@ -99,12 +105,14 @@ def test_an_unreadable_file_has_a_clear_error(path: Path, monkeypatch: pytest.Mo
     assert "Permission denied. The log must be readable and writable" in message
 
 
-def test_a_lock_file_that_cannot_be_created_has_a_clear_error(path: Path) -> None:
+def test_opening_a_log_raises_a_configuration_error_if_its_lock_file_cannot_be_created(
+    path: Path,
+) -> None:
     path.with_name("log.db.lock").mkdir()
     assert "Cannot create the lock file" in rejection(path, ConfigurationError)
 
 
-def test_a_file_cut_off_after_its_header_is_damaged(path: Path) -> None:
+def test_opening_a_log_file_truncated_after_its_header_reports_corruption(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
     with path.open("rb+") as file:
@@ -112,7 +120,7 @@ def test_a_file_cut_off_after_its_header_is_damaged(path: Path) -> None:
     assert "is truncated" in rejection(path, StorageDamagedError)
 
 
-def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
+def test_opening_a_log_file_truncated_in_the_middle_reports_corruption(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
     with path.open("rb+") as file:
@@ -120,13 +128,15 @@ def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
     assert "landed log verify" in rejection(path, StorageDamagedError)
 
 
-def test_a_missing_file_with_a_leftover_wal_is_not_recreated(path: Path) -> None:
+def test_opening_a_missing_log_file_with_a_leftover_wal_raises_and_creates_no_new_log(
+    path: Path,
+) -> None:
     path.with_name("log.db-wal").write_bytes(bytes(5000))
     assert "Restore the log file" in rejection(path, StorageDamagedError)
     assert not path.exists()
 
 
-def test_a_special_file_is_not_replaced_by_a_regular_one(path: Path) -> None:
+def test_a_fifo_at_the_log_path_is_rejected_and_left_in_place(path: Path) -> None:
     os.mkfifo(path)
     assert "is not a regular file" in rejection(path, ConfigurationError)
     assert path.is_fifo()
@@ -146,12 +156,14 @@ def test_a_file_with_hard_links_is_rejected(
         log.write(key(1), 1)
 
 
-def test_an_invalid_path_has_a_clear_error() -> None:
+def test_a_log_path_that_is_too_long_or_contains_a_null_byte_is_rejected() -> None:
     for impossible in ("a\0b", "x" * 5000):
         assert "Invalid log path" in rejection(Path(impossible), ConfigurationError)
 
 
-def test_an_interrupted_creation_is_restarted(path: Path) -> None:
+def test_opening_a_half_created_log_creates_it_again_and_removes_the_temporary_file(
+    path: Path,
+) -> None:
     path.touch()
     path.with_name("log.db.new").write_bytes(b"half")
     with opened(path) as log:
@@ -159,7 +171,7 @@ def test_an_interrupted_creation_is_restarted(path: Path) -> None:
     assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
 
 
-def test_a_corrupt_setting_is_detected(path: Path) -> None:
+def test_opening_a_log_with_a_corrupt_stored_setting_reports_corruption(path: Path) -> None:
     with opened(path):
         pass
     with raw(path) as connection:
@@ -175,7 +187,9 @@ def test_a_log_with_a_corrupt_newest_entry_is_not_opened(path: Path) -> None:
     assert "the pack at position 1 " in rejection(path, StorageDamagedError)
 
 
-def test_a_log_file_with_a_stale_aggregate_head_is_not_opened(path: Path) -> None:
+def test_opening_a_log_whose_aggregate_head_is_older_than_its_entries_reports_corruption(
+    path: Path,
+) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
     with raw(path) as connection:
@@ -187,7 +201,7 @@ def test_a_log_file_with_a_stale_aggregate_head_is_not_opened(path: Path) -> Non
     assert "does not match its latest entry" in rejection(path, StorageDamagedError)
 
 
-def test_a_log_keeps_its_identity(path: Path) -> None:
+def test_the_log_id_and_restore_epoch_are_unchanged_after_reopening(path: Path) -> None:
     with opened(path) as log:
         identity = log.store.identity
         assert identity.restore_epoch == 0
@@ -208,14 +222,14 @@ def test_a_log_file_cannot_be_opened_twice_in_one_process(path: Path) -> None:
         assert [1] == log.versions(key(1))
 
 
-def test_a_link_to_an_open_log_is_the_same_log(path: Path) -> None:
+def test_opening_a_symlink_to_an_open_log_raises_storage_in_use(path: Path) -> None:
     link = path.with_name("link.db")
     link.symlink_to(path)
     with opened(path):
         rejection(link, StorageInUseError)
 
 
-def test_another_process_sees_the_lock_owner_and_takes_over_after_a_kill(
+def test_a_locked_log_reports_its_owners_pid_and_can_be_opened_once_the_owner_is_killed(
     path: Path,
 ) -> None:
     script = (
@@ -240,7 +254,7 @@ def test_another_process_sees_the_lock_owner_and_takes_over_after_a_kill(
             log.write(key(1), 1)
 
 
-def test_closing_twice_does_not_release_a_later_lock(path: Path) -> None:
+def test_closing_a_store_twice_does_not_release_the_file_lock_of_a_newer_store(path: Path) -> None:
     store = SqliteStore(path, limits=Limits())
     store.open()
     store.close()

@@ -50,7 +50,9 @@ def count(path: Path) -> int:
     return sum(entry.kind == FeedKind.WRITTEN for pack in packs for entry in pack.entries())
 
 
-def test_reclaiming_changes_no_response_and_shrinks_the_file(path: Path) -> None:
+def test_reclaiming_deleted_data_shrinks_the_log_file_and_changes_no_read_result(
+    path: Path,
+) -> None:
     with opened(path) as log:
         for lifecycle in range(3):
             log.fill(
@@ -75,7 +77,7 @@ def test_reclaiming_changes_no_response_and_shrinks_the_file(path: Path) -> None
     assert verify(path).is_sound
 
 
-def test_a_reclaim_slice_is_bounded_in_batches_and_in_bytes(
+def test_one_reclaim_call_frees_a_bounded_number_of_batches_and_bytes(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 10)
@@ -89,7 +91,7 @@ def test_a_reclaim_slice_is_bounded_in_batches_and_in_bytes(
         assert [3, 3, 3, 1, 0] == [log.store.reclaim() for _ in range(5)]
 
 
-def test_a_trim_far_into_a_long_history_is_located_without_a_full_scan(
+def test_the_first_reclaim_call_frees_trimmed_batches_without_scanning_a_long_live_history(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 100)
@@ -100,7 +102,9 @@ def test_a_trim_far_into_a_long_history_is_located_without_a_full_scan(
         assert list(range(51, 1_001)) == log.versions(key(1))
 
 
-def test_reclaiming_resumes_after_reopening(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reclaiming_space_resumes_after_the_log_is_reopened(
+    path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 7)
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 31))
@@ -119,7 +123,9 @@ def test_reclaiming_resumes_after_reopening(path: Path, monkeypatch: pytest.Monk
     assert verify(path).is_sound
 
 
-def test_a_corrupt_deleted_batch_stops_reclaiming_only_its_range(path: Path) -> None:
+def test_a_corrupt_deleted_batch_does_not_stop_space_reclamation_for_other_aggregates(
+    path: Path,
+) -> None:
     with opened(path) as log:
         for seq in range(1, 11):
             log.write(key(1), seq)
@@ -135,7 +141,9 @@ def test_a_corrupt_deleted_batch_stops_reclaiming_only_its_range(path: Path) -> 
         assert log.head(key(1)).lifecycle is Lifecycle.DELETED
 
 
-def test_reclaiming_never_touches_what_another_generation_or_aggregate_owns(path: Path) -> None:
+def test_reclaiming_space_keeps_the_live_batches_of_recreated_and_unrelated_aggregates(
+    path: Path,
+) -> None:
     with opened(path) as log:
         log.fill(key(1), key(2), seqs=range(1, 6))
         log.trim(key(1), 3)
@@ -153,7 +161,9 @@ def test_reclaiming_never_touches_what_another_generation_or_aggregate_owns(path
     assert count(path) == 1 + 5
 
 
-def test_an_empty_reclaim_range_does_not_hide_other_ranges(path: Path) -> None:
+def test_an_empty_range_in_the_reclaim_queue_does_not_stop_other_ranges_from_being_reclaimed(
+    path: Path,
+) -> None:
     with opened(path) as log:
         log.fill(KEYS[0], seqs=range(1, 6))
         log.trim(KEYS[0], 4)

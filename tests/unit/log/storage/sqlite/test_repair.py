@@ -42,7 +42,7 @@ def trim_poison(path: Path) -> None:
         log.trim(key(1), 9)
 
 
-def test_a_highest_sequence_is_not_lowered_below_a_sequence_that_is_still_readable(
+def test_lowering_a_clients_highest_sequence_below_a_readable_event_is_rejected(
     path: Path,
 ) -> None:
     with pytest.raises(ConfigurationError, match=f"Sequence {POISON} .* is still readable"):
@@ -56,7 +56,7 @@ def test_a_highest_sequence_is_not_lowered_below_a_sequence_that_is_still_readab
 
 
 @pytest.mark.parametrize("is_reclaimed", [False, True])
-def test_a_lowered_highest_sequence_frees_the_sequences_above_it(
+def test_lowering_a_clients_highest_sequence_lets_it_write_the_sequences_above_again(
     path: Path, is_reclaimed: bool
 ) -> None:
     trim_poison(path)
@@ -72,7 +72,7 @@ def test_a_lowered_highest_sequence_frees_the_sequences_above_it(
         assert (log.stored_highest_seq(key(1), A), log.stored_highest_seq(key(1), B)) == (4, 1)
 
 
-def test_the_last_writers_highest_sequence_can_be_cleared(path: Path) -> None:
+def test_the_highest_sequence_of_an_aggregates_last_writer_can_be_reset_to_zero(path: Path) -> None:
     with opened(path) as log:
         log.delete(key(1))
     assert Change(POISON, 0) == lower(path, B, 0)
@@ -98,26 +98,28 @@ def test_repairs_are_audited_with_their_reason(path: Path) -> None:
         (3, "  ", "requires a reason"),
     ],
 )
-def test_invalid_repairs_are_rejected(path: Path, to: int, reason: str, message: str) -> None:
+def test_lowering_a_sequence_with_an_invalid_target_or_reason_is_rejected(
+    path: Path, to: int, reason: str, message: str
+) -> None:
     trim_poison(path)
     with pytest.raises(ConfigurationError, match=message):
         lower(path, A, to, reason)
     assert [] == repairs(path)
 
 
-def test_a_client_that_never_wrote_has_no_highest_sequence_to_lower(path: Path) -> None:
+def test_lowering_the_highest_sequence_of_a_client_that_never_wrote_is_rejected(path: Path) -> None:
     with pytest.raises(ConfigurationError, match=r"is 0\. It can only be lowered"):
         lower(path, ClientId(key(3).id), 0)
     with pytest.raises(ConfigurationError, match="was never written"):
         lower_sequence(path, key=key(7), client_id=A, to=0, reason="x", at_ms=AT)
 
 
-def test_a_repair_needs_the_log_closed(path: Path) -> None:
+def test_repairing_an_open_log_raises_storage_in_use(path: Path) -> None:
     with opened(path), pytest.raises(StorageInUseError):
         lower(path, A, 3)
 
 
-def test_a_restore_is_visible_to_every_projection(path: Path) -> None:
+def test_recording_a_restore_increments_the_logs_restore_epoch_and_is_audited(path: Path) -> None:
     with opened(path) as log:
         identity = log.store.identity
     assert Change(0, 1) == raise_restore_epoch(path, reason="backup of May", at_ms=AT)

@@ -43,7 +43,9 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "log.db"
 
 
-def test_every_field_survives_a_restart_up_to_the_largest_number(path: Path) -> None:
+def test_event_fields_with_maximum_values_are_read_back_unchanged_after_a_restart(
+    path: Path,
+) -> None:
     first = Event(MAX, 0, EventId(UUID(int=MAX << 64)), MAX, 2**32 - 1, MAX, b"\x00\xff", bytes(12))
     second = Event(MAX - 1, 0, None, 0, 1, 0, b"", None)
     user = UserId(UUID(int=0))
@@ -78,7 +80,9 @@ def test_a_commit_group_can_hold_several_batches_of_one_aggregate(path: Path) ->
         assert [1, 2, 3, 4, 5, 6] == [entry.position for entry in log.feed()]
 
 
-def test_aggregates_are_created_one_after_another_and_after_a_restart(path: Path) -> None:
+def test_aggregates_created_before_and_after_a_restart_each_keep_their_own_events(
+    path: Path,
+) -> None:
     for first in (0, 5):
         with opened(path) as log:
             for number in range(first, first + 5):
@@ -123,7 +127,9 @@ def test_alternating_writers_each_keep_their_highest_sequence(path: Path) -> Non
         assert dict.fromkeys(pairs, 3) == log.store.load([], pairs).sequences
 
 
-def test_a_batch_with_lower_sequences_never_lowers_a_highest_sequence(path: Path) -> None:
+def test_writing_a_lower_client_sequence_does_not_lower_the_stored_highest_sequence(
+    path: Path,
+) -> None:
     with opened(path) as log:
         log.write(key(1), 10)
         log.write(key(1), 4, enforce=False)
@@ -136,7 +142,7 @@ def test_a_batch_with_lower_sequences_never_lowers_a_highest_sequence(path: Path
         assert (log.stored_highest_seq(key(1)), log.stored_highest_seq(key(1), B)) == (10, 7)
 
 
-def test_writers_that_alternate_inside_one_group_keep_their_highest_sequences(path: Path) -> None:
+def test_clients_alternating_within_one_commit_each_keep_their_highest_sequence(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 9)
         group = Group()
@@ -166,7 +172,7 @@ def test_highest_sequences_survive_trim_delete_recreate_reclaim_and_restart(path
         assert (log.stored_highest_seq(key(1)), log.stored_highest_seq(key(1), B)) == (3, 3)
 
 
-def test_a_lookup_touches_the_same_few_pages_however_long_the_history(path: Path) -> None:
+def test_the_cost_of_an_aggregate_lookup_does_not_grow_with_its_history(path: Path) -> None:
     """Log rules I17 and I18: the instructions SQLite runs are counted, not the time."""
 
     def steps(log: LogFile) -> int:
@@ -198,7 +204,7 @@ def test_a_lookup_touches_the_same_few_pages_however_long_the_history(path: Path
 
 
 @pytest.mark.parametrize("count", [1, ANCHOR_EVERY - 1, ANCHOR_EVERY, 3 * ANCHOR_EVERY + 5])
-def test_any_range_of_a_history_can_be_read(path: Path, count: int) -> None:
+def test_any_version_range_of_an_aggregate_can_be_read(path: Path, count: int) -> None:
     with opened(path) as log:
         log.fill(key(1), key(2), seqs=range(1, count + 1))
         for low in {1, 2, ANCHOR_EVERY, ANCHOR_EVERY + 1, 2 * ANCHOR_EVERY, count, count + 1}:
@@ -209,7 +215,7 @@ def test_any_range_of_a_history_can_be_read(path: Path, count: int) -> None:
                 assert page.next_version is None
 
 
-def test_pages_are_bounded_by_bytes_and_continue_without_loss(path: Path) -> None:
+def test_paginated_reads_respect_the_byte_limit_and_skip_no_batch(path: Path) -> None:
     with opened(path) as log:
         for seq in range(1, 41):
             log.write(key(1), seq, value=bytes(200_000 if seq == 7 else 10_000))
@@ -224,7 +230,7 @@ def test_pages_are_bounded_by_bytes_and_continue_without_loss(path: Path) -> Non
         assert list(range(1, 41)) == seen
 
 
-def test_a_filter_that_matches_nothing_ends_its_page_with_a_cursor(
+def test_a_read_that_matches_nothing_returns_an_empty_page_and_a_cursor_at_the_scan_limit(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.reads.EXAMINED_MAX", 100)
@@ -241,7 +247,7 @@ def test_a_filter_that_matches_nothing_ends_its_page_with_a_cursor(
         assert [101, 201, None] == cursors
 
 
-def test_a_lookup_of_one_sequence_reads_no_other_payload(path: Path) -> None:
+def test_a_read_of_one_client_sequence_decodes_only_the_matching_payload(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 101), clients=(B,))
         log.fill(key(1), seqs=range(1, 101), value=b"mine")
@@ -259,7 +265,7 @@ def test_a_lookup_of_one_sequence_reads_no_other_payload(path: Path) -> None:
         assert (batch.version, batch.client_id, batch.events[0].value) == (150, A, b"mine")
 
 
-def test_filtering_by_metadata_equals_filtering_by_events(path: Path) -> None:
+def test_read_filters_return_the_same_events_as_filtering_the_full_history(path: Path) -> None:
     with opened(path) as log:
         for at in range(1, 31):
             log.write(key(1), 2 * at, 2 * at + 1, client=(A, B)[at % 2])
@@ -294,7 +300,7 @@ def test_filtering_by_metadata_equals_filtering_by_events(path: Path) -> None:
             assert found
 
 
-def test_a_page_contains_nothing_above_the_requested_version(path: Path) -> None:
+def test_a_read_omits_batches_written_after_its_aggregate_head_was_loaded(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
         head = log.head(key(1))
@@ -329,7 +335,9 @@ def test_a_read_that_races_with_a_trim_or_delete_is_rejected_and_not_truncated(p
 # --- lives
 
 
-def test_only_the_current_generation_is_readable_and_correctly_numbered(path: Path) -> None:
+def test_a_recreated_aggregate_returns_only_new_events_with_continued_or_restarted_versions(
+    path: Path,
+) -> None:
     with opened(path) as log:
         for lifecycle in range(3):
             log.fill(key(1), key(2), seqs=range(100 * lifecycle + 1, 100 * lifecycle + 101))
@@ -347,7 +355,7 @@ def test_only_the_current_generation_is_readable_and_correctly_numbered(path: Pa
             assert log.batches(key(2))[0].events[1].event_seq == 2
 
 
-def test_a_tombstone_and_its_flags_survive_a_restart(path: Path) -> None:
+def test_a_deleted_aggregates_state_and_recreate_flags_survive_a_restart(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
         log.delete(key(1), recreate=False, go_on=True)
@@ -391,7 +399,7 @@ def test_the_feed_returns_readable_batches_trims_and_deletes_in_order(path: Path
                 pass
 
 
-def test_feed_pages_are_bounded_by_entries_bytes_and_work(
+def test_feed_pages_are_limited_by_entry_count_bytes_and_entries_scanned(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log:
